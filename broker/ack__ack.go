@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
@@ -27,8 +28,8 @@ type ackSet struct {
 	indexes []int
 
 	partitionID int64
-	queue       *queue
-	partition   *partition
+	queue       *catalog.Queue
+	partition   *catalog.Partition
 	// submit, if not nil, adds the request's pop to the round of its acks.
 	submit func()
 	// source is nil unless a dead letter may need a tiered body.
@@ -76,7 +77,7 @@ func (svc *ackService) ackInCurrentHistory(
 	sets := svc.ownedSets(ctx, tenant, items, results)
 	access := grant.From(ctx)
 	for _, s := range sets {
-		if need := grant.ToConsume(s.queue.name, group); !access.Allows(need) {
+		if need := grant.ToConsume(s.queue.Name, group); !access.Allows(need) {
 			refusal := AckResult{Error: grant.Reason, Cause: fault.Cause{Reason: grant.Reason, Detail: need.String()}}
 			return slices.Repeat([]AckResult{refusal}, len(items))
 		}
@@ -95,7 +96,7 @@ func (svc *ackService) ackInCurrentHistory(
 
 	for _, s := range sets {
 		accepted := s.accepted(results)
-		s.queue.activity.CountAcks(accepted, int64(len(s.indexes))-accepted)
+		s.queue.Activity.CountAcks(accepted, int64(len(s.indexes))-accepted)
 		svc.touched.Add(s.partitionID)
 	}
 	return results
@@ -225,7 +226,7 @@ func (svc *ackService) ownedSets(ctx context.Context, tenant uuid.UUID, items []
 	}
 	var owned []*ackSet
 	for _, s := range named {
-		if s.partition == nil || s.queue == nil || s.queue.tenant != tenant {
+		if s.partition == nil || s.queue == nil || s.queue.Tenant != tenant {
 			s.refuse(results, errNotOwned)
 			continue
 		}
@@ -256,7 +257,7 @@ func (svc *ackService) findOwners(ctx context.Context, sets []*ackSet) error {
 		return nil
 	}
 	if svc.cachedOwners(sets) {
-		return pg.Rely(ctx, sets[0].queue.history)
+		return pg.Rely(ctx, sets[0].queue.History)
 	}
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
@@ -264,23 +265,23 @@ func (svc *ackService) findOwners(ctx context.Context, sets []*ackSet) error {
 	for i, s := range sets {
 		ids[i] = s.partitionID
 	}
-	partitions, err := svc.catalog.partitionsByID(ctx, ids)
+	partitions, err := svc.catalog.PartitionsByID(ctx, ids)
 	if err != nil {
 		return err
 	}
 	ids = ids[:0]
 	for _, s := range sets {
 		if s.partition = partitions[s.partitionID]; s.partition != nil {
-			ids = append(ids, s.partition.queue)
+			ids = append(ids, s.partition.QueueID)
 		}
 	}
-	queues, err := svc.catalog.queuesByID(ctx, ids)
+	queues, err := svc.catalog.QueuesByID(ctx, ids)
 	if err != nil {
 		return err
 	}
 	for _, s := range sets {
 		if s.partition != nil {
-			s.queue = queues[s.partition.queue]
+			s.queue = queues[s.partition.QueueID]
 		}
 	}
 	return nil
@@ -290,7 +291,7 @@ func (svc *ackService) findOwners(ctx context.Context, sets []*ackSet) error {
 func (svc *ackService) cachedOwners(sets []*ackSet) bool {
 	for _, s := range sets {
 		s.queue, s.partition = svc.catalog.CachedOwner(s.partitionID)
-		if s.queue == nil || s.queue.history != sets[0].queue.history {
+		if s.queue == nil || s.queue.History != sets[0].queue.History {
 			return false
 		}
 	}
@@ -330,7 +331,7 @@ func (svc *ackService) ackSlowly(ctx context.Context, s *ackSet, group string, i
 		d, cursor, err = svc.ackLookedUp(ctx, s, group, items)
 	}
 	switch {
-	case errors.Is(err, errTracksMessages) && s.queue.options.EverTiered() && s.source == nil:
+	case errors.Is(err, errTracksMessages) && s.queue.Options.EverTiered() && s.source == nil:
 		s.messageGroup = cursor.Group // ackMessageSets follows the request's first pass
 		s.tracksMessages = true
 		return
@@ -350,7 +351,7 @@ func (svc *ackService) ackSlowly(ctx context.Context, s *ackSet, group string, i
 		s.fail(results, closed.ClientText(), err)
 		return
 	case err != nil:
-		svc.log.Error("ack failed", zap.String("code", "WG0421"), zap.Error(err), zap.String("queue", s.queue.name))
+		svc.log.Error("ack failed", zap.String("code", "WG0421"), zap.Error(err), zap.String("queue", s.queue.Name))
 		s.fail(results, errAckFlush, err)
 		return
 	}
@@ -369,12 +370,12 @@ func (svc *ackService) finishSlow(s *ackSet, cursor pg.Cursor, d ackrule.Decisio
 		svc.leases.end(cursor.Lease, cursor.ID)
 		svc.watch.released(s.queue, s.partition, cursor.Group, cursor.Generation, d.Committed, d.Signalled)
 		// Others may have pops parked that know this lease only as one to wait for.
-		svc.hints.Wake(s.queue.tenant, s.queue.name, s.partition.name)
+		svc.hints.Wake(s.queue.Tenant, s.queue.Name, s.partition.Name)
 	}
 }
 
 func (svc *ackService) readOptionsAgain(ctx context.Context, s *ackSet) error {
-	q, err := svc.catalog.reload(ctx, s.queue.id)
+	q, err := svc.catalog.Reload(ctx, s.queue.ID)
 	if err != nil {
 		return err
 	}
@@ -389,7 +390,7 @@ func (svc *ackService) readOptionsAgain(ctx context.Context, s *ackSet) error {
 func (svc *ackService) ackLookedUp(
 	ctx context.Context, s *ackSet, group string, items []AckItem,
 ) (ackrule.Decision, pg.Cursor, error) {
-	cursors, err := svc.db.PeekCursors(ctx, []int64{s.queue.id}, []int64{s.partition.id}, group)
+	cursors, err := svc.db.PeekCursors(ctx, []int64{s.queue.ID}, []int64{s.partition.ID}, group)
 	if err != nil {
 		return ackrule.Decision{}, pg.Cursor{}, err
 	}
@@ -433,8 +434,8 @@ func stateOf(c pg.Cursor) ackrule.Cursor {
 }
 
 // lockCursor runs decide while it holds the group's cursor.
-func (svc *ackService) lockCursor(ctx context.Context, q *queue, p *partition, group string, decide func(*pg.AckTx) error) error {
-	return svc.slots.ForQueue(ctx, q.activity, func() error { return svc.db.AckSet(ctx, q.id, p.id, group, decide) })
+func (svc *ackService) lockCursor(ctx context.Context, q *catalog.Queue, p *catalog.Partition, group string, decide func(*pg.AckTx) error) error {
+	return svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.db.AckSet(ctx, q.ID, p.ID, group, decide) })
 }
 
 // ackUnderLock holds the cursor's row while the rules decide.
@@ -450,7 +451,7 @@ func (svc *ackService) ackUnderLock(ctx context.Context, s *ackSet, group string
 		if pg.TracksMessages(cursor.Group) {
 			return errTracksMessages
 		}
-		if cursor.QueueVersion != s.queue.version {
+		if cursor.QueueVersion != s.queue.Version {
 			return contract.ErrOptionsChanged
 		}
 		list, err := resolve(tx, state)
@@ -465,7 +466,7 @@ func (svc *ackService) ackUnderLock(ctx context.Context, s *ackSet, group string
 		if err != nil {
 			return err
 		}
-		d = ackrule.Decide(&s.queue.options, state, list)
+		d = ackrule.Decide(&s.queue.Options, state, list)
 		d.Accept(ofReplay)
 		if d.Bury >= 0 {
 			err := svc.bury(ctx, tx, s, group, &d)
@@ -493,7 +494,7 @@ func (svc *ackService) ackUnderLock(ctx context.Context, s *ackSet, group string
 
 // bury copies the poisoned record into a dead letter. Where retention was faster there is nothing left to keep, and the decision says so.
 func (svc *ackService) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string, d *ackrule.Decision) error {
-	refs, err := tx.IDsAfter(ctx, s.partition.id, d.Bury-1, 1)
+	refs, err := tx.IDsAfter(ctx, s.partition.ID, d.Bury-1, 1)
 	if err != nil {
 		return err
 	}
@@ -501,7 +502,7 @@ func (svc *ackService) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group 
 		d.KeepNothing()
 		return nil
 	}
-	stored, err := tx.Segment(s.partition.id, refs[0].Base)
+	stored, err := tx.Segment(s.partition.ID, refs[0].Base)
 	if err != nil {
 		return err
 	}
@@ -531,12 +532,12 @@ func (svc *ackService) letterOf(
 	if decoded.Removed(index) {
 		return nil, errRecordRemoved
 	}
-	m, err := contract.MessageAt(decoded, index, stored.CreatedAt, d.Bury, s.partition.id)
+	m, err := contract.MessageAt(decoded, index, stored.CreatedAt, d.Bury, s.partition.ID)
 	if err != nil {
 		return nil, err
 	}
 	letter := &pg.DeadLetter{
-		Queue: s.queue.id, Partition: s.partition.id, Group: group, Offset: d.Bury, MessageID: m.ID,
+		Queue: s.queue.ID, Partition: s.partition.ID, Group: group, Offset: d.Bury, MessageID: m.ID,
 		TransactionID: contract.CleanText(m.TransactionID), ProducerSub: contract.CleanText(m.ProducerSub), Payload: m.Payload,
 		Error: d.Cause, RetryCount: retry, PushedAt: stored.CreatedAt,
 	}

@@ -40,7 +40,7 @@ func (svc *ackService) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPar
 			continue
 		}
 		if svc.watch.released(h.queue, h.partition, h.group, h.generation, h.last, false) {
-			svc.hints.Wake(h.queue.tenant, h.queue.name, h.partition.name)
+			svc.hints.Wake(h.queue.Tenant, h.queue.Name, h.partition.Name)
 		}
 	}
 	return lost, inDoubt
@@ -50,6 +50,6 @@ func (svc *ackService) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPar
 func (svc *ackService) hasPassed(h *heldPart) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(svc.crew.Context()), svc.timing.Database)
 	defer cancel()
-	found, err := svc.db.PeekCursors(ctx, []int64{h.queue.id}, []int64{h.partition.id}, h.groupName)
+	found, err := svc.db.PeekCursors(ctx, []int64{h.queue.ID}, []int64{h.partition.ID}, h.groupName)
 	return err == nil && found[0].ID == h.cursor && found[0].Committed >= h.last
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
@@ -30,7 +31,7 @@ type cycleProgress struct {
 }
 
 // FindPartition returns the partition with an opaque ID and its queue, or ErrNotFound unless the tenant owns it.
-func (svc *ackService) FindPartition(ctx context.Context, tenant uuid.UUID, id string) (*queue, *partition, error) {
+func (svc *ackService) FindPartition(ctx context.Context, tenant uuid.UUID, id string) (*catalog.Queue, *catalog.Partition, error) {
 	owner := &ackSet{partitionText: id}
 	if owner.parse(svc.ids) != "" {
 		return nil, nil, contract.ErrNotFound
@@ -38,14 +39,14 @@ func (svc *ackService) FindPartition(ctx context.Context, tenant uuid.UUID, id s
 	if err := svc.findOwners(ctx, []*ackSet{owner}); err != nil {
 		return nil, nil, contract.ReadFailure(err)
 	}
-	if owner.partition == nil || owner.queue == nil || owner.queue.tenant != tenant {
+	if owner.partition == nil || owner.queue == nil || owner.queue.Tenant != tenant {
 		return nil, nil, contract.ErrNotFound
 	}
 	return owner.queue, owner.partition, nil
 }
 
 // NewCycleTx returns acks that only lock one cursor, for AdvanceCycle. The caller checks the tenant and the grants instead of calling Authorize.
-func (svc *ackService) NewCycleTx(q *queue, p *partition, group string) *txAcks {
+func (svc *ackService) NewCycleTx(q *catalog.Queue, p *catalog.Partition, group string) *txAcks {
 	source := &bundleSet{ackSet: ackSet{group: contract.CleanText(group), queue: q, partition: p}}
 	return &txAcks{svc: svc, sets: []*bundleSet{source}}
 }
@@ -149,7 +150,7 @@ func (s *bundleSet) lastAcked(ctx context.Context, tx *pg.AckTx, ack *CycleAck, 
 const errPartialAckUnnamed = "the batch may skip offsets, so a partial ack needs the transactionId of its last message"
 
 // mayHaveGaps reports whether a lease can cover offsets that were not delivered, so that a count gives no offset.
-func (s *bundleSet) mayHaveGaps() bool { return s.queue.skipsOffsets(s.cursor.Group) }
+func (s *bundleSet) mayHaveGaps() bool { return s.queue.SkipsOffsets(s.cursor.Group) }
 
 // countCycle notes what a committed cycle said of the messages that were handed out: how many are done, or that all come again.
 func (u *txAcks) countCycle(ok bool) {
@@ -160,5 +161,5 @@ func (u *txAcks) countCycle(ok bool) {
 		done, failed = 0, s.cursor.BatchEnd-handed
 	}
 	u.svc.Count(s.queue, done, failed)
-	u.svc.tallyEnded(s.queue.group(s.group), s.cursor.Lease, done+failed, tally.Counts{Completed: done, Failed: failed})
+	u.svc.tallyEnded(s.queue.TallyGroup(s.group), s.cursor.Lease, done+failed, tally.Counts{Completed: done, Failed: failed})
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 	"waggle/pg"
 )
@@ -38,19 +39,19 @@ func applyDecision(d *ackrule.Decision, tx *pg.BundleTx, at int) {
 }
 
 // countDecision updates the metrics for a committed decision.
-func (svc *ackService) countDecision(q *queue, d *ackrule.Decision) {
+func (svc *ackService) countDecision(q *catalog.Queue, d *ackrule.Decision) {
 	if d.Bury >= 0 || d.ReplayBuried {
-		svc.watch.Count(q.activity, delivery.Counts{DeadLetters: 1})
+		svc.watch.Count(q.Activity, delivery.Counts{DeadLetters: 1})
 	}
 	if d.Delay > 0 {
-		svc.watch.Count(q.activity, delivery.Counts{Delayed: 1})
+		svc.watch.Count(q.Activity, delivery.Counts{Delayed: 1})
 	}
 }
 
 // conflated counts the messages that an ack moved a conflating group past without their having been handed out.
-func (svc *ackService) conflated(q *queue, before ackrule.Cursor, d ackrule.Decision) {
+func (svc *ackService) conflated(q *catalog.Queue, before ackrule.Cursor, d ackrule.Decision) {
 	if before.Conflates && d.Committed > before.Committed+1 {
 		svc.metrics.skipped.Add(float64(d.Committed - before.Committed - 1))
-		q.activity.CountConflated(d.Committed - before.Committed - 1)
+		q.Activity.CountConflated(d.Committed - before.Committed - 1)
 	}
 }

@@ -88,14 +88,14 @@ func (svc *ackService) extendMessages(ctx context.Context, tenant uuid.UUID, id 
 	if err != nil || group == nil {
 		return delivery.Extended{}, contract.MarkUnreachable(err)
 	}
-	queues, err := svc.catalog.queuesByID(ctx, []int64{group.Queue})
+	queues, err := svc.catalog.QueuesByID(ctx, []int64{group.Queue})
 	if err != nil {
 		return delivery.Extended{}, contract.MarkUnreachable(err)
 	}
-	if q := queues[group.Queue]; q == nil || q.tenant != tenant {
+	if q := queues[group.Queue]; q == nil || q.Tenant != tenant {
 		return delivery.Extended{}, nil
 	}
-	if err := grant.Require(ctx, grant.ToConsume(queues[group.Queue].name, group.Name)); err != nil {
+	if err := grant.Require(ctx, grant.ToConsume(queues[group.Queue].Name, group.Name)); err != nil {
 		return delivery.Extended{}, err
 	}
 
@@ -124,7 +124,7 @@ func (svc *ackService) placeProgress(progress []jobinfo.Progress) []delivery.Pro
 // holderOf is the activity of the queue whose messages are under the lease. The leases that other brokers gave share one.
 func (svc *ackService) holderOf(lease uuid.UUID) *process.Activity {
 	if holder, known := svc.leases.HolderOf(lease); known {
-		return holder.Queue.activity
+		return holder.Queue.Activity
 	}
 	return svc.activities.Shared()
 }
@@ -132,6 +132,6 @@ func (svc *ackService) holderOf(lease uuid.UUID) *process.Activity {
 // tallyRenewal keeps the holder of a partition lease among the connected workers, if this broker granted the lease.
 func (svc *ackService) tallyRenewal(lease uuid.UUID) {
 	if holder, known := svc.leases.HolderOf(lease); known {
-		svc.tally.See(holder.Queue.group(holder.Group), contract.WorkerOf(&holder.Consumer))
+		svc.tally.See(holder.Queue.TallyGroup(holder.Group), contract.WorkerOf(&holder.Consumer))
 	}
 }

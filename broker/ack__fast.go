@@ -19,7 +19,7 @@ func (svc *ackService) ackFromMemory(ctx context.Context, group string, sets []*
 	var jobs []*fastAck
 	var rest []*ackSet
 	for _, s := range sets {
-		held, ok := svc.leases.find(s.lease, s.partition.id, group)
+		held, ok := svc.leases.find(s.lease, s.partition.ID, group)
 		if s.lease == uuid.Nil || !ok || !s.completedOnly(items) {
 			rest = append(rest, s)
 			continue
@@ -80,7 +80,7 @@ func (svc *ackService) peekSets(ctx context.Context, group string, sets []*ackSe
 	out := make([]peeked, len(sets))
 	queues, partitions := make([]int64, len(sets)), make([]int64, len(sets))
 	for i, s := range sets {
-		queues[i], partitions[i] = s.queue.id, s.partition.id
+		queues[i], partitions[i] = s.queue.ID, s.partition.ID
 	}
 	cursors, err := svc.db.PeekCursors(ctx, queues, partitions, group)
 	if err != nil {
@@ -94,7 +94,7 @@ func (svc *ackService) peekSets(ctx context.Context, group string, sets []*ackSe
 			continue
 		}
 		held = append(held, i)
-		where = append(where, s.partition.id)
+		where = append(where, s.partition.ID)
 		low, high = append(low, stateOf(c).HandedAfter()), append(high, c.BatchEnd)
 	}
 	if len(held) == 0 {
@@ -135,7 +135,7 @@ func newFastAck(s *ackSet, cursor pg.Cursor, offsets []int64) *fastAck {
 	}
 	return &fastAck{
 		set: s, cursor: cursor, offsets: offsets,
-		job: ackJob{ack: pg.Ack{Cursor: cursor.ID, Lease: s.lease, Upto: upto, ResetRetry: s.queue.options.RetryBackoffMs > 0}},
+		job: ackJob{ack: pg.Ack{Cursor: cursor.ID, Lease: s.lease, Upto: upto, ResetRetry: s.queue.Options.RetryBackoffMs > 0}},
 	}
 }
 
@@ -188,7 +188,7 @@ func (svc *ackService) findOut(ctx context.Context, group string, lost []*fastAc
 	ctx = pg.InHistory(ctx, 0) // the server has confirmed the commit, so its rows are there even after a restart
 	queues, partitions := make([]int64, len(lost)), make([]int64, len(lost))
 	for i, j := range lost {
-		queues[i], partitions[i] = j.set.queue.id, j.set.partition.id
+		queues[i], partitions[i] = j.set.queue.ID, j.set.partition.ID
 	}
 	found, err := svc.db.PeekCursors(ctx, queues, partitions, group)
 	for i, j := range lost {
@@ -232,6 +232,6 @@ func (svc *ackService) finishFast(j *fastAck, items []AckItem, results []AckResu
 	}
 	if svc.watch.released(j.set.queue, j.set.partition, j.cursor.Group, j.cursor.Generation, d.Committed, false) {
 		// Others may have pops parked that know this lease only as one to wait for.
-		svc.hints.Wake(j.set.queue.tenant, j.set.queue.name, j.set.partition.name)
+		svc.hints.Wake(j.set.queue.Tenant, j.set.queue.Name, j.set.partition.Name)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
@@ -68,7 +69,7 @@ func (svc *ackService) ackMessageSets(ctx context.Context, group string, sets []
 	limited, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	var tiered sync.WaitGroup
 	for id, ofGroup := range byGroup {
-		if len(ofGroup) < len(sets) && ofGroup[0].queue.options.EverTiered() {
+		if len(ofGroup) < len(sets) && ofGroup[0].queue.Options.EverTiered() {
 			tiered.Go(func() { svc.ackMessages(limited, id, group, ofGroup, items, results) })
 			continue
 		}
@@ -95,7 +96,7 @@ func (svc *ackService) ackMessages(ctx context.Context, id int64, name string, s
 		switch {
 		case err != nil:
 			s.fail(results, errAckFlush, err)
-		case group == nil || group.Queue != s.queue.id || group.Name != name:
+		case group == nil || group.Queue != s.queue.ID || group.Name != name:
 			s.refuse(results, errLease)
 		default:
 			for _, i := range s.indexes {
@@ -159,7 +160,7 @@ func (svc *ackService) ackRound(ctx context.Context, group *delivery.Group, pend
 // findOffsets searches the log for messages that are not open, to tell a repeated ack from a wrong one.
 func (svc *ackService) findOffsets(ctx context.Context, s *ackSet, group string, missing []messageAck, items []AckItem,
 ) (found []messageAck, err error) {
-	cursors, err := svc.db.PeekCursors(ctx, []int64{s.queue.id}, []int64{s.partition.id}, group)
+	cursors, err := svc.db.PeekCursors(ctx, []int64{s.queue.ID}, []int64{s.partition.ID}, group)
 	if err != nil || cursors[0].ID == 0 {
 		return nil, err
 	}
@@ -196,7 +197,7 @@ func (svc *ackService) failMessageAcks(acks []messageAck, results []AckResult, e
 			"ack failed",
 			zap.String("code", "WG0421"),
 			zap.Error(err),
-			zap.String("queue", acks[0].set.queue.name),
+			zap.String("queue", acks[0].set.queue.Name),
 		)
 	}
 
@@ -211,7 +212,7 @@ var verdicts = [...]delivery.Verdict{
 
 func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 	ack := delivery.Ack{
-		Partition: s.partition.id, Offset: -1, TransactionID: item.TransactionID, Lease: lease,
+		Partition: s.partition.ID, Offset: -1, TransactionID: item.TransactionID, Lease: lease,
 		Verdict: delivery.Failed, Error: item.Error, PreferQueueBackoff: item.PreferQueueBackoff, Result: item.Result,
 	}
 	if int(item.Status) < len(verdicts) {
@@ -229,7 +230,7 @@ func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 	return ack
 }
 
-func (svc *ackService) messageAckResult(q *queue, ack *delivery.Ack, acked delivery.Acked) AckResult {
+func (svc *ackService) messageAckResult(q *catalog.Queue, ack *delivery.Ack, acked delivery.Acked) AckResult {
 	switch acked.Outcome {
 	case delivery.Applied:
 		return AckResult{

@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/process"
 )
 
@@ -30,8 +31,8 @@ func (m *ackMetrics) acked(results []AckResult) {
 }
 
 // Count adds one request's accepted and refused acks to the metrics and to the queue's activity.
-func (svc *ackService) Count(q *queue, accepted, refused int64) {
-	q.activity.CountAcks(accepted, refused)
+func (svc *ackService) Count(q *catalog.Queue, accepted, refused int64) {
+	q.Activity.CountAcks(accepted, refused)
 	svc.metrics.acks["success"].Add(float64(accepted))
 	svc.metrics.acks["failed"].Add(float64(refused))
 }

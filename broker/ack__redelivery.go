@@ -59,7 +59,7 @@ func (svc *ackService) reviewRedelivery(
 		if err != nil {
 			return err
 		}
-		if v, state, attempt = judgeRedelivery(state, c, q.options.DeliveryLimit); v == deliverBatch {
+		if v, state, attempt = judgeRedelivery(state, c, q.Options.DeliveryLimit); v == deliverBatch {
 			return nil
 		}
 		if err := tx.Isolate(state, attempt, c.Repeated); err != nil || v == deliverAlone {
@@ -80,9 +80,9 @@ func (svc *ackService) reviewRedelivery(
 		c.Last, c.Attempt = c.First, attempt
 	case v == deadLetter:
 		c.Outcome = pg.Empty
-		svc.watch.Count(q.activity, delivery.Counts{Poisoned: 1})
-		svc.tally.Add(q.group(held.groupName), tally.Counts{Failed: 1})
-		svc.touched.Add(p.id)
+		svc.watch.Count(q.Activity, delivery.Counts{Poisoned: 1})
+		svc.tally.Add(q.TallyGroup(held.groupName), tally.Counts{Failed: 1})
+		svc.touched.Add(p.ID)
 		svc.finishSlow(set, cursor, d, nil)
 	}
 	return v, err

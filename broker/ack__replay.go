@@ -32,7 +32,7 @@ func ackReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, inLog []a
 	}
 
 	state := ackrule.Cursor{Committed: replayOffset - 1, BatchEnd: replayOffset, Live: true, Retry: replay.Failures}
-	d := ackrule.Decide(&s.queue.options, state, list)
+	d := ackrule.Decide(&s.queue.Options, state, list)
 	switch {
 	case d.Bury >= 0:
 		err = tx.SettleReplay(replay, d.Cause)
@@ -59,7 +59,7 @@ func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, in
 	if tx.Cursor.Live || !s.queue.GroupLimit(tx.Cursor.Group).Replays {
 		return nil, nil
 	}
-	replay, err := tx.FirstReplay(s.partition.id, group)
+	replay, err := tx.FirstReplay(s.partition.ID, group)
 	if replay == nil || replay.Attempts == 0 {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, in
 }
 
 func leasedReplay(tx *pg.AckTx, s *ackSet, group string) (*pg.Replay, error) {
-	replay, err := tx.LeasedReplay(s.partition.id, group)
+	replay, err := tx.LeasedReplay(s.partition.ID, group)
 	if err == nil && replay == nil {
 		err = errStaleLease
 	}

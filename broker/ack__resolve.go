@@ -114,7 +114,7 @@ func (l idLog) resolve(s *ackSet, items []AckItem, low, high int64) []int64 {
 		if offsets[k] = wanted.offset(k); offsets[k] >= 0 {
 			continue
 		}
-		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.id && at.Offset > low &&
+		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.ID && at.Offset > low &&
 			at.Offset <= high && l.unnamed(at.Offset, at.Millis) {
 			offsets[k] = at.Offset
 		}
@@ -166,7 +166,7 @@ func resolveInLog(
 			wanted.drop(k)
 		}
 	}
-	if err := scanLog(ctx, log, s.partition.id, wanted, c.Committed, high); err != nil {
+	if err := scanLog(ctx, log, s.partition.ID, wanted, c.Committed, high); err != nil {
 		return nil, err
 	}
 	for k := range list {
@@ -183,15 +183,15 @@ func resolveCommitted(
 	ctx context.Context, log idReader, s *ackSet, wanted *wantedIDs, committed int64, list []ackrule.Item,
 ) error {
 	recent := max(committed-recentlyCommitted+1, 0)
-	missing, err := findBetween(ctx, log, s.partition.id, wanted, recent, committed, list)
+	missing, err := findBetween(ctx, log, s.partition.ID, wanted, recent, committed, list)
 	if err != nil || !missing || recent == 0 {
 		return err
 	}
-	first, err := log.FirstSince(ctx, s.partition.id, s.queue.options.LookupWindow())
+	first, err := log.FirstSince(ctx, s.partition.ID, s.queue.Options.LookupWindow())
 	if err != nil || first < 0 {
 		return err
 	}
-	_, err = findBetween(ctx, log, s.partition.id, wanted, first, recent-1, list)
+	_, err = findBetween(ctx, log, s.partition.ID, wanted, first, recent-1, list)
 	return err
 }
 
@@ -250,7 +250,7 @@ func resolveDerived(
 	}
 	var all []candidate
 	for k, i := range s.indexes {
-		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.id && at.Offset <= high {
+		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.ID && at.Offset <= high {
 			all = append(all, candidate{k, at.Offset, at.Millis})
 		}
 	}
@@ -260,7 +260,7 @@ func resolveDerived(
 		for n < len(all) && all[n].offset-all[0].offset < maxDerivedSpan {
 			n++
 		}
-		spans, err := readSpans(ctx, log, s.partition.id, all[0].offset-1, all[n-1].offset)
+		spans, err := readSpans(ctx, log, s.partition.ID, all[0].offset-1, all[n-1].offset)
 		if err != nil {
 			return err
 		}
@@ -302,7 +302,7 @@ func resolveHanded(
 		return nil
 	}
 	low := c.HandedAfter()
-	page, err := log.IDsAfter(ctx, s.partition.id, low, 1)
+	page, err := log.IDsAfter(ctx, s.partition.ID, low, 1)
 	if err != nil {
 		return err
 	}

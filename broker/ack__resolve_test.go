@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
@@ -78,7 +79,7 @@ func TestResolvingIDs(t *testing.T) {
 		}
 		committed := rapid.Int64Range(-1, int64(len(names)-1)).Draw(t, "committed")
 		end := rapid.Int64Range(committed, int64(len(names)-1)).Draw(t, "end")
-		set := &ackSet{partition: &partition{id: 9}, queue: &queue{options: options.Default}}
+		set := &ackSet{partition: &catalog.Partition{ID: 9}, queue: &catalog.Queue{Options: options.Default}}
 		items := []AckItem{}
 		for i := range rapid.IntRange(1, 12).Draw(t, "acks") {
 			items = append(items, AckItem{TransactionID: rapid.SampledFrom(append([]string{"no such id"}, names...)).Draw(t, "id")})

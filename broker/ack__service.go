@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
@@ -38,7 +39,7 @@ type ackConfig struct {
 	// Spans is nil without tracing.
 	Spans *process.Spans
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
@@ -69,7 +70,7 @@ type ackService struct {
 	touched    *process.Touched
 	tally      *tally.Sheet
 	spans      *process.Spans
-	catalog    *catalog
+	catalog    *catalog.Catalog
 	tail       *tail.Cache
 	codec      *codecService
 	leases     *leaseMemory

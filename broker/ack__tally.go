@@ -21,10 +21,10 @@ func (svc *ackService) tallyEnded(group tally.Group, lease uuid.UUID, attempts i
 // tallyDecision counts a committed decision of partition delivery.
 func (svc *ackService) tallyDecision(s *ackSet, groupID int64, lease uuid.UUID, ended ackrule.Ended) {
 	counts := tally.Counts{Completed: ended.Passed, Failed: ended.Failed}
-	if s.queue.skipsOffsets(groupID) {
+	if s.queue.SkipsOffsets(groupID) {
 		counts.Completed = ended.Named
 	}
-	svc.tallyEnded(s.queue.group(s.group), lease, counts.Completed+counts.Failed, counts)
+	svc.tallyEnded(s.queue.TallyGroup(s.group), lease, counts.Completed+counts.Failed, counts)
 }
 
 // tallyMessages counts the acks of key or message delivery. Rounds count the failures, which include expired leases.
@@ -44,7 +44,7 @@ func (svc *ackService) tallyMessages(s *ackSet, items []AckItem, results []AckRe
 	if lease == uuid.Nil { // the sets of a transaction leave it to their items
 		lease, _ = uuid.Parse(items[s.indexes[0]].Lease)
 	}
-	svc.tallyEnded(s.queue.group(s.group), lease, attempts, tally.Counts{Completed: completed})
+	svc.tallyEnded(s.queue.TallyGroup(s.group), lease, attempts, tally.Counts{Completed: completed})
 }
 
 // tallyAcks counts the acks of a committed transaction.

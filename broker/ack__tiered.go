@@ -56,7 +56,7 @@ func (svc *ackService) openLetterRecord(s *ackSet, stored pg.Segment, offset int
 		}
 	}
 
-	decoded, err := svc.codec.openOne(s.queue.id, s.partition.id, &stored, index)
+	decoded, err := svc.codec.openOne(s.queue.ID, s.partition.ID, &stored, index)
 	return decoded, 0, err
 }
 
@@ -68,7 +68,7 @@ func (svc *ackService) decodedAlready(s *ackSet, stored *pg.Segment) *tail.Entry
 			}
 		}
 	}
-	entry, _ := svc.tail.Get(s.partition.id, stored.Base, stored.CreatedAt)
+	entry, _ := svc.tail.Get(s.partition.ID, stored.Base, stored.CreatedAt)
 	return entry
 }
 

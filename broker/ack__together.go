@@ -32,11 +32,11 @@ func (svc *ackService) ackTogether(ctx context.Context, group string, sets []*ac
 	var able []*ackSet
 	named := make(map[int64]struct{}, len(sets))
 	for _, s := range sets {
-		if _, twice := named[s.partition.id]; twice {
+		if _, twice := named[s.partition.ID]; twice {
 			rest = append(rest, s)
 			continue
 		}
-		named[s.partition.id] = struct{}{}
+		named[s.partition.ID] = struct{}{}
 		able = append(able, s)
 	}
 	for chunk := range slices.Chunk(able, maxTogether) {
@@ -48,7 +48,7 @@ func (svc *ackService) ackTogether(ctx context.Context, group string, sets []*ac
 // ackChunk looks at the cursors, decides, and writes what was decided about those that are still the same once they are locked.
 func (svc *ackService) ackChunk(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) (rest []*ackSet) {
 	for _, s := range sets {
-		s.queue = svc.catalog.newest(s.queue)
+		s.queue = svc.catalog.Newest(s.queue)
 	}
 	found, err := svc.peekSets(ctx, group, sets, items)
 	if err != nil {
@@ -65,9 +65,9 @@ func (svc *ackService) ackChunk(ctx context.Context, group string, sets []*ackSe
 		case seen.offsets == nil:
 			rest = append(rest, s)
 		default:
-			d := ackrule.Decide(&s.queue.options, stateOf(seen.cursor), s.resolved(items, seen.offsets))
+			d := ackrule.Decide(&s.queue.Options, stateOf(seen.cursor), s.resolved(items, seen.offsets))
 			joint = append(joint, &jointAck{set: s, seen: seen, decision: d})
-			work.Cursors = append(work.Cursors, pg.CursorName{Queue: s.queue.id, Partition: s.partition.id, Group: group})
+			work.Cursors = append(work.Cursors, pg.CursorName{Queue: s.queue.ID, Partition: s.partition.ID, Group: group})
 		}
 	}
 	if len(joint) == 0 {
@@ -101,7 +101,7 @@ func (svc *ackService) settle(ctx context.Context, group string, joint []*jointA
 			rest = append(rest, j.set)
 		case j.stood:
 			svc.finishSlow(j.set, j.seen.cursor, j.decision, results)
-		case j.stale && (svc.catalog.newest(j.set.queue) != j.set.queue || svc.readOptionsAgain(ctx, j.set) == nil):
+		case j.stale && (svc.catalog.Newest(j.set.queue) != j.set.queue || svc.readOptionsAgain(ctx, j.set) == nil):
 			again = append(again, j.set)
 		default:
 			rest = append(rest, j.set)
@@ -117,7 +117,7 @@ func (svc *ackService) settle(ctx context.Context, group string, joint []*jointA
 func decideTogether(tx *pg.BundleTx, joint []*jointAck) {
 	for i, j := range joint {
 		now, d := tx.Cursors[i], &j.decision
-		j.stale = now.ID != 0 && now.QueueVersion != j.set.queue.version
+		j.stale = now.ID != 0 && now.QueueVersion != j.set.queue.Version
 		j.stood = !j.stale && now.Retry == j.seen.cursor.Retry && sameHold(now, j.seen.cursor) &&
 			(d.Bury < 0 || j.letter != nil)
 		if !j.stood {
@@ -137,7 +137,7 @@ func (svc *ackService) writeLetters(ctx context.Context, group string, joint []*
 	for _, j := range joint {
 		for _, span := range j.seen.spans {
 			if j.decision.Bury >= span.base && j.decision.Bury < span.end() {
-				places, at = append(places, pg.Place{Partition: j.set.partition.id, Base: span.base}), append(at, j)
+				places, at = append(places, pg.Place{Partition: j.set.partition.ID, Base: span.base}), append(at, j)
 			}
 		}
 	}

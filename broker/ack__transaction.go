@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/download"
@@ -41,8 +42,8 @@ func (svc *ackService) NewTx(tenant uuid.UUID, items []AckItem, groups, leases [
 }
 
 // Queues returns the queue of each cursor, after Authorize.
-func (u *txAcks) Queues() []*queue {
-	queues := make([]*queue, len(u.sets))
+func (u *txAcks) Queues() []*catalog.Queue {
+	queues := make([]*catalog.Queue, len(u.sets))
 	for i, s := range u.sets {
 		queues[i] = s.queue
 	}
@@ -56,7 +57,7 @@ func (u *txAcks) Begin(downloads *download.Wait) []pg.CursorName {
 
 	var cursors []pg.CursorName
 	for _, s := range u.sets {
-		cursors = append(cursors, pg.CursorName{Queue: s.queue.id, Partition: s.partition.id, Group: s.group})
+		cursors = append(cursors, pg.CursorName{Queue: s.queue.ID, Partition: s.partition.ID, Group: s.group})
 	}
 	return cursors
 }
@@ -94,7 +95,7 @@ func (u *txAcks) Publish() {
 func (u *txAcks) Finish() []AckResult {
 	results := make([]AckResult, len(u.acks))
 	for _, s := range u.sets {
-		s.queue.activity.CountAcks(int64(len(s.indexes)), 0)
+		s.queue.Activity.CountAcks(int64(len(s.indexes)), 0)
 		for k, i := range s.indexes {
 			results[i] = AckResult(s.decision.Results[k])
 		}
@@ -162,10 +163,10 @@ func (u *txAcks) own(ctx context.Context) error {
 		return err
 	}
 	for _, s := range u.sets {
-		if s.partition == nil || s.queue == nil || s.queue.tenant != u.tenant {
+		if s.partition == nil || s.queue == nil || s.queue.Tenant != u.tenant {
 			return rejected(errNotOwned)
 		}
-		if err := grant.Require(ctx, grant.ToConsume(s.queue.name, s.group)); err != nil {
+		if err := grant.Require(ctx, grant.ToConsume(s.queue.Name, s.group)); err != nil {
 			return err
 		}
 	}
@@ -183,7 +184,7 @@ func (u *txAcks) refresh(ctx context.Context) error {
 			return err
 		}
 		for _, other := range u.sets {
-			if other.queue.id == stale.id {
+			if other.queue.ID == stale.ID {
 				other.queue, other.outdated = s.queue, false
 			}
 		}
@@ -216,7 +217,7 @@ func (u *txAcks) peek(ctx context.Context) error {
 			case s.seen.ID == 0:
 				return rejected(errNoConsumer)
 			case pg.TracksMessages(s.seen.Group):
-				s.messages = &delivery.GroupRef{ID: s.seen.Group, Queue: s.queue.id, Name: s.group, History: pg.HistoryOf(ctx)}
+				s.messages = &delivery.GroupRef{ID: s.seen.Group, Queue: s.queue.ID, Name: s.group, History: pg.HistoryOf(ctx)}
 				continue
 			case found[i].offsets != nil:
 				s.offsets = s.resolved(u.acks, found[i].offsets)
@@ -232,7 +233,7 @@ func (u *txAcks) peek(ctx context.Context) error {
 
 // remember takes the offsets from the memory of the lease that the acks, or the required leases, name.
 func (s *bundleSet) remember(u *txAcks) bool {
-	leases := u.holding[leasedPlace{s.partition.id, s.group}]
+	leases := u.holding[leasedPlace{s.partition.ID, s.group}]
 	tried := map[string]bool{}
 	for _, i := range s.indexes {
 		if text := u.acks[i].Lease; text != "" && !tried[text] {
@@ -243,7 +244,7 @@ func (s *bundleSet) remember(u *txAcks) bool {
 		}
 	}
 	for _, lease := range leases {
-		held, ok := u.svc.leases.find(lease, s.partition.id, s.group)
+		held, ok := u.svc.leases.find(lease, s.partition.ID, s.group)
 		if !ok {
 			continue
 		}
@@ -272,9 +273,9 @@ func (s *bundleSet) decide(ctx context.Context, u *txAcks, tx *pg.BundleTx, at i
 	switch {
 	case s.cursor.ID == 0:
 		return rejected(errNoConsumer)
-	case s.cursor.QueueVersion != s.queue.version:
+	case s.cursor.QueueVersion != s.queue.Version:
 		// They are read before the next try: whoever holds locks must not wait for a connection.
-		u.svc.catalog.outdated(s.queue)
+		u.svc.catalog.Evict(s.queue)
 		s.outdated = true
 		return contract.ErrRetry
 	case len(s.indexes) == 0:
@@ -305,7 +306,7 @@ func (s *bundleSet) decide(ctx context.Context, u *txAcks, tx *pg.BundleTx, at i
 	if err != nil {
 		return err
 	}
-	s.decision = ackrule.Decide(&s.queue.options, stateOf(s.cursor), list)
+	s.decision = ackrule.Decide(&s.queue.Options, stateOf(s.cursor), list)
 	s.decision.Accept(ofReplay)
 	if err := s.checkResults(); err != nil {
 		return err
@@ -345,7 +346,7 @@ func (s *bundleSet) publish(svc *ackService) {
 	if s.messages != nil {
 		return
 	}
-	svc.touched.Add(s.partition.id)
+	svc.touched.Add(s.partition.ID)
 	svc.countDecision(s.queue, d)
 	svc.conflated(s.queue, stateOf(s.cursor), *d)
 	if !d.Release {
@@ -355,7 +356,7 @@ func (s *bundleSet) publish(svc *ackService) {
 	svc.leases.end(s.cursor.Lease, s.cursor.ID)
 	svc.watch.released(s.queue, s.partition, s.cursor.Group, s.cursor.Generation, d.Committed, d.Signalled)
 	// Others may have pops parked that know this lease only as one to wait for.
-	svc.hints.Wake(s.queue.tenant, s.queue.name, s.partition.name)
+	svc.hints.Wake(s.queue.Tenant, s.queue.Name, s.partition.Name)
 }
 
 // leaseFor is the lease that an ack is checked against: its own; else the cursor's holder where it is required; else the

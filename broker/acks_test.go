@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+
+	"waggle/broker/internal/catalog"
 )
 
 func TestContract11Acks(t *testing.T) {
@@ -265,7 +267,7 @@ func TestAnAckedPartitionDoesNotWaitForAnother(t *testing.T) {
 	b := tb.brokers[0]
 	laneOf := func(name string) int64 {
 		tb.push(b, "q", name, 0, 1)
-		return b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "q"}).id, name}).id % int64(b.config.Lanes)
+		return b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"}).ID, Name: name}).ID % int64(b.config.Lanes)
 	}
 	free, held := "free", "held"
 	for laneOf(held) == laneOf(free) {

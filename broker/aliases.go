@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 )
@@ -52,3 +53,9 @@ type Totals = process.Totals
 
 // QueueActivity has the counts of one queue for a period.
 type QueueActivity = process.QueueActivity
+
+// QueueDefaults are the options that new queues start with. The zero value has none.
+type QueueDefaults = catalog.QueueDefaults
+
+// StorageConflictError refuses options that conflict with tiered storage.
+type StorageConflictError = catalog.StorageConflictError

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+
+	"waggle/broker/internal/catalog"
 )
 
 // stopPeriodicPolls makes brokers poll the database only when a pop or a hint asks for it, and waits for polls in
@@ -53,7 +55,7 @@ func (tb *testBundle) holdSlot(acquire func(context.Context, func() error) error
 func (tb *testBundle) claim(b *Broker, req PopRequest) popOutcome {
 	tb.t.Helper()
 	req.Group = cmp.Or(req.Group, QueueMode)
-	q, err := b.catalog.find(tb.t.Context(), queueKey{req.Tenant, req.Queue})
+	q, err := b.catalog.Find(tb.t.Context(), catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	require.NoError(tb.t, err)
 	sets := []*readySet{b.watch.findRegistered(q, req.Group)}
 

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
@@ -29,11 +30,11 @@ type Broker struct {
 	tally      *tally.Sheet
 	spans      *process.Spans
 	limits     *quota.Limiter
-	alarms     *alarms
+	alarms     *catalog.Alarms
 	tail       *tail.Cache
 
 	// Each component uses only those before it.
-	catalog      *catalog
+	catalog      *catalog.Catalog
 	codec        *codecService
 	leases       *leaseMemory
 	delivery     *delivery.Engine
@@ -63,7 +64,7 @@ func (b *Broker) Close() {
 // forget drops everything that was learned from another history of the database.
 func (b *Broker) forget() {
 	b.config.Logger.Warn("database history changed, caches emptied", zap.String("code", "WG0407"))
-	b.catalog.forget()
+	b.catalog.Reset()
 	b.tail.Clear()
 	b.clock.Reset()
 	b.leases.forget()

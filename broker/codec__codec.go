@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
@@ -16,29 +17,29 @@ import (
 )
 
 // refusesClearText tells that the queue wants encryption and there is no key here: nothing is stored in clear.
-func (c *codecService) refusesClearText(q *queue) bool {
-	if !q.options.EncryptionEnabled || c.keys.CanSeal() {
+func (c *codecService) refusesClearText(q *catalog.Queue) bool {
+	if !q.Options.EncryptionEnabled || c.keys.CanSeal() {
 		return false
 	}
-	if c.alarms.Due(q.queueKey, contract.CodeNoKey) {
+	if c.alarms.Due(q.QueueKey, contract.CodeNoKey) {
 		c.log.Error("queue wants encryption and this broker has no key, pushes to it fail: set --encryption-key or --encryption-keys-file", zap.String("code", "WG0031"),
-			zap.String("reason", contract.CodeNoKey), zap.String("queue", q.name), zap.Stringer("tenant", q.tenant))
+			zap.String("reason", contract.CodeNoKey), zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant))
 	}
 	return true
 }
 
 // unreadable gives an error of reading stored data of the queue its code, and logs it.
-func (c *codecService) unreadable(q *queue, err error) error {
+func (c *codecService) unreadable(q *catalog.Queue, err error) error {
 	if failure, ok := errors.AsType[*objectread.Error](err); ok {
 		c.logUnreadable(q, failure)
 		return err
 	}
 
-	err = contract.AsSealedError(q.name, err)
+	err = contract.AsSealedError(q.Name, err)
 	var sealed *contract.SealedError
-	if errors.As(err, &sealed) && c.alarms.Due(q.queueKey, sealed.Code) {
+	if errors.As(err, &sealed) && c.alarms.Due(q.QueueKey, sealed.Code) {
 		c.log.Error("stored data cannot be opened, nothing of it is handed out", zap.String("code", sealed.Code),
-			zap.String("queue", q.name), zap.Stringer("tenant", q.tenant), zap.String("key", sealed.Key), zap.Error(err))
+			zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant), zap.String("key", sealed.Key), zap.Error(err))
 	}
 	return err
 }
@@ -58,8 +59,8 @@ func (c *codecService) openOne(queue, partition int64, s *pg.Segment, i int) (se
 
 // letterPayload turns a record's payload into what its dead letter holds: sealed anew under the letter's own place, if the
 // queue is encrypted or the record was.
-func (c *codecService) letterPayload(q *queue, l *pg.DeadLetter, metadata segment.Metadata, wasSealed bool) error {
-	return c.unreadable(q, c.encodeLetter(l, metadata, wasSealed || q.options.EncryptionEnabled))
+func (c *codecService) letterPayload(q *catalog.Queue, l *pg.DeadLetter, metadata segment.Metadata, wasSealed bool) error {
+	return c.unreadable(q, c.encodeLetter(l, metadata, wasSealed || q.Options.EncryptionEnabled))
 }
 
 // encodeLetter replaces the letter's payload with its stored form.
@@ -77,13 +78,13 @@ func (c *codecService) encodeLetter(l *pg.DeadLetter, metadata segment.Metadata,
 }
 
 // logUnreadable logs a failure of the object store, once a minute for each queue and code.
-func (c *codecService) logUnreadable(q *queue, failure *objectread.Error) {
+func (c *codecService) logUnreadable(q *catalog.Queue, failure *objectread.Error) {
 	if isDownloading(failure) || errors.Is(failure.Err, context.Canceled) {
 		return
 	}
-	if c.alarms.Due(q.queueKey, failure.Code()) {
+	if c.alarms.Due(q.QueueKey, failure.Code()) {
 		c.log.Error("tiered messages cannot be read", zap.String("code", failure.Code()),
-			zap.String("queue", q.name), zap.Stringer("tenant", q.tenant), zap.Error(failure))
+			zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant), zap.Error(failure))
 	}
 }
 
@@ -93,8 +94,8 @@ var errDownloading = &objectread.Error{Err: errors.New("the download has not fin
 func isDownloading(failure *objectread.Error) bool { return failure == errDownloading }
 
 // keep decodes a committed segment and remembers it.
-func (c *codecService) keep(p *partition, s *pg.Segment) (*tail.Entry, error) {
-	return c.decode(p.history, p.queue, p.id, s)
+func (c *codecService) keep(p *catalog.Partition, s *pg.Segment) (*tail.Entry, error) {
+	return c.decode(p.History, p.QueueID, p.ID, s)
 }
 
 // decode is keep for row IDs of a history.

@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
@@ -15,7 +16,7 @@ type codecConfig struct {
 	// Keys may be nil.
 	Keys *seal.Keyring
 	// Alarms limits repeated log lines.
-	Alarms *alarms
+	Alarms *catalog.Alarms
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Metrics registers the package's metrics.
@@ -25,7 +26,7 @@ type codecConfig struct {
 type codecService struct {
 	log    *zap.Logger
 	keys   *seal.Keyring
-	alarms *alarms
+	alarms *catalog.Alarms
 	tail   *tail.Cache
 }
 

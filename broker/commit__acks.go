@@ -3,6 +3,7 @@ package broker
 import (
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/catalog"
 	"waggle/pg"
 )
 
@@ -12,7 +13,7 @@ const maxAckSkips = 3
 // ackJob moves one cursor in a flush. It serves acks that complete messages at known offsets, under a live lease.
 type ackJob struct {
 	ack       pg.Ack
-	partition *partition
+	partition *catalog.Partition
 	done      func(*pg.Acking, error)
 	span      trace.Span
 	ends      bool

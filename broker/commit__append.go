@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg"
@@ -58,7 +59,7 @@ func (svc *commitService) resolveAccepted(ctx context.Context, messages []Accept
 
 func (svc *commitService) groupAccepted(ctx context.Context, messages []Accepted, results []PushResult) (map[uuid.UUID][]*namedGroup, error) {
 	type target struct {
-		queueKey
+		catalog.QueueKey
 		partition string
 	}
 
@@ -77,7 +78,7 @@ func (svc *commitService) groupAccepted(ctx context.Context, messages []Accepted
 	byTenant, byTarget := map[uuid.UUID][]*namedGroup{}, map[target]*namedGroup{}
 	for i := range messages {
 		m := messages[i]
-		key := queueKey{m.Tenant, m.Queue}
+		key := catalog.QueueKey{Tenant: m.Tenant, Name: m.Queue}
 		svc.routeDefault(m.Tenant, &m.PushItem)
 		if m.QueueID != 0 {
 			m.routeByKey(pinned[key])
@@ -123,7 +124,7 @@ func (p *part) dropRepeats() {
 // Check is Precheck with the queue's options loaded from the database.
 func (svc *commitService) Check(ctx context.Context, tenant uuid.UUID, item *PushItem) error {
 	if contract.ValidName(item.Queue) && !svc.keys.CanSeal() {
-		if _, err := svc.catalog.find(pg.InHistory(ctx, 0), queueKey{tenant, item.Queue}); err != nil {
+		if _, err := svc.catalog.Find(pg.InHistory(ctx, 0), catalog.QueueKey{Tenant: tenant, Name: item.Queue}); err != nil {
 			return err
 		}
 	}
@@ -138,7 +139,7 @@ func (svc *commitService) Precheck(tenant uuid.UUID, item *PushItem) error {
 	if format := item.Metadata.Format(); svc.db.LacksFormat(format) {
 		return notFinalized(format)
 	}
-	if q := svc.catalog.cached(queueKey{tenant, item.Queue}); q != nil && svc.codec.refusesClearText(q) {
+	if q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: item.Queue}); q != nil && svc.codec.refusesClearText(q) {
 		return errPushNoKey
 	}
 	return nil

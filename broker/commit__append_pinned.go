@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 )
 
@@ -24,14 +25,14 @@ func (e *QueuesGoneError) Error() string {
 }
 
 // pinnedQueues returns the queues of the pinned messages, ready for their metadata, or a *QueuesGoneError.
-func (svc *commitService) pinnedQueues(ctx context.Context, messages []Accepted) (map[queueKey]*queue, error) {
+func (svc *commitService) pinnedQueues(ctx context.Context, messages []Accepted) (map[catalog.QueueKey]*catalog.Queue, error) {
 	type demand struct {
 		id     int64
 		format int16
 		byKey  bool
 	}
 
-	demands := map[queueKey]demand{}
+	demands := map[catalog.QueueKey]demand{}
 	for i := range messages {
 		m := &messages[i]
 		if m.QueueID == 0 {
@@ -39,12 +40,12 @@ func (svc *commitService) pinnedQueues(ctx context.Context, messages []Accepted)
 		}
 
 		// IDs rise, so only the highest one of a name can still exist.
-		key := queueKey{m.Tenant, m.Queue}
+		key := catalog.QueueKey{Tenant: m.Tenant, Name: m.Queue}
 		d := demands[key]
 		demands[key] = demand{max(d.id, m.QueueID), max(d.format, m.Metadata.Format()), d.byKey || m.ByKey}
 	}
 
-	queues := make(map[queueKey]*queue, len(demands))
+	queues := make(map[catalog.QueueKey]*catalog.Queue, len(demands))
 	for key, d := range demands {
 		q, err := svc.pinnedQueue(ctx, key, d.id, d.format, d.byKey)
 		if err != nil {
@@ -56,8 +57,8 @@ func (svc *commitService) pinnedQueues(ctx context.Context, messages []Accepted)
 	var gone []int
 	for i := range messages {
 		m := &messages[i]
-		q := queues[queueKey{m.Tenant, m.Queue}]
-		if m.QueueID != 0 && (q == nil || q.id != m.QueueID) {
+		q := queues[catalog.QueueKey{Tenant: m.Tenant, Name: m.Queue}]
+		if m.QueueID != 0 && (q == nil || q.ID != m.QueueID) {
 			gone = append(gone, i)
 		}
 	}
@@ -69,15 +70,15 @@ func (svc *commitService) pinnedQueues(ctx context.Context, messages []Accepted)
 
 // pinnedQueue returns the queue of that name, or nil if the database has none. It enables the record format if the
 // queue has the given ID. The cache can confirm the ID, which the append checks again, but cannot refute it.
-func (svc *commitService) pinnedQueue(ctx context.Context, key queueKey, id int64, format int16, byKey bool) (*queue, error) {
-	q := svc.catalog.cached(key)
-	if q != nil && q.id == id && q.takesMetadata(format, byKey) && !svc.codec.refusesClearText(q) {
+func (svc *commitService) pinnedQueue(ctx context.Context, key catalog.QueueKey, id int64, format int16, byKey bool) (*catalog.Queue, error) {
+	q := svc.catalog.Cached(key)
+	if q != nil && q.ID == id && q.TakesMetadata(format, byKey) && !svc.codec.refusesClearText(q) {
 		return q, nil
 	}
 
 	for range maxPlacings {
-		q, err := svc.catalog.refresh(ctx, key)
-		if err != nil || q == nil || q.id != id || q.takesMetadata(format, byKey) {
+		q, err := svc.catalog.Refresh(ctx, key)
+		if err != nil || q == nil || q.ID != id || q.TakesMetadata(format, byKey) {
 			return q, err
 		}
 
@@ -93,7 +94,7 @@ func (svc *commitService) pinnedQueue(ctx context.Context, key queueKey, id int6
 func (svc *commitService) resolvePinned(
 	ctx context.Context, tenant uuid.UUID, groups []*namedGroup,
 ) (ready []*pushGroup, others []*namedGroup, err error) {
-	var keys []partitionKey
+	var keys []catalog.PartitionKey
 	for _, g := range groups {
 		q := g.pushGroup.queue
 		switch {
@@ -103,14 +104,14 @@ func (svc *commitService) resolvePinned(
 			return nil, nil, errPushNoKey
 		default:
 			ready = append(ready, &g.pushGroup)
-			keys = append(keys, partitionKey{q.id, g.partition})
+			keys = append(keys, catalog.PartitionKey{QueueID: q.ID, Name: g.partition})
 		}
 	}
 	if len(ready) == 0 {
 		return nil, others, nil
 	}
 
-	partitions, err := svc.catalog.ensurePartitions(ctx, tenant, keys)
+	partitions, err := svc.catalog.EnsurePartitions(ctx, tenant, keys)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -118,7 +119,7 @@ func (svc *commitService) resolvePinned(
 	for i, g := range ready {
 		g.partition = partitions[keys[i]]
 		if g.partition == nil {
-			svc.catalog.outdated(g.queue)
+			svc.catalog.Evict(g.queue)
 			err = contract.ErrRetry
 		}
 	}

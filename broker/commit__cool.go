@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/dedup"
 )
 
@@ -48,7 +49,7 @@ func (l *lane) cool(now time.Time) {
 		}
 	}
 	if l.cooled > coolAtOnce { // a map does not shrink, and goes on to cost what it once held
-		left := make(map[*partition]struct{}, len(l.warm))
+		left := make(map[*catalog.Partition]struct{}, len(l.warm))
 		maps.Copy(left, l.warm)
 		l.warm, l.cooled = left, 0
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 )
 
@@ -29,9 +30,9 @@ func anyWantsDefault(items []PushItem) bool {
 }
 
 // cachedDefault returns a queue's default partition, or DefaultPartition if the queue is not cached.
-func (svc *commitService) cachedDefault(key queueKey) string {
-	if q := svc.catalog.cached(key); q != nil {
-		return q.options.DefaultPartition
+func (svc *commitService) cachedDefault(key catalog.QueueKey) string {
+	if q := svc.catalog.Cached(key); q != nil {
+		return q.Options.DefaultPartition
 	}
 	return contract.DefaultPartition
 }
@@ -44,7 +45,7 @@ func (svc *commitService) redirects(tenant uuid.UUID, items []PushItem) bool {
 		if !item.wantsDefault() || checked != nil && checked.Queue == item.Queue {
 			continue
 		}
-		if svc.cachedDefault(queueKey{tenant, item.Queue}) != contract.DefaultPartition {
+		if svc.cachedDefault(catalog.QueueKey{Tenant: tenant, Name: item.Queue}) != contract.DefaultPartition {
 			return true
 		}
 		checked = item
@@ -55,17 +56,17 @@ func (svc *commitService) redirects(tenant uuid.UUID, items []PushItem) bool {
 // routeDefault moves an item to its queue's default partition, if it is for that.
 func (svc *commitService) routeDefault(tenant uuid.UUID, item *PushItem) {
 	if item.wantsDefault() {
-		item.Partition = svc.cachedDefault(queueKey{tenant, item.Queue})
+		item.Partition = svc.cachedDefault(catalog.QueueKey{Tenant: tenant, Name: item.Queue})
 		item.defaulted = true
 	}
 }
 
 // failMisdirected fails the groups that went to an outdated default partition with errReroute, before that partition is
 // created. The other groups of their queues fail too, because their items may belong in one group with these.
-func failMisdirected(tenant uuid.UUID, groups []*namedGroup, queues map[queueKey]*queue) []*namedGroup {
+func failMisdirected(tenant uuid.UUID, groups []*namedGroup, queues map[catalog.QueueKey]*catalog.Queue) []*namedGroup {
 	outdated := map[string]bool{}
 	for _, g := range groups {
-		q := queues[queueKey{tenant, g.queue}]
+		q := queues[catalog.QueueKey{Tenant: tenant, Name: g.queue}]
 		if q != nil && !g.requires.defaultMetBy(q) {
 			outdated[g.queue] = true
 		}
@@ -79,6 +80,6 @@ func failMisdirected(tenant uuid.UUID, groups []*namedGroup, queues map[queueKey
 	})
 }
 
-func (r requirements) defaultMetBy(q *queue) bool {
-	return r.defaultPartition == "" || r.defaultPartition == q.options.DefaultPartition
+func (r requirements) defaultMetBy(q *catalog.Queue) bool {
+	return r.defaultPartition == "" || r.defaultPartition == q.Options.DefaultPartition
 }

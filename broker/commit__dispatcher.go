@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
 )
@@ -15,7 +16,7 @@ import (
 // Each claim ends in exactly one of ClaimAnswered, ClaimFailed and DropAbandoned.
 type flushDispatcher interface {
 	// ClaimsForAppend returns claims that share the transaction of an append of that many records.
-	ClaimsForAppend(q *queue, p *partition, records int) []flushClaim
+	ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, records int) []flushClaim
 	// ClaimsForAcks returns up to limit claims for the partitions that the acks free, and sets PassedOn in those acks.
 	ClaimsForAcks(acks []*ackJob, limit int) []flushClaim
 	// DropAbandoned ends the claims whose pop or ready set is gone, and returns the others.
@@ -28,14 +29,14 @@ type flushDispatcher interface {
 	ReleaseLost(claims []flushClaim)
 
 	// ExpectsRiders reports whether Riders may return any for the queue by the time that a flush commits.
-	ExpectsRiders(q *queue) bool
+	ExpectsRiders(q *catalog.Queue) bool
 	// Riders returns up to limit claims for a segment that is appended but not committed.
-	Riders(q *queue, p *partition, appended *tail.Entry, limit int) []flushRider
+	Riders(q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int) []flushRider
 
 	// Appended announces the committed offsets from first to newest. claimed has the IDs of the groups that have taken them already. The result adds the groups for which this broker will claim them.
-	Appended(q *queue, p *partition, first, newest int64, claimed []int64) []int64
+	Appended(q *catalog.Queue, p *catalog.Partition, first, newest int64, claimed []int64) []int64
 	// NewestOffset returns the partition's last offset according to a poll within maxAge, or -1.
-	NewestOffset(p *partition, maxAge time.Duration) int64
+	NewestOffset(p *catalog.Partition, maxAge time.Duration) int64
 }
 
 // flushClaim asks a flush to lease partitions for one pop.

@@ -66,10 +66,10 @@ func (f *flight) prepare() {
 	byPartition := make(map[int64]*part, len(f.groups))
 	var parts []*part
 	for _, g := range f.groups {
-		p := byPartition[g.partition.id]
+		p := byPartition[g.partition.ID]
 		if p == nil {
 			p = &part{partition: g.partition}
-			byPartition[g.partition.id] = p
+			byPartition[g.partition.ID] = p
 			parts = append(parts, p)
 		}
 		p.add(g)
@@ -110,7 +110,7 @@ func (f *flight) prepare() {
 func (f *flight) placeMoved() {
 	var moved []*pushGroup
 	f.groups = slices.DeleteFunc(f.groups, func(g *pushGroup) bool {
-		if g.queue.history == f.flush.History && g.partition.history == f.flush.History {
+		if g.queue.History == f.flush.History && g.partition.History == f.flush.History {
 			return false
 		}
 		commitStateOf(g.partition).fresh = false // the window that was made for the group may go
@@ -134,10 +134,10 @@ func (f *flight) assemble() {
 		p.claimed = nil
 		for i, b := range p.builders {
 			f.flush.Appends = append(f.flush.Appends, pg.Append{
-				Partition: p.partition.id, Queue: p.queue.id, Version: p.queue.version, Format: p.queue.format,
+				Partition: p.partition.ID, Queue: p.queue.ID, Version: p.queue.Version, Format: p.queue.Format,
 				Known: p.known, Count: b.Len(), Size: b.Size(), IDs: b.IDs(), Body: p.body(i),
 				Producers: p.producers.of(i), ProducersKnown: p.producers.known,
-				MaxTimestamp: b.MaxTimestamp(p.queue.format),
+				MaxTimestamp: b.MaxTimestamp(p.queue.Format),
 			})
 		}
 		if !f.apart {
@@ -175,7 +175,7 @@ func (f *flight) assemble() {
 
 // seal encrypts a part if its queue requires that. It reports false if that has failed the part's pushes.
 func (f *flight) seal(p *part) bool {
-	if !p.queue.options.EncryptionEnabled || p.seal(f.l) {
+	if !p.queue.Options.EncryptionEnabled || p.seal(f.l) {
 		return true
 	}
 	if f.solo {
@@ -246,7 +246,7 @@ func (f *flight) noteClaimed(answers []pg.Claiming) {
 		}
 	}
 	for _, p := range f.parts {
-		p.claimed = append(p.claimed, claimed[p.partition.id]...)
+		p.claimed = append(p.claimed, claimed[p.partition.ID]...)
 	}
 }
 
@@ -262,7 +262,7 @@ func (f *flight) answerAppends(answers []pg.Appending) {
 	var moved []*part
 	f.noteCompany(answers)
 	for _, p := range f.parts {
-		a := byPartition[p.partition.id]
+		a := byPartition[p.partition.ID]
 		if a == nil {
 			a = &pg.Appending{Outcome: pg.Gone}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/retryqueue"
 	"waggle/pg"
@@ -20,12 +21,12 @@ func (u *txPushes) keepSealed(ctx context.Context) error {
 		return err
 	}
 
-	unmarked := map[int64]*queue{}
+	unmarked := map[int64]*catalog.Queue{}
 	for _, p := range u.parts {
-		inherited := u.options.AlwaysSealed || slices.Contains(heirs, p.queue.id) && p.hasDecryptedRecord()
-		p.keptSealed = inherited && !p.queue.options.EncryptionEnabled
-		if p.keptSealed && !p.queue.options.EverEncrypted {
-			unmarked[p.queue.id] = p.queue
+		inherited := u.options.AlwaysSealed || slices.Contains(heirs, p.queue.ID) && p.hasDecryptedRecord()
+		p.keptSealed = inherited && !p.queue.Options.EncryptionEnabled
+		if p.keptSealed && !p.queue.Options.EverEncrypted {
+			unmarked[p.queue.ID] = p.queue
 		}
 	}
 	if len(unmarked) == 0 {
@@ -34,11 +35,11 @@ func (u *txPushes) keepSealed(ctx context.Context) error {
 
 	// Without the mark, an autoAck pop on a broker that lacks the key would skip the messages.
 	for _, q := range unmarked {
-		mark := func() error { return u.svc.db.MarkEncrypted(ctx, q.id) }
-		if err := u.svc.slots.ForQueue(ctx, q.activity, mark); err != nil {
+		mark := func() error { return u.svc.db.MarkEncrypted(ctx, q.ID) }
+		if err := u.svc.slots.ForQueue(ctx, q.Activity, mark); err != nil {
 			return err
 		}
-		u.svc.catalog.outdated(q)
+		u.svc.catalog.Evict(q)
 	}
 	return contract.ErrRetry
 }
@@ -50,13 +51,13 @@ func (u *txPushes) heirsOfEncryption(ctx context.Context) ([]int64, error) {
 	seen := map[int64]bool{}
 	for _, p := range u.parts {
 		q := p.queue
-		if q.options.EncryptionEnabled || seen[q.id] || !p.hasDecryptedRecord() {
+		if q.Options.EncryptionEnabled || seen[q.ID] || !p.hasDecryptedRecord() {
 			continue
 		}
 
-		seen[q.id] = true
-		for _, name := range append(retryqueue.Parents(q.name), q.name) {
-			origins = append(origins, pg.Origin{QueueName: pg.QueueName{Tenant: q.tenant, Name: name}, Heir: q.id})
+		seen[q.ID] = true
+		for _, name := range append(retryqueue.Parents(q.Name), q.Name) {
+			origins = append(origins, pg.Origin{QueueName: pg.QueueName{Tenant: q.Tenant, Name: name}, Heir: q.ID})
 		}
 	}
 	if len(origins) == 0 {

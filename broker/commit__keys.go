@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
@@ -59,12 +60,12 @@ type requirements struct {
 	topic bool
 }
 
-func (r requirements) metBy(q *queue) bool {
-	if r.topic && !q.options.Topic() {
+func (r requirements) metBy(q *catalog.Queue) bool {
+	if r.topic && !q.Options.Topic() {
 		return false
 	}
-	return q.format >= r.format && r.defaultMetBy(q) && (r.version == 0 || r.version == q.version) &&
-		(r.keyPartitions == 0 || q.options.Keyed() && q.options.KeyPartitions == r.keyPartitions)
+	return q.Format >= r.format && r.defaultMetBy(q) && (r.version == 0 || r.version == q.Version) &&
+		(r.keyPartitions == 0 || q.Options.Keyed() && q.Options.KeyPartitions == r.keyPartitions)
 }
 
 // add includes what a routed item needs.
@@ -92,7 +93,7 @@ func hasMetadata(items []PushItem) bool {
 // route returns a copy of the items with the partitions of keyed items filled in, and the error of each queue that cannot take them.
 func (svc *commitService) route(ctx context.Context, tenant uuid.UUID, items []PushItem) (routed []PushItem, refused map[string]error) {
 	routed, refused = slices.Clone(items), map[string]error{}
-	var q *queue
+	var q *catalog.Queue
 	for i := range routed {
 		item := &routed[i]
 		svc.routeDefault(tenant, item)
@@ -100,10 +101,10 @@ func (svc *commitService) route(ctx context.Context, tenant uuid.UUID, items []P
 			continue
 		}
 		format := item.Metadata.Format()
-		if q == nil || q.name != item.Queue || !q.takesMetadata(format, item.ByKey) {
+		if q == nil || q.Name != item.Queue || !q.TakesMetadata(format, item.ByKey) {
 			var err error
-			q, err = pg.Reloaded(ctx, svc.db, func(ctx context.Context) (*queue, error) {
-				return svc.metadataQueue(ctx, queueKey{tenant, item.Queue}, format, item.ByKey)
+			q, err = pg.Reloaded(ctx, svc.db, func(ctx context.Context) (*catalog.Queue, error) {
+				return svc.metadataQueue(ctx, catalog.QueueKey{Tenant: tenant, Name: item.Queue}, format, item.ByKey)
 			})
 			if err != nil {
 				refused[item.Queue] = err
@@ -121,16 +122,16 @@ func (item *PushItem) NeedsWire() bool {
 	return item.Metadata.Format() >= segment.WithBinary || item.ByKey && hasWireKey
 }
 
-func (item *PushItem) routeByKey(q *queue) {
+func (item *PushItem) routeByKey(q *catalog.Queue) {
 	if key, _ := item.Metadata.RawKey(); item.ByKey {
-		item.keyPartitions = q.options.KeyPartitions
+		item.keyPartitions = q.Options.KeyPartitions
 		item.Partition = strconv.Itoa(keyhash.Partition(key, item.keyPartitions))
 	}
 }
 
-func (svc *commitService) enableFormat(ctx context.Context, q *queue, format int16, byKey bool) error {
+func (svc *commitService) enableFormat(ctx context.Context, q *catalog.Queue, format int16, byKey bool) error {
 	markers := options.Markers(byKey)
-	err := svc.slots.ForQueue(ctx, q.activity, func() error { return svc.db.EnableFormat(ctx, q.id, format, markers) })
+	err := svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.db.EnableFormat(ctx, q.ID, format, markers) })
 	if errors.Is(err, pg.ErrNotFinalized) {
 		return notFinalized(format)
 	}
@@ -138,33 +139,33 @@ func (svc *commitService) enableFormat(ctx context.Context, q *queue, format int
 }
 
 // metadataQueue finds or creates the queue and prepares it for its first message with metadata, or its first keyed one.
-func (svc *commitService) metadataQueue(ctx context.Context, key queueKey, format int16, byKey bool) (*queue, error) {
-	if q := svc.catalog.cached(key); q != nil && q.takesMetadata(format, byKey) {
+func (svc *commitService) metadataQueue(ctx context.Context, key catalog.QueueKey, format int16, byKey bool) (*catalog.Queue, error) {
+	if q := svc.catalog.Cached(key); q != nil && q.TakesMetadata(format, byKey) {
 		return q, nil
 	}
-	if !contract.ValidName(key.name) {
+	if !contract.ValidName(key.Name) {
 		return nil, errPushName
 	}
 	var enabled int64
 	for range maxPlacings {
-		queues, err := svc.catalog.ensure(ctx, []queueKey{key})
+		queues, err := svc.catalog.Ensure(ctx, []catalog.QueueKey{key})
 		q := queues[key]
 		switch {
 		case err != nil:
 			return nil, err
 		case q == nil:
 			continue
-		case q.takesMetadata(format, byKey):
+		case q.TakesMetadata(format, byKey):
 			return q, nil
 		}
 		if err := svc.enableFormat(ctx, q, format, byKey); err != nil {
 			return nil, err
 		}
-		if enabled == q.id && q.format < format {
+		if enabled == q.ID && q.Format < format {
 			return nil, errDowngrading
 		}
-		enabled = q.id
-		svc.catalog.invalidate(key)
+		enabled = q.ID
+		svc.catalog.Invalidate(key)
 	}
 	return nil, contract.ErrContention
 }

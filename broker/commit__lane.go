@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/internal/lib/chans"
@@ -45,9 +46,9 @@ type lane struct {
 	claims  []flushClaim
 	acks    []*ackJob
 	stopped bool
-	news    []news                  // of appends that others made, oldest first
-	warm    map[*partition]struct{} // those with a window
-	cooled  int                     // taken out of warm since it was made
+	news    []news                          // of appends that others made, oldest first
+	warm    map[*catalog.Partition]struct{} // those with a window
+	cooled  int                             // taken out of warm since it was made
 	signal  chan struct{}
 
 	resets atomic.Int64 // calls of forget
@@ -68,7 +69,7 @@ type lane struct {
 
 func newLane(svc *commitService, budget int) *lane {
 	return &lane{
-		svc: svc, budget: budget, signal: make(chan struct{}, 1), warm: map[*partition]struct{}{},
+		svc: svc, budget: budget, signal: make(chan struct{}, 1), warm: map[*catalog.Partition]struct{}{},
 	}
 }
 
@@ -113,7 +114,7 @@ func (l *lane) againAndUnlock(groups []*pushGroup) {
 
 // land ends a time aside: these groups come first, then those that waited meanwhile. A window that was made
 // meanwhile comes with them.
-func (l *lane) land(p *partition, groups []*pushGroup, made *dedup.Window) {
+func (l *lane) land(p *catalog.Partition, groups []*pushGroup, made *dedup.Window) {
 	state := commitStateOf(p)
 	l.mu.Lock()
 	if made != nil {
@@ -214,7 +215,7 @@ func (l *lane) run() {
 
 // news are segments that a bundle found or made behind what the window of a partition knows.
 type news struct {
-	partition *partition
+	partition *catalog.Partition
 	epoch     int64 // of the window that the bundle was compared with
 	segments  []dedup.Segment
 }
@@ -291,7 +292,7 @@ func (l *lane) take() (f *flight, stopped bool) {
 }
 
 // setAside takes the partition out of the lane; its groups wait until land. Only the lane's goroutine calls it.
-func (l *lane) setAside(p *partition) {
+func (l *lane) setAside(p *catalog.Partition) {
 	l.mu.Lock()
 	commitStateOf(p).aside = true
 	l.mu.Unlock()
@@ -389,7 +390,7 @@ func (l *lane) trim() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.bytes.Load() > int64(l.budget)*9/10 {
-		var oldest *partition
+		var oldest *catalog.Partition
 		seen := 0
 		for p := range l.warm {
 			if commitStateOf(p).aside || commitStateOf(p).fresh {
@@ -413,7 +414,7 @@ func (l *lane) trim() {
 }
 
 // setWindow gives the partition a window, or takes it away, and keeps the account. It is called with mu held.
-func (l *lane) setWindow(p *partition, w *dedup.Window) {
+func (l *lane) setWindow(p *catalog.Partition, w *dedup.Window) {
 	state := commitStateOf(p)
 	if state.window != nil {
 		l.bytes.Add(-int64(state.window.Bytes()))
@@ -426,7 +427,7 @@ func (l *lane) setWindow(p *partition, w *dedup.Window) {
 }
 
 // windowOf is what the lane remembers of the partition, nil for nothing. Only who owns the partition calls it.
-func (l *lane) windowOf(p *partition) *dedup.Window {
+func (l *lane) windowOf(p *catalog.Partition) *dedup.Window {
 	state := commitStateOf(p)
 	if state.window == nil || state.window.Epoch != l.epoch() {
 		return nil

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
@@ -55,7 +56,7 @@ func (p *part) needs(l *lane) *lookup {
 	if !p.dedups() || !p.hasIDs() {
 		return nil
 	}
-	w, window := l.windowOf(p.partition), p.queue.options.DedupWindow()
+	w, window := l.windowOf(p.partition), p.queue.Options.DedupWindow()
 	switch {
 	case w == nil || w.Kept < window:
 		for _, g := range p.groups { // what they know was found with another window
@@ -76,7 +77,7 @@ func (p *part) needs(l *lane) *lookup {
 				continue
 			}
 			low, high := w.Candidates(r.hash, g.probed)
-			derived := r.derived != nil && r.derived.Partition == p.partition.id && !r.derivedAsked
+			derived := r.derived != nil && r.derived.Partition == p.partition.ID && !r.derivedAsked
 			if low > high && !derived {
 				continue
 			}
@@ -98,7 +99,7 @@ func (p *part) needs(l *lane) *lookup {
 }
 
 // nearHead reports whether recent polls have shown that the partition ends at or shortly after the offset.
-func (l *lane) nearHead(p *partition, head int64) bool {
+func (l *lane) nearHead(p *catalog.Partition, head int64) bool {
 	newest := l.svc.dispatcher.NewestOffset(p, l.svc.timing.CatchUpAfter)
 	return newest >= max(head-1, 0) && newest < head+fewMissed
 }
@@ -162,7 +163,7 @@ func (at *loading) take(page []pg.Hydrated, limit int) *dedup.Window {
 	if len(page) > 0 {
 		at.below = page[len(page)-1].Base
 	}
-	w := at.loader.AddPage(page, limit, at.need.part.queue.options.DedupWindow())
+	w := at.loader.AddPage(page, limit, at.need.part.queue.Options.DedupWindow())
 	if w != nil {
 		w.Epoch, w.Used = at.need.epoch, at.began
 	}
@@ -210,7 +211,7 @@ func (l *lane) readPages(ctx context.Context, chunk []*loading, limit int) ([][]
 	ids, below := make([]int64, len(chunk)), make([]int64, len(chunk))
 	byPartition := make(map[int64]int, len(chunk))
 	for i, at := range chunk {
-		ids[i], below[i] = at.need.part.partition.id, at.below
+		ids[i], below[i] = at.need.part.partition.ID, at.below
 		byPartition[ids[i]] = i
 	}
 	rows, err := l.svc.db.Hydrate(ctx, ids, below, limit)
@@ -282,7 +283,7 @@ func (l *lane) followFar(ctx context.Context, p *part) (near bool, err error) {
 	before := w.Bytes()
 	defer func() { l.bytes.Add(int64(w.Bytes() - before)) }()
 	for {
-		page, err := l.svc.db.IDsAfter(ctx, p.partition.id, w.Head-1, nextPage)
+		page, err := l.svc.db.IDsAfter(ctx, p.partition.ID, w.Head-1, nextPage)
 		if err != nil {
 			return false, err
 		}
@@ -338,9 +339,9 @@ const fewIDs = 4
 func (l *lane) findEach(ctx context.Context, p *part, low, high int64, asked []idQuery) error {
 	queries := make([]pg.IDQuery, len(asked))
 	for i, q := range asked {
-		queries[i] = pg.IDQuery{Partition: p.partition.id, Low: low, High: high, Hash: q.record.hash[:]}
+		queries[i] = pg.IDQuery{Partition: p.partition.ID, Low: low, High: high, Hash: q.record.hash[:]}
 	}
-	found, err := l.svc.db.FindIDs(ctx, queries, p.queue.options.DedupWindow())
+	found, err := l.svc.db.FindIDs(ctx, queries, p.queue.Options.DedupWindow())
 	for _, f := range found {
 		asked[f.Query].group.found(asked[f.Query].record, dedup.Place{Offset: f.Offset, Micros: f.CreatedAt.UnixMicro()})
 	}
@@ -354,7 +355,7 @@ func (l *lane) findAll(ctx context.Context, p *part, low, high int64, asked []id
 	}
 	oldest := p.oldest(l)
 	for after := low - 1; after < high; {
-		page, err := l.svc.db.IDsAfter(ctx, p.partition.id, after, nextPage)
+		page, err := l.svc.db.IDsAfter(ctx, p.partition.ID, after, nextPage)
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
@@ -66,7 +67,7 @@ func TestLanesHearOnlyWhatFollowsOnWhatTheyKnow(t *testing.T) {
 	tb := newWriters(t, 1)
 	b := tb.services[0]
 	check := tb.checked(b, "q", "p")
-	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{contract.DefaultTenant, "q"}).id, "p"})
+	p := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}).ID, Name: "p"})
 	one := make([]byte, segment.HashSize)
 	one[0] = 1
 	for name, n := range map[string]news{
@@ -227,8 +228,8 @@ func TestASlowReadPutsTheClockBackNotAhead(t *testing.T) {
 	proxy := pgtest.NewProxy(t, tb.database.URL)
 	b := tb.addAt(proxy.URL())
 	tb.push(b, "q", "p", 0, 1)
-	q := b.catalog.cached(queueKey{contract.DefaultTenant, "q"})
-	p := &part{partition: b.catalog.cachedPartition(partitionKey{q.id, "p"}), queue: q}
+	q := b.catalog.Cached(catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"})
+	p := &part{partition: b.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: "p"}), queue: q}
 	proxy.Delay(100 * time.Millisecond)
 	pages, err := b.lanes[0].readPages(t.Context(), []*loading{{need: &lookup{part: p}, below: math.MaxInt64}}, firstPage)
 	require.NoError(t, err)

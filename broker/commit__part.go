@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
@@ -19,8 +20,8 @@ import (
 
 // part is everything that a flight appends to one partition.
 type part struct {
-	queue     *queue
-	partition *partition
+	queue     *catalog.Queue
+	partition *catalog.Partition
 	groups    []*pushGroup
 	builders  []*segment.Builder
 	bodies    [][]byte // of the builders, where the queue is encrypted
@@ -48,17 +49,17 @@ type duplicate struct {
 }
 
 func (p *part) add(g *pushGroup) {
-	if p.queue == nil || g.queue.version > p.queue.version {
+	if p.queue == nil || g.queue.Version > p.queue.Version {
 		p.queue = g.queue
 	}
 	p.groups = append(p.groups, g)
 }
 
-func (p *part) dedups() bool { return p.queue.options.DedupWindowSeconds > 0 }
+func (p *part) dedups() bool { return p.queue.Options.DedupWindowSeconds > 0 }
 
 // oldest is the created time from which on a record counts as a duplicate.
 func (p *part) oldest(l *lane) int64 {
-	return l.svc.clock.Micros() - p.queue.options.DedupWindow().Microseconds()
+	return l.svc.clock.Micros() - p.queue.Options.DedupWindow().Microseconds()
 }
 
 // build fills the part's segments with the records that are not known to be duplicates; false when none is left. Nobody
@@ -143,10 +144,10 @@ func (p *part) pack(bytes int) {
 
 // body is the stored form of the i-th segment.
 func (p *part) body(i int) []byte {
-	if p.queue.options.EncryptionEnabled {
+	if p.queue.Options.EncryptionEnabled {
 		return p.bodies[i]
 	}
-	return commitStateOf(p.partition).packer.Body(p.builders[i], p.queue.format)
+	return commitStateOf(p.partition).packer.Body(p.builders[i], p.queue.Format)
 }
 
 // stands tells whether the record is stored already, and its id: only from commits that are known. A recorded
@@ -165,11 +166,11 @@ func (p *part) stands(l *lane, w *dedup.Window, g *pushGroup, r *pushRecord, old
 	if at.Micros < max(oldest, g.dedupSince) {
 		return id, false
 	}
-	if l.svc.clock.Outlived(p.partition.id, p.queue.options.DedupWindow(), at, max(w.Head, at.Offset+1)) {
+	if l.svc.clock.Outlived(p.partition.ID, p.queue.Options.DedupWindow(), at, max(w.Head, at.Offset+1)) {
 		return id, false
 	}
 	// A place that has no id gets the zero id, as the contract has it for an original that cannot be read back.
-	id, _ = wireid.Message(time.UnixMicro(at.Micros), at.Offset, p.partition.id)
+	id, _ = wireid.Message(time.UnixMicro(at.Micros), at.Offset, p.partition.ID)
 	return id, true
 }
 
@@ -185,16 +186,16 @@ func (p *part) stored(l *lane, a *pg.Appending, history pg.History) {
 func (p *part) publish(svc *commitService, a *pg.Appending, history pg.History) {
 	offset, base := a.Base, a.Base
 	for _, s := range p.builders {
-		svc.tail.Add(p.queue.id, p.partition.id, base, a.CreatedAt, s.Segment(), s.IDs(), history)
+		svc.tail.Add(p.queue.ID, p.partition.ID, base, a.CreatedAt, s.Segment(), s.IDs(), history)
 		base += int64(s.Len())
 	}
 	if p.dedups() {
 		// This starts the deduplication window of records that have inherited an append time in the future.
 		last := dedup.Place{Offset: base - 1, Micros: a.CreatedAt.UnixMicro()}
-		svc.clock.Outlived(p.partition.id, p.queue.options.DedupWindow(), last, base)
+		svc.clock.Outlived(p.partition.ID, p.queue.Options.DedupWindow(), last, base)
 	}
 	for _, r := range p.records {
-		id, err := wireid.Message(a.CreatedAt, offset, p.partition.id)
+		id, err := wireid.Message(a.CreatedAt, offset, p.partition.ID)
 		if err != nil {
 			svc.log.Error("stored a message whose place has no id", zap.String("code", "WG0411"), zap.Error(err))
 		}
@@ -204,7 +205,7 @@ func (p *part) publish(svc *commitService, a *pg.Appending, history pg.History) 
 	for _, r := range p.tied {
 		r.duplicate(r.leader.result.MessageID)
 	}
-	wake := contract.PushWake{Tenant: p.queue.tenant, Queue: p.queue.name, Partition: p.partition.name}
+	wake := contract.PushWake{Tenant: p.queue.Tenant, Queue: p.queue.Name, Partition: p.partition.Name}
 	wake.Trace = p.tracePushes(svc.spans, a.Base)
 	wake.Claimed = svc.dispatcher.Appended(p.queue, p.partition, a.Base, base-1, p.claimed)
 	svc.sendPushWake(wake)
@@ -227,9 +228,9 @@ func (l *lane) confirm(parts []*part) {
 	defer cancel()
 	ids := make([]int64, len(parts))
 	for i, p := range parts {
-		ids[i] = p.queue.id
+		ids[i] = p.queue.ID
 	}
-	versions, err := l.svc.catalog.storedVersions(pg.InHistory(ctx, parts[0].queue.history), ids)
+	versions, err := l.svc.catalog.StoredVersions(pg.InHistory(ctx, parts[0].queue.History), ids)
 	if errors.Is(err, pg.ErrHistoryChanged) {
 		versions, err = nil, nil // as if the queues were gone
 	}
@@ -238,13 +239,13 @@ func (l *lane) confirm(parts []*part) {
 	}
 	var moved []*part
 	for _, p := range parts {
-		version, there := versions[p.queue.id]
+		version, there := versions[p.queue.ID]
 		switch {
 		case err != nil:
 			for _, g := range p.groups {
 				g.fail(err)
 			}
-		case version != p.queue.version:
+		case version != p.queue.Version:
 			p.gone = !there
 			moved = append(moved, p)
 			continue
@@ -292,9 +293,9 @@ func (l *lane) resolveAgain(parts []*part) {
 	defer cancel()
 	for _, p := range parts {
 		if p.gone {
-			l.svc.catalog.dropPartition(p.partition)
+			l.svc.catalog.EvictPartition(p.partition)
 		}
-		l.svc.catalog.outdated(p.queue)
+		l.svc.catalog.Evict(p.queue)
 		groups := append([]*pushGroup(nil), p.groups...)
 		l.mu.Lock()
 		groups = append(groups, commitStateOf(p.partition).waiting...)
@@ -304,7 +305,7 @@ func (l *lane) resolveAgain(parts []*part) {
 		}
 		l.mu.Unlock()
 		for _, g := range groups {
-			l.svc.placeAgain(ctx, g, p.partition.name)
+			l.svc.placeAgain(ctx, g, p.partition.Name)
 		}
 		l.land(p.partition, nil, nil)
 	}
@@ -327,29 +328,29 @@ func (svc *commitService) placeAllAgain(ctx context.Context, groups []*pushGroup
 	byTenant := map[uuid.UUID][]*pushGroup{}
 	for _, g := range groups {
 		if g.createsQueue() {
-			byTenant[g.queue.tenant] = append(byTenant[g.queue.tenant], g)
+			byTenant[g.queue.Tenant] = append(byTenant[g.queue.Tenant], g)
 		}
 	}
 	for tenant, theirs := range byTenant {
-		keys := make([]queueKey, len(theirs))
+		keys := make([]catalog.QueueKey, len(theirs))
 		for i, g := range theirs {
-			keys[i] = g.queue.queueKey
+			keys[i] = g.queue.QueueKey
 		}
 		ctx := pg.OneHistory(ctx)
-		queues, err := svc.catalog.ensure(ctx, keys)
+		queues, err := svc.catalog.Ensure(ctx, keys)
 		if err != nil {
 			continue
 		}
-		names := map[partitionKey]struct{}{}
+		names := map[catalog.PartitionKey]struct{}{}
 		for _, g := range theirs {
-			if q := queues[g.queue.queueKey]; q != nil {
-				names[partitionKey{q.id, g.partition.name}] = struct{}{}
+			if q := queues[g.queue.QueueKey]; q != nil {
+				names[catalog.PartitionKey{QueueID: q.ID, Name: g.partition.Name}] = struct{}{}
 			}
 		}
-		_, _ = svc.catalog.ensurePartitions(ctx, tenant, slices.Collect(maps.Keys(names)))
+		_, _ = svc.catalog.EnsurePartitions(ctx, tenant, slices.Collect(maps.Keys(names)))
 	}
 	for _, g := range groups {
-		svc.placeAgain(ctx, g, g.partition.name)
+		svc.placeAgain(ctx, g, g.partition.Name)
 	}
 }
 
@@ -364,19 +365,19 @@ func (svc *commitService) placeAgain(ctx context.Context, g *pushGroup, name str
 	}
 	g.forgetLooks()
 	if g.placed++; g.placed > maxPlacings {
-		svc.log.Error("push failed: its queue keeps changing", zap.String("code", "WG0413"), zap.String("queue", g.queue.name))
+		svc.log.Error("push failed: its queue keeps changing", zap.String("code", "WG0413"), zap.String("queue", g.queue.Name))
 		g.fail(contract.ErrContention)
 		return
 	}
 	err := svc.db.Reloading(ctx, func(ctx context.Context) error {
-		queues, err := svc.catalog.ensure(ctx, []queueKey{g.queue.queueKey})
-		if err != nil || queues[g.queue.queueKey] == nil {
+		queues, err := svc.catalog.Ensure(ctx, []catalog.QueueKey{g.queue.QueueKey})
+		if err != nil || queues[g.queue.QueueKey] == nil {
 			return err
 		}
 
-		g.queue = queues[g.queue.queueKey]
-		partitions, err := svc.catalog.ensurePartitions(ctx, g.queue.tenant, []partitionKey{{g.queue.id, name}})
-		g.partition = partitions[partitionKey{g.queue.id, name}]
+		g.queue = queues[g.queue.QueueKey]
+		partitions, err := svc.catalog.EnsurePartitions(ctx, g.queue.Tenant, []catalog.PartitionKey{{QueueID: g.queue.ID, Name: name}})
+		g.partition = partitions[catalog.PartitionKey{QueueID: g.queue.ID, Name: name}]
 		return err
 	})
 	switch {
@@ -384,7 +385,7 @@ func (svc *commitService) placeAgain(ctx context.Context, g *pushGroup, name str
 		svc.log.Error("push failed: its queue was not resolved", zap.String("code", "WG0414"), zap.Error(err))
 		g.fail(err)
 	case g.partition == nil:
-		svc.catalog.outdated(g.queue)
+		svc.catalog.Evict(g.queue)
 		svc.placeAgain(ctx, g, name)
 	case svc.codec.refusesClearText(g.queue):
 		g.fail(errPushNoKey)
@@ -398,12 +399,12 @@ func (svc *commitService) placeAgain(ctx context.Context, g *pushGroup, name str
 func (p *part) seal(l *lane) bool {
 	p.bodies = p.bodies[:0]
 	for _, b := range p.builders {
-		body, err := commitStateOf(p.partition).packer.Sealed(b, l.svc.keys.Segment(p.queue.id, p.partition.id))
+		body, err := commitStateOf(p.partition).packer.Sealed(b, l.svc.keys.Segment(p.queue.ID, p.partition.ID))
 		if err != nil {
 			cause := errPushNoKey
 			if !l.svc.codec.refusesClearText(p.queue) {
 				cause = contract.CauseOf(err)
-				l.svc.log.Error("push failed: not encrypted", zap.String("code", "WG0035"), zap.String("queue", p.queue.name), zap.Error(err))
+				l.svc.log.Error("push failed: not encrypted", zap.String("code", "WG0035"), zap.String("queue", p.queue.Name), zap.Error(err))
 			}
 			for _, g := range p.groups {
 				g.fail(cause)

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 )
@@ -26,7 +27,7 @@ type partitionState struct {
 	skipped time.Time
 }
 
-func commitStateOf(p *partition) *partitionState {
+func commitStateOf(p *catalog.Partition) *partitionState {
 	if state, ok := p.CommitState.Load().(*partitionState); ok {
 		return state
 	}
@@ -35,10 +36,12 @@ func commitStateOf(p *partition) *partitionState {
 }
 
 // laneOf returns the lane through which all appends and acks of the partition go.
-func (svc *commitService) laneOf(p *partition) *lane { return svc.lanes[p.id%int64(len(svc.lanes))] }
+func (svc *commitService) laneOf(p *catalog.Partition) *lane {
+	return svc.lanes[p.ID%int64(len(svc.lanes))]
+}
 
 // Suspended counts the batches that wait while the partition is suspended.
-func (svc *commitService) Suspended(p *partition) int {
+func (svc *commitService) Suspended(p *catalog.Partition) int {
 	l := svc.laneOf(p)
 	l.mu.Lock()
 	defer l.mu.Unlock()

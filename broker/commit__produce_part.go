@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
@@ -14,9 +15,9 @@ import (
 // recordBatches are Kafka record batches for one partition.
 type recordBatches struct {
 	// Queue must have its Kafka mark.
-	Queue *queue
+	Queue *catalog.Queue
 	// Partition belongs to Queue.
-	Partition *partition
+	Partition *catalog.Partition
 	// Format is the lowest record format that holds the records.
 	Format int16
 	// State has found the batches to be new. It is nil if none is idempotent.
@@ -49,24 +50,24 @@ func (svc *commitService) AppendBatches(batches recordBatches) ([]int64, error) 
 	if g.cause.Reason != "" {
 		return nil, g.cause
 	}
-	batches.Queue.activity.CountPush(produced.records)
+	batches.Queue.Activity.CountPush(produced.records)
 	return produced.offsets, nil
 }
 
 // Compress packs a large segment of an unencrypted queue on the caller's goroutine, which saves its lane the time.
-func (svc *commitService) Compress(q *queue, p *partition, records *segment.Builder) {
+func (svc *commitService) Compress(q *catalog.Queue, p *catalog.Partition, records *segment.Builder) {
 	if records.Size() >= packedAhead {
-		commitStateOf(p).packer.Pack(records, q.format)
+		commitStateOf(p).packer.Pack(records, q.Format)
 	}
 }
 
 // Encode returns the stored form of a segment, which is encrypted if sealed is set or the queue requires it.
-func (svc *commitService) Encode(q *queue, p *partition, records *segment.Builder, sealed bool) ([]byte, error) {
+func (svc *commitService) Encode(q *catalog.Queue, p *catalog.Partition, records *segment.Builder, sealed bool) ([]byte, error) {
 	packer := &commitStateOf(p).packer
-	if q.options.EncryptionEnabled || sealed {
-		return packer.Sealed(records, svc.keys.Segment(q.id, p.id))
+	if q.Options.EncryptionEnabled || sealed {
+		return packer.Sealed(records, svc.keys.Segment(q.ID, p.ID))
 	}
-	return packer.Body(records, q.format), nil
+	return packer.Body(records, q.Format), nil
 }
 
 // producedGroup is the content of a pushGroup that comes from Produce. Its records need no IDs or results of their
@@ -289,11 +290,11 @@ func (p *part) conflicted() []*pushGroup {
 }
 
 // Announce wakes the peers and counts records that the caller has appended, after EncodeProduce.
-func (svc *commitService) Announce(key queueKey, partition string, records int) {
-	svc.sendPushWake(contract.PushWake{Tenant: key.tenant, Queue: key.name, Partition: partition})
+func (svc *commitService) Announce(key catalog.QueueKey, partition string, records int) {
+	svc.sendPushWake(contract.PushWake{Tenant: key.Tenant, Queue: key.Name, Partition: partition})
 	svc.CountRecords(Queued, records)
-	if q := svc.catalog.cached(key); q != nil {
-		q.activity.CountPush(records)
+	if q := svc.catalog.Cached(key); q != nil {
+		q.Activity.CountPush(records)
 	}
 }
 

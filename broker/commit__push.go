@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
@@ -23,8 +24,8 @@ import (
 // pushGroup is what one request appends to one partition: the unit of commit. It belongs to the request until it is
 // given to a lane, then to whoever processes it, and comes back with done.
 type pushGroup struct {
-	queue     *queue
-	partition *partition
+	queue     *catalog.Queue
+	partition *catalog.Partition
 	records   []*pushRecord
 	bytes     int
 	tries     int
@@ -56,7 +57,7 @@ type pushGroup struct {
 }
 
 // Target returns the queue and the partition to which the batch will be appended.
-func (g *pushGroup) Target() (*queue, *partition) { return g.queue, g.partition }
+func (g *pushGroup) Target() (*catalog.Queue, *catalog.Partition) { return g.queue, g.partition }
 
 // pushRecord is one message on its way into the log. Followers are further items with the same transaction id.
 type pushRecord struct {
@@ -162,7 +163,7 @@ func (svc *commitService) store(ctx context.Context, tenant uuid.UUID, groups []
 	pending.Wait()
 	for _, g := range ready {
 		if g.cause.Reason != fault.QueueFull && g.cause != errReroute {
-			g.queue.activity.CountPush(len(g.records))
+			g.queue.Activity.CountPush(len(g.records))
 		}
 	}
 }
@@ -183,7 +184,7 @@ const packedAhead = 16 << 10
 
 // packAhead compresses a large group before it goes to its lane, which does one thing at a time for all its partitions.
 func (g *pushGroup) packAhead() {
-	if g.bytes < packedAhead || g.bytes > segment.MaxBytes || len(g.records) > segment.MaxRecords || g.queue.options.EncryptionEnabled {
+	if g.bytes < packedAhead || g.bytes > segment.MaxBytes || len(g.records) > segment.MaxRecords || g.queue.Options.EncryptionEnabled {
 		return
 	}
 	if g.joined != nil {
@@ -199,7 +200,7 @@ func (g *pushGroup) packAhead() {
 			r.encoded = g.ahead.Encoded(i) // the copy that stays
 		}
 	}
-	commitStateOf(g.partition).packer.Pack(g.ahead, g.queue.format)
+	commitStateOf(g.partition).packer.Pack(g.ahead, g.queue.Format)
 }
 
 type namedGroup struct {
@@ -342,8 +343,8 @@ func (svc *commitService) resolveGroups(ctx context.Context, tenant uuid.UUID, g
 	}
 	groups = svc.failUnstorable(groups)
 	for _, g := range groups {
-		if q := svc.catalog.cached(queueKey{tenant, g.queue}); q != nil && svc.codec.refusesClearText(q) {
-			svc.catalog.outdated(q) // another broker may have switched it off; no flush would tell, as none is sent
+		if q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: g.queue}); q != nil && svc.codec.refusesClearText(q) {
+			svc.catalog.Evict(q) // another broker may have switched it off; no flush would tell, as none is sent
 		}
 	}
 
@@ -382,16 +383,16 @@ func (svc *commitService) resolveGroups(ctx context.Context, tenant uuid.UUID, g
 // why some of those may have no place.
 func (svc *commitService) findPlaces(ctx context.Context, tenant uuid.UUID, groups []*namedGroup,
 ) (left []*namedGroup, cause fault.Cause, err error) {
-	keys := make([]queueKey, len(groups))
+	keys := make([]catalog.QueueKey, len(groups))
 	for i, g := range groups {
 		g.pushGroup.queue, g.pushGroup.partition = nil, nil
-		keys[i] = queueKey{tenant, g.queue}
+		keys[i] = catalog.QueueKey{Tenant: tenant, Name: g.queue}
 	}
 
 	cause = contract.ErrContention
 	// A queue that vanishes between the two steps is made once more.
 	for range maxPlacings {
-		queues, err := svc.catalog.ensure(ctx, keys)
+		queues, err := svc.catalog.Ensure(ctx, keys)
 		if err != nil && !errors.Is(err, contract.ErrLimit) {
 			if !pg.HistoryEnded(err) { // otherwise the push looks again
 				svc.log.Error("queues of a push not resolved", zap.String("code", "WG0402"), zap.Error(err))
@@ -399,14 +400,14 @@ func (svc *commitService) findPlaces(ctx context.Context, tenant uuid.UUID, grou
 			return groups, cause, err
 		}
 		groups = failMisdirected(tenant, groups, queues)
-		names := make([]partitionKey, 0, len(groups))
+		names := make([]catalog.PartitionKey, 0, len(groups))
 		for _, g := range groups {
-			if q := queues[queueKey{tenant, g.queue}]; q != nil {
+			if q := queues[catalog.QueueKey{Tenant: tenant, Name: g.queue}]; q != nil {
 				g.pushGroup.queue = q
-				names = append(names, partitionKey{q.id, g.partition})
+				names = append(names, catalog.PartitionKey{QueueID: q.ID, Name: g.partition})
 			}
 		}
-		partitions, err2 := svc.catalog.ensurePartitions(ctx, tenant, names)
+		partitions, err2 := svc.catalog.EnsurePartitions(ctx, tenant, names)
 		if err2 != nil && !errors.Is(err2, contract.ErrLimit) {
 			if !pg.HistoryEnded(err2) {
 				svc.log.Error("partitions of a push not resolved", zap.String("code", "WG0403"), zap.Error(err2))
@@ -419,10 +420,10 @@ func (svc *commitService) findPlaces(ctx context.Context, tenant uuid.UUID, grou
 				complete = false
 				continue
 			}
-			g.pushGroup.partition = partitions[partitionKey{g.pushGroup.queue.id, g.partition}]
+			g.pushGroup.partition = partitions[catalog.PartitionKey{QueueID: g.pushGroup.queue.ID, Name: g.partition}]
 			if g.pushGroup.partition == nil && err2 == nil {
 				complete = false
-				svc.catalog.outdated(g.pushGroup.queue)
+				svc.catalog.Evict(g.pushGroup.queue)
 			}
 		}
 		if limited := errors.Join(err, err2); limited != nil {
@@ -456,11 +457,11 @@ func (svc *commitService) failUnstorable(groups []*namedGroup) []*namedGroup {
 func (svc *commitService) resolveCached(tenant uuid.UUID, groups []*namedGroup) []*pushGroup {
 	ready := make([]*pushGroup, len(groups))
 	for i, g := range groups {
-		q := svc.catalog.cached(queueKey{tenant, g.queue})
+		q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: g.queue})
 		if q == nil || svc.codec.refusesClearText(q) {
 			return nil
 		}
-		p := svc.catalog.cachedPartition(partitionKey{q.id, g.partition})
+		p := svc.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: g.partition})
 		if p == nil {
 			return nil
 		}

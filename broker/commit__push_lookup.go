@@ -130,7 +130,7 @@ func knownHeads(lookups []*IDLookup) []pg.KnownHead {
 	var heads []pg.KnownHead
 	for _, l := range lookups {
 		for _, g := range l.groups {
-			head := pg.KnownHead{Queue: g.queue.id, Partition: g.partition.id, Offset: -1}
+			head := pg.KnownHead{Queue: g.queue.ID, Partition: g.partition.ID, Offset: -1}
 			if g.hasIDs() {
 				head.Offset = g.check.known
 			}
@@ -155,7 +155,7 @@ func (svc *commitService) completeLookups(tx *pg.BundleTx, lookups []*IDLookup, 
 				err = ErrLookupOutdated
 				continue
 			}
-			l.compare(svc.laneOf(g.partition), g, news[i].Segments, firstUncommitted(tx, g.partition.id))
+			l.compare(svc.laneOf(g.partition), g, news[i].Segments, firstUncommitted(tx, g.partition.ID))
 		}
 		news = news[len(l.groups):]
 	}
@@ -164,14 +164,14 @@ func (svc *commitService) completeLookups(tx *pg.BundleTx, lookups []*IDLookup, 
 
 // confirmCatalog reports whether the group's cached queue and partition are current, and evicts them otherwise.
 func (svc *commitService) confirmCatalog(g *pushGroup, news *pg.LogNews) bool {
-	if news.Exists && news.QueueVersion == g.queue.version {
+	if news.Exists && news.QueueVersion == g.queue.Version {
 		return true
 	}
 
 	if !news.Exists {
-		svc.catalog.dropPartition(g.partition)
+		svc.catalog.EvictPartition(g.partition)
 	}
-	svc.catalog.outdated(g.queue)
+	svc.catalog.Evict(g.queue)
 	return false
 }
 
@@ -213,7 +213,7 @@ func (l *IDLookup) compare(owner *lane, g *pushGroup, segments []pg.Segment, unc
 			if record == nil {
 				continue
 			}
-			id, _ := wireid.Message(s.CreatedAt, s.Base+int64(k), g.partition.id) // zero if out of range, as in a push
+			id, _ := wireid.Message(s.CreatedAt, s.Base+int64(k), g.partition.ID) // zero if out of range, as in a push
 			l.note(l.originals, record, Original{Found: true, Uncommitted: s.Base >= uncommitted, MessageID: id})
 		}
 	}

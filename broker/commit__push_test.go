@@ -119,7 +119,7 @@ func TestPushesThatWaitedThroughAFailoverArePlacedTogether(t *testing.T) {
 	for _, g := range groups {
 		g.done = pending.Done
 	}
-	b.catalog.forget()
+	b.catalog.Reset()
 	var looks atomic.Int64
 	proxy.CutOn(pgtest.BeforeServer, func(sql string) bool {
 		if strings.Contains(sql, "-- FindPartitions") {

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
@@ -35,7 +36,7 @@ type commitConfig struct {
 	// Spans is nil without tracing.
 	Spans *process.Spans
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
@@ -72,7 +73,7 @@ type commitService struct {
 	clock          *process.Clock
 	activities     *process.Activities
 	spans          *process.Spans
-	catalog        *catalog
+	catalog        *catalog.Catalog
 	tail           *tail.Cache
 	codec          *codecService
 	dispatcher     flushDispatcher

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 	"waggle/broker/segment"
@@ -99,17 +100,19 @@ type noConsumers struct {
 	newest int64
 }
 
-func (noConsumers) ClaimsForAppend(*queue, *partition, int) []flushClaim { return nil }
+func (noConsumers) ClaimsForAppend(*catalog.Queue, *catalog.Partition, int) []flushClaim { return nil }
 
 func (noConsumers) ClaimsForAcks([]*ackJob, int) []flushClaim { return nil }
 
 func (noConsumers) DropAbandoned([]flushClaim) []flushClaim { return nil }
 
-func (noConsumers) ExpectsRiders(*queue) bool { return false }
+func (noConsumers) ExpectsRiders(*catalog.Queue) bool { return false }
 
-func (noConsumers) Appended(*queue, *partition, int64, int64, []int64) []int64 { return nil }
+func (noConsumers) Appended(*catalog.Queue, *catalog.Partition, int64, int64, []int64) []int64 {
+	return nil
+}
 
-func (d noConsumers) NewestOffset(*partition, time.Duration) int64 { return d.newest }
+func (d noConsumers) NewestOffset(*catalog.Partition, time.Duration) int64 { return d.newest }
 
 func TestOnlyAFewMissedIDsAreReadUnderTheLock(t *testing.T) {
 	t.Parallel()

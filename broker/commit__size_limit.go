@@ -3,6 +3,8 @@ package broker
 import (
 	"slices"
 	"time"
+
+	"waggle/broker/internal/catalog"
 )
 
 // The leader marks a full queue in its options (internal/feature/sizelimit). Every append checks the queue's version,
@@ -10,28 +12,28 @@ import (
 // a cached queue that has one expires.
 
 // expireFull evicts a queue that was full too long ago, and reports whether the caller must read it again.
-func (svc *commitService) expireFull(q *queue) bool {
-	if !q.full() || time.Since(q.readAt) < svc.timing.FullQueueAge {
+func (svc *commitService) expireFull(q *catalog.Queue) bool {
+	if !q.Full() || time.Since(q.ReadAt) < svc.timing.FullQueueAge {
 		return false
 	}
-	svc.catalog.outdated(q)
+	svc.catalog.Evict(q)
 	return true
 }
 
 // checkRoom refuses a full queue. It returns outdated if the caller must read the queue again.
-func (svc *commitService) checkRoom(q *queue, outdated error) error {
+func (svc *commitService) checkRoom(q *catalog.Queue, outdated error) error {
 	switch {
 	case svc.expireFull(q):
 		return outdated
-	case q.full():
-		return q.fullCause()
+	case q.Full():
+		return q.FullCause()
 	}
 	return nil
 }
 
 // refuseIfFull fails the groups that would add to a full queue. A retry of what is stored still gets its duplicates.
 func (p *part) refuseIfFull(l *lane) {
-	if !p.queue.full() {
+	if !p.queue.Full() {
 		return
 	}
 
@@ -41,7 +43,7 @@ func (p *part) refuseIfFull(l *lane) {
 		if g.produced == nil && len(check.duplicates) == len(g.records) {
 			return false
 		}
-		g.fail(p.queue.fullCause())
+		g.fail(p.queue.FullCause())
 		return true
 	})
 }
@@ -49,14 +51,14 @@ func (p *part) refuseIfFull(l *lane) {
 // CheckRoom returns a fault.QueueFull if the lookup has new items for a full queue.
 func (l *IDLookup) CheckRoom() error {
 	if full := fullQueuesOf(l); len(full) > 0 {
-		return full[0].fullCause()
+		return full[0].FullCause()
 	}
 	return nil
 }
 
-func fullQueuesOf(l *IDLookup) (full []*queue) {
+func fullQueuesOf(l *IDLookup) (full []*catalog.Queue) {
 	for _, g := range l.groups {
-		if g.queue.full() && len(g.check.duplicates) < len(g.records) {
+		if g.queue.Full() && len(g.check.duplicates) < len(g.records) {
 			full = append(full, g.queue)
 		}
 	}

@@ -29,7 +29,7 @@ func (t *tenantQueues) of(tenant uuid.UUID) *tenantQueue {
 }
 
 func (t *tenantQueues) add(g *pushGroup) {
-	q := t.of(g.queue.tenant)
+	q := t.of(g.queue.Tenant)
 	if q.head > 64 && q.head > len(q.groups)/2 {
 		// What has left takes more room than what is there.
 		n := copy(q.groups, q.groups[q.head:])
@@ -43,7 +43,7 @@ func (t *tenantQueues) add(g *pushGroup) {
 func (t *tenantQueues) addFront(groups []*pushGroup) {
 	byTenant := map[uuid.UUID][]*pushGroup{}
 	for _, g := range groups {
-		byTenant[g.queue.tenant] = append(byTenant[g.queue.tenant], g)
+		byTenant[g.queue.Tenant] = append(byTenant[g.queue.Tenant], g)
 	}
 	for tenant, first := range byTenant {
 		q := t.of(tenant)

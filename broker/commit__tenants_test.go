@@ -6,6 +6,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"waggle/broker/internal/catalog"
 )
 
 func TestTenantsTakeTurns(t *testing.T) {
@@ -13,7 +15,7 @@ func TestTenantsTakeTurns(t *testing.T) {
 	var q tenantQueues
 	a, b := uuid.UUID{1}, uuid.UUID{2}
 	group := func(tenant uuid.UUID, n int) *pushGroup {
-		return &pushGroup{queue: &queue{queueKey: queueKey{tenant, ""}}, bytes: n}
+		return &pushGroup{queue: &catalog.Queue{QueueKey: catalog.QueueKey{Tenant: tenant, Name: ""}}, bytes: n}
 	}
 	for i := range 100 {
 		q.add(group(a, i))
@@ -41,7 +43,7 @@ func TestTenantQueuesKeepOrder(t *testing.T) {
 			tenant := uuid.UUID{byte(rapid.IntRange(1, 3).Draw(t, "tenant"))}
 			switch rapid.IntRange(0, 4).Draw(t, "step") {
 			case 0, 1:
-				g := &pushGroup{queue: &queue{queueKey: queueKey{tenant, ""}}}
+				g := &pushGroup{queue: &catalog.Queue{QueueKey: catalog.QueueKey{Tenant: tenant, Name: ""}}}
 				q.add(g)
 				model[tenant] = append(model[tenant], g)
 			case 2, 3:
@@ -52,7 +54,7 @@ func TestTenantQueuesKeepOrder(t *testing.T) {
 					}
 					continue
 				}
-				of := g.queue.tenant
+				of := g.queue.Tenant
 				require.Same(t, model[of][0], g)
 				model[of] = model[of][1:]
 				taken = append(taken, g)
@@ -62,7 +64,7 @@ func TestTenantQueuesKeepOrder(t *testing.T) {
 				taken = taken[:len(taken)-n]
 				q.addFront(back)
 				for i := len(back) - 1; i >= 0; i-- {
-					of := back[i].queue.tenant
+					of := back[i].queue.Tenant
 					model[of] = append([]*pushGroup{back[i]}, model[of]...)
 				}
 			}

@@ -83,9 +83,9 @@ func (u *txPushes) Appends() ([]pg.Append, error) {
 				return nil, err
 			}
 			appends = append(appends, pg.Append{
-				Partition: p.partition.id, Queue: p.queue.id, Version: p.queue.version, Format: p.queue.format,
+				Partition: p.partition.ID, Queue: p.queue.ID, Version: p.queue.Version, Format: p.queue.Format,
 				Known: p.known, Count: s.Len(), Size: s.Size(), IDs: s.IDs(), Body: body,
-				MaxTimestamp: s.MaxTimestamp(p.queue.format),
+				MaxTimestamp: s.MaxTimestamp(p.queue.Format),
 			})
 		}
 	}
@@ -198,7 +198,7 @@ func (u *txPushes) build(ctx context.Context) error {
 			return contract.ErrRetry
 		}
 		p := &part{queue: g.queue, partition: g.partition, groups: []*pushGroup{g}, known: g.check.known, epoch: g.check.epoch}
-		known := u.learned[p.partition.id]
+		known := u.learned[p.partition.ID]
 		if known != nil && p.known >= 0 {
 			p.known = max(p.known, known.head)
 		}
@@ -229,13 +229,13 @@ func (u *txPushes) confirm(ctx context.Context) error {
 	var ids []int64
 	for _, p := range u.parts {
 		if len(p.duplicates) > 0 {
-			ids = append(ids, p.queue.id)
+			ids = append(ids, p.queue.ID)
 		}
 	}
 	if len(ids) == 0 {
 		return nil
 	}
-	versions, err := u.svc.catalog.storedVersions(ctx, ids)
+	versions, err := u.svc.catalog.StoredVersions(ctx, ids)
 	if err != nil {
 		return err
 	}
@@ -243,8 +243,8 @@ func (u *txPushes) confirm(ctx context.Context) error {
 		if len(p.duplicates) == 0 {
 			continue
 		}
-		if versions[p.queue.id] != p.queue.version {
-			u.outdated(p, versions[p.queue.id] == 0)
+		if versions[p.queue.ID] != p.queue.Version {
+			u.outdated(p, versions[p.queue.ID] == 0)
 			return contract.ErrRetry
 		}
 		if !u.options.DropDuplicates {
@@ -256,16 +256,16 @@ func (u *txPushes) confirm(ctx context.Context) error {
 
 func duplicateRollback(p *part, r *pushRecord) error {
 	return &contract.Rollback{Reason: contract.ReasonDuplicate, Text: fmt.Sprintf("QDUP transactionId %q is already stored in partition %q of queue %q; transaction rolled back",
-		r.result.TransactionID, p.partition.name, p.queue.name)}
+		r.result.TransactionID, p.partition.Name, p.queue.Name)}
 }
 
 // outdated forgets what this broker remembered of the part's queue, and of its partition if that is gone.
 func (u *txPushes) outdated(p *part, gone bool) {
 	if gone {
-		u.svc.catalog.dropPartition(p.partition)
-		delete(u.learned, p.partition.id)
+		u.svc.catalog.EvictPartition(p.partition)
+		delete(u.learned, p.partition.ID)
 	}
-	u.svc.catalog.outdated(p.queue)
+	u.svc.catalog.Evict(p.queue)
 }
 
 // refusedAppend learns why an append was not made.
@@ -290,7 +290,7 @@ func (u *txPushes) refusedAppend(p *part, a *pg.Appending) error {
 		}
 		for i := range len(m.IDs) / segment.HashSize {
 			if h := segment.Hash(m.IDs[i*segment.HashSize:]); h != (segment.Hash{}) {
-				know.duplicates[h], _ = wireid.Message(m.CreatedAt, m.Base+int64(i), p.partition.id)
+				know.duplicates[h], _ = wireid.Message(m.CreatedAt, m.Base+int64(i), p.partition.ID)
 			}
 		}
 	}
@@ -299,12 +299,12 @@ func (u *txPushes) refusedAppend(p *part, a *pg.Appending) error {
 			return duplicateRollback(p, r)
 		}
 	}
-	if before := u.learned[p.partition.id]; before != nil {
+	if before := u.learned[p.partition.ID]; before != nil {
 		for h, id := range before.duplicates {
 			know.duplicates[h] = id
 		}
 	}
-	u.learned[p.partition.id] = know
+	u.learned[p.partition.ID] = know
 	return contract.ErrRetry
 }
 

@@ -3,14 +3,15 @@ package broker
 import (
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
 
 // Queues returns the queue of each partition, after Prepare.
-func (u *txPushes) Queues() []*queue {
-	queues := make([]*queue, len(u.parts))
+func (u *txPushes) Queues() []*catalog.Queue {
+	queues := make([]*catalog.Queue, len(u.parts))
 	for i, p := range u.parts {
 		queues[i] = p.queue
 	}
@@ -18,10 +19,10 @@ func (u *txPushes) Queues() []*queue {
 }
 
 // CachedQueues returns the cached queues that the items of ItemPushes name. It works even if Prepare has failed.
-func (u *txPushes) CachedQueues() []*queue {
-	var queues []*queue
+func (u *txPushes) CachedQueues() []*catalog.Queue {
+	var queues []*catalog.Queue
 	for _, g := range u.pushes {
-		if q := u.svc.catalog.cached(queueKey{u.tenant, g.queue}); q != nil {
+		if q := u.svc.catalog.Cached(catalog.QueueKey{Tenant: u.tenant, Name: g.queue}); q != nil {
 			queues = append(queues, q)
 		}
 	}
@@ -29,10 +30,10 @@ func (u *txPushes) CachedQueues() []*queue {
 }
 
 // FullQueues returns the queues that have reached their maxBytes and would get new messages, after Prepare.
-func (u *txPushes) FullQueues() []*queue {
-	var full []*queue
+func (u *txPushes) FullQueues() []*catalog.Queue {
+	var full []*catalog.Queue
 	for _, p := range u.parts {
-		if len(p.records) > 0 && p.queue.full() {
+		if len(p.records) > 0 && p.queue.Full() {
 			full = append(full, p.queue)
 		}
 	}
@@ -51,7 +52,7 @@ type pushedPartition struct {
 func (u *txPushes) Partitions() []pushedPartition {
 	var partitions []pushedPartition
 	for p, a := range u.appended {
-		pushed := pushedPartition{Queue: p.queue.name, Partition: p.partition.name, Base: -1}
+		pushed := pushedPartition{Queue: p.queue.Name, Partition: p.partition.Name, Base: -1}
 		if a != nil {
 			pushed.Base = a.Base
 		}
@@ -65,7 +66,7 @@ func (u *txPushes) NewIDs() (map[*PushResult]uuid.UUID, error) {
 	ids := map[*PushResult]uuid.UUID{}
 	for p, a := range u.appended {
 		for i, r := range p.records {
-			id, err := wireid.Message(a.CreatedAt, a.Base+int64(i), p.partition.id)
+			id, err := wireid.Message(a.CreatedAt, a.Base+int64(i), p.partition.ID)
 			if err != nil {
 				return nil, err
 			}
@@ -80,9 +81,9 @@ func (u *txPushes) NewIDs() (map[*PushResult]uuid.UUID, error) {
 func (u *txPushes) recordPlaces(tx *pg.BundleTx, messages []Accepted, results []PushResult) {
 	byResult := make(map[*PushResult]store.Place, len(results))
 	for _, p := range u.parts {
-		base := firstUncommitted(tx, p.partition.id)
+		base := firstUncommitted(tx, p.partition.ID)
 		for i, r := range p.records {
-			byResult[r.result] = store.Place{Partition: p.partition.id, Offset: base + int64(i)}
+			byResult[r.result] = store.Place{Partition: p.partition.ID, Offset: base + int64(i)}
 		}
 		for _, r := range p.tied {
 			byResult[r.result] = byResult[r.leader.result]
@@ -104,6 +105,6 @@ func (u *txPushes) recordPlaces(tx *pg.BundleTx, messages []Accepted, results []
 // countPushes notes with the queues what a committed bundle stored in them.
 func (u *txPushes) countPushes() {
 	for _, p := range u.parts {
-		p.queue.activity.CountPush(len(p.records))
+		p.queue.Activity.CountPush(len(p.records))
 	}
 }

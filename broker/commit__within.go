@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
@@ -12,7 +13,7 @@ import (
 
 // routeWithin returns a copy of the items with the partitions of keyed ones filled in. If the queue must first be
 // prepared for them, it does that and returns ErrQueueChanged.
-func (svc *commitService) routeWithin(ctx context.Context, q *queue, items []PushItem) ([]PushItem, error) {
+func (svc *commitService) routeWithin(ctx context.Context, q *catalog.Queue, items []PushItem) ([]PushItem, error) {
 	format, byKey := segment.Format, false
 	routed := slices.Clone(items)
 	for i := range routed {
@@ -20,35 +21,35 @@ func (svc *commitService) routeWithin(ctx context.Context, q *queue, items []Pus
 		byKey = byKey || routed[i].ByKey
 		routed[i].routeByKey(q)
 	}
-	if q.takesMetadata(format, byKey) {
+	if q.TakesMetadata(format, byKey) {
 		return routed, nil
 	}
 
-	if err := svc.slots.ForQueue(ctx, q.activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) }); err != nil {
+	if err := svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) }); err != nil {
 		return nil, err
 	}
 	return nil, contract.ErrQueueChanged
 }
 
 // prepareWithin runs in the queue's turn. It caches the result, so that the callers behind it need not write again.
-func (svc *commitService) prepareWithin(ctx context.Context, q *queue, format int16, byKey bool) error {
-	if svc.catalog.newest(q).takesMetadata(format, byKey) {
+func (svc *commitService) prepareWithin(ctx context.Context, q *catalog.Queue, format int16, byKey bool) error {
+	if svc.catalog.Newest(q).TakesMetadata(format, byKey) {
 		return nil
 	}
 
-	if err := svc.db.EnableFormat(ctx, q.id, format, options.Markers(byKey)); err != nil {
+	if err := svc.db.EnableFormat(ctx, q.ID, format, options.Markers(byKey)); err != nil {
 		return err
 	}
 
-	prepared, err := svc.catalog.refresh(ctx, q.queueKey)
-	if prepared != nil && prepared.id == q.id && prepared.format < format {
+	prepared, err := svc.catalog.Refresh(ctx, q.QueueKey)
+	if prepared != nil && prepared.ID == q.ID && prepared.Format < format {
 		return errDowngrading
 	}
 	return err
 }
 
 // PushWithin stores routed items in exactly this version of the queue, and fills in their results. An item that meets another version fails with errReroute. After an error, nothing has been stored.
-func (svc *commitService) PushWithin(ctx context.Context, q *queue, producerSub string, items []PushItem, results []PushResult) error {
+func (svc *commitService) PushWithin(ctx context.Context, q *catalog.Queue, producerSub string, items []PushItem, results []PushResult) error {
 	groups, err := svc.PlaceItemsWithin(ctx, q, producerSub, items, results)
 	if err != nil {
 		return err
@@ -58,12 +59,12 @@ func (svc *commitService) PushWithin(ctx context.Context, q *queue, producerSub 
 }
 
 // PlaceItemsWithin encodes routed items for exactly this version of the queue, and creates their partitions. It returns ErrQueueChanged if the version is known to be outdated.
-func (svc *commitService) PlaceItemsWithin(ctx context.Context, q *queue, producerSub string, items []PushItem, results []PushResult) ([]*pushGroup, error) {
+func (svc *commitService) PlaceItemsWithin(ctx context.Context, q *catalog.Queue, producerSub string, items []PushItem, results []PushResult) ([]*pushGroup, error) {
 	return svc.placeWithin(ctx, q, groupItems(items, results, producerSub))
 }
 
 // PlaceMovedWithin is PlaceItemsWithin for messages that keep their IDs. It also keeps those that repeat a transaction ID.
-func (svc *commitService) PlaceMovedWithin(ctx context.Context, q *queue, messages []Accepted, results []PushResult) ([]*pushGroup, error) {
+func (svc *commitService) PlaceMovedWithin(ctx context.Context, q *catalog.Queue, messages []Accepted, results []PushResult) ([]*pushGroup, error) {
 	clear(results)
 	e := encoding{records: make([]pushRecord, len(messages))}
 	var groups []*namedGroup
@@ -72,7 +73,7 @@ func (svc *commitService) PlaceMovedWithin(ctx context.Context, q *queue, messag
 		m := &messages[i]
 		g := byPartition[m.Partition]
 		if g == nil {
-			g = &namedGroup{queue: q.name, partition: m.Partition}
+			g = &namedGroup{queue: q.Name, partition: m.Partition}
 			byPartition[m.Partition] = g
 			groups = append(groups, g)
 		}
@@ -86,20 +87,20 @@ func (svc *commitService) PlaceMovedWithin(ctx context.Context, q *queue, messag
 }
 
 // placeWithin finds or creates the partitions of the groups, and ties the groups to this version of the queue.
-func (svc *commitService) placeWithin(ctx context.Context, q *queue, groups []*namedGroup) ([]*pushGroup, error) {
-	if err := svc.catalog.stillCurrent(ctx, q); err != nil {
+func (svc *commitService) placeWithin(ctx context.Context, q *catalog.Queue, groups []*namedGroup) ([]*pushGroup, error) {
+	if err := svc.catalog.CheckCurrent(ctx, q); err != nil {
 		return nil, err
 	}
 	if svc.codec.refusesClearText(q) {
-		svc.catalog.outdated(q) // no flush would notice that encryption has been switched off
+		svc.catalog.Evict(q) // no flush would notice that encryption has been switched off
 		return nil, errPushNoKey
 	}
 
-	keys := make([]partitionKey, len(groups))
+	keys := make([]catalog.PartitionKey, len(groups))
 	for i, g := range groups {
-		keys[i] = partitionKey{q.id, g.partition}
+		keys[i] = catalog.PartitionKey{QueueID: q.ID, Name: g.partition}
 	}
-	partitions, err := svc.catalog.ensurePartitions(ctx, q.tenant, keys)
+	partitions, err := svc.catalog.EnsurePartitions(ctx, q.Tenant, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -108,10 +109,10 @@ func (svc *commitService) placeWithin(ctx context.Context, q *queue, groups []*n
 	for i := range groups {
 		g := &groups[i].pushGroup
 		g.queue, g.partition = q, partitions[keys[i]]
-		g.requires.version = q.version
-		g.dedupSince = q.options.SQSDedupSince()
+		g.requires.version = q.Version
+		g.dedupSince = q.Options.SQSDedupSince()
 		if g.partition == nil {
-			svc.catalog.outdated(q)
+			svc.catalog.Evict(q)
 			return nil, contract.ErrQueueChanged
 		}
 		placed[i] = g
@@ -134,7 +135,7 @@ func (svc *commitService) commitGroups(groups []*pushGroup) {
 
 	for _, g := range groups {
 		if g.cause.Reason == "" {
-			g.queue.activity.CountPush(len(g.records))
+			g.queue.Activity.CountPush(len(g.records))
 		}
 	}
 }

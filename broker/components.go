@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
@@ -66,14 +67,14 @@ func (b *Broker) startProcess() {
 	b.tally = &tally.Sheet{}
 	b.spans = process.NewSpans(config.Tracer)
 	b.limits = newLimiter(b.db, config.Limits)
-	b.alarms = &alarms{}
+	b.alarms = &catalog.Alarms{}
 }
 
 func (b *Broker) createCaches() {
 	config := &b.config
 	b.tail = tail.New(config.TailBytes, b.db.IsCurrent)
 	b.leases = newLeaseMemory(config.LeaseBytes, b.metrics)
-	b.catalog = newCatalogComponent(catalogConfig{
+	b.catalog = catalog.New(catalog.Config{
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Slots: b.slots, Activities: b.activities,
 		Limits: b.limits, Segments: b.tail, QueueDefaults: config.QueueDefaults, Metrics: b.metrics,
 	})

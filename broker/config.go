@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/process"
@@ -140,4 +141,9 @@ func ParseOptions(stored []byte) (Options, error) {
 // ResolveOptions turns a stored options document into every option that this build knows, with its value.
 func ResolveOptions(stored []byte) (map[string]any, error) {
 	return contract.ResolveOptions(stored)
+}
+
+// ParseQueueDefaults validates a JSON object of queue options. Empty text means none.
+func ParseQueueDefaults(document string) (*QueueDefaults, error) {
+	return catalog.ParseQueueDefaults(document)
 }

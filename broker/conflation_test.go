@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/pg"
 )
 
@@ -33,12 +34,12 @@ func (tb *testBundle) configure(b *Broker, queue string, options map[string]any)
 // committed is where the group's cursor stands.
 func (tb *testBundle) committed(b *Broker, queue, partition, group string) int64 {
 	tb.t.Helper()
-	q, err := b.catalog.find(tb.t.Context(), queueKey{DefaultTenant, queue})
+	q, err := b.catalog.Find(tb.t.Context(), catalog.QueueKey{Tenant: DefaultTenant, Name: queue})
 	require.NoError(tb.t, err)
-	key := partitionKey{q.id, partition}
-	found, err := b.catalog.findPartitions(tb.t.Context(), []partitionKey{key})
+	key := catalog.PartitionKey{QueueID: q.ID, Name: partition}
+	found, err := b.catalog.FindPartitions(tb.t.Context(), []catalog.PartitionKey{key})
 	require.NoError(tb.t, err)
-	cursors, err := b.db.PeekCursors(tb.t.Context(), []int64{q.id}, []int64{found[key].id}, group)
+	cursors, err := b.db.PeekCursors(tb.t.Context(), []int64{q.ID}, []int64{found[key].ID}, group)
 	require.NoError(tb.t, err)
 	return cursors[0].Committed
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 )
@@ -63,9 +64,9 @@ func TestContract1ConfigureEchoesAndDeleteDeletes(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, existed)
 	tb.push(b, "made.by.push", "p", 0, 1)
-	q, err := b.catalog.find(t.Context(), queueKey{DefaultTenant, "made.by.push"})
+	q, err := b.catalog.Find(t.Context(), catalog.QueueKey{Tenant: DefaultTenant, Name: "made.by.push"})
 	require.NoError(t, err)
-	require.Equal(t, []any{"made", "by", 60}, []any{q.namespace, q.task, q.options.LeaseTime})
+	require.Equal(t, []any{"made", "by", 60}, []any{q.Namespace, q.Task, q.Options.LeaseTime})
 }
 
 func defaultWith(lease int) map[string]any {

@@ -149,12 +149,12 @@ func (w *watch) steer(s *readySet, c *popCall) {
 		choice.Partitions = s.pilot(choice.Batch)
 	}
 	if c.req.Wait && choice.Batch > 1 {
-		choice.FillWait = time.Duration(s.queue.options.MinPopWaitTime) * time.Millisecond
+		choice.FillWait = time.Duration(s.queue.Options.MinPopWaitTime) * time.Millisecond
 	}
 	if mode == AutopilotOn {
 		c.piloted = choice
 	} else {
-		w.log.Debug("autopilot would choose", zap.String("queue", s.queue.name), zap.String("group", s.name),
+		w.log.Debug("autopilot would choose", zap.String("queue", s.queue.Name), zap.String("group", s.name),
 			zap.Int("partitions", choice.Partitions), zap.Int("batch", choice.Batch))
 	}
 	w.metrics.piloted(mode, choice)

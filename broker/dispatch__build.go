@@ -86,7 +86,7 @@ func (w *watch) built(s *readySet, page []pg.Readiness, last bool) (done, again 
 			break
 		}
 		row := pg.Partition{ID: r.Partition, Queue: s.key.queue, Name: r.Name}
-		e := s.entry(w.catalog.storePartition(s.history, row))
+		e := s.entry(w.catalog.StorePartition(s.history, row))
 		switch {
 		case e.state != idle:
 		case r.LeaseRemaining > 0 && s.messages == nil:
@@ -118,7 +118,7 @@ func (w *watch) buildFailed(s *readySet, err error) {
 		err = contract.ErrClosed
 	} else if !errors.Is(err, pg.ErrHistoryChanged) {
 		w.log.Warn("ready set not built",
-			zap.String("code", "WG0418"), zap.String("queue", s.queue.name), zap.Error(err))
+			zap.String("code", "WG0418"), zap.String("queue", s.queue.Name), zap.Error(err))
 	}
 	w.remove(s, contract.ReadFailure(err))
 	s.closeBuilt()
@@ -168,7 +168,7 @@ func (w *watch) rebuild(s *readySet) (read bool) {
 func (w *watch) announced() {
 	var jobs []*claimJob
 	w.mu.Lock()
-	needed := w.waiting > 0 || !w.missing.isEmpty()
+	needed := w.waiting > 0 || !w.missing.IsEmpty()
 	for _, s := range w.sets {
 		if time.Since(s.made) > w.timing.YoungSetAge {
 			continue
@@ -201,7 +201,7 @@ func (w *watch) reconfigured(tenant *uuid.UUID, queue string) {
 	w.mu.Lock()
 	for _, q := range w.hinted(tenant, queue) {
 		w.lookSoon()
-		for _, s := range w.byQueue[q.id] {
+		for _, s := range w.byQueue[q.ID] {
 			if s.messages != nil {
 				s.messages.stale = true
 			}
@@ -220,7 +220,7 @@ func (w *watch) cursorsHinted(tenant *uuid.UUID, queue, group string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, q := range w.hinted(tenant, queue) {
-		for _, s := range w.byQueue[q.id] {
+		for _, s := range w.byQueue[q.ID] {
 			if group == "" || s.name == group {
 				w.lookSoon()
 				return

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
@@ -16,7 +17,7 @@ import (
 type claimJob struct {
 	call       *popCall
 	set        *readySet
-	queue      *queue
+	queue      *catalog.Queue
 	newestOnly bool
 	piloted    *Piloted
 	leased     bool
@@ -59,7 +60,7 @@ func (j *claimJob) LeaseTime() time.Duration {
 }
 
 // Partition returns the partition of the result at the index.
-func (j *claimJob) Partition(index int) *partition { return j.entries[index].partition }
+func (j *claimJob) Partition(index int) *catalog.Partition { return j.entries[index].partition }
 
 // Messages returns the result of a claim with key or message delivery, and nil with partition delivery.
 func (j *claimJob) Messages() *delivery.Claimed {

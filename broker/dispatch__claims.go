@@ -142,7 +142,7 @@ func (w *watch) entryAnswered(j *claimJob, e *readyEntry, a *pg.Claiming) bool {
 			e.become(leased)
 		}
 	case pg.NotVisible:
-		w.retryIn(e, delayed, max(w.clock.UntilVisible(e.partition.id, &e.set.queue.options, a), time.Millisecond))
+		w.retryIn(e, delayed, max(w.clock.UntilVisible(e.partition.ID, &e.set.queue.Options, a), time.Millisecond))
 	case pg.Locked:
 		if e.locked++; e.locked <= quickLocked {
 			e.become(ready)
@@ -216,7 +216,7 @@ func (w *watch) seed(j *claimJob, entries []*readyEntry) {
 	defer cancel()
 	ids := make([]int64, len(entries))
 	for i, e := range entries {
-		ids[i] = e.partition.id
+		ids[i] = e.partition.ID
 	}
 	start := j.call.start
 	if start.Mode == pg.StartNew && w.expected(j.queue, j.call.req.Group, j.call.req.Partition) {
@@ -232,7 +232,7 @@ func (w *watch) seed(j *claimJob, entries []*readyEntry) {
 	}
 	if err == nil {
 		entries = slices.DeleteFunc(entries, func(e *readyEntry) bool {
-			return !slices.Contains(there, e.partition.id) && w.vanished(e)
+			return !slices.Contains(there, e.partition.ID) && w.vanished(e)
 		})
 	}
 	w.unblock(entries, err)
@@ -243,9 +243,9 @@ func (w *watch) seed(j *claimJob, entries []*readyEntry) {
 // anew: there may be another one of its name.
 func (w *watch) vanished(e *readyEntry) bool {
 	e.become(idle)
-	delete(e.set.entries, e.partition.id)
-	w.catalog.dropPartition(e.partition)
-	if l := e.set.pinned[e.partition.name]; l != nil {
+	delete(e.set.entries, e.partition.ID)
+	w.catalog.EvictPartition(e.partition)
+	if l := e.set.pinned[e.partition.Name]; l != nil {
 		for el := l.Front(); el != nil; {
 			c := el.Value.(*popCall)
 			if el = el.Next(); !c.claiming { // else it is of the other one that it claims
@@ -274,7 +274,7 @@ func (w *watch) unblock(entries []*readyEntry, err error) {
 func (w *watch) refresh(s *readySet) {
 	ctx, cancel := w.contextOf(s, w.timing.Database)
 	defer cancel()
-	q, err := w.catalog.reload(ctx, s.key.queue)
+	q, err := w.catalog.Reload(ctx, s.key.queue)
 	w.mu.Lock()
 	s.refreshing = false
 	if err == nil && q == nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
@@ -15,8 +16,8 @@ import (
 func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 	t.Parallel()
 	w := idleDispatcher(t)
-	q := &queue{id: 1000, options: options.Default}
-	p := &partition{id: 1000, queue: 1000, name: "p"}
+	q := &catalog.Queue{ID: 1000, Options: options.Default}
+	p := &catalog.Partition{ID: 1000, QueueID: 1000, Name: "p"}
 	begin := func() (*readySet, *readyEntry, *claimJob) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -62,8 +63,8 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 func TestALateReleaseHidesNothing(t *testing.T) {
 	t.Parallel()
 	w := idleDispatcher(t)
-	q := &queue{id: 1000, options: options.Default}
-	p := &partition{id: 1000, queue: 1000, name: "p"}
+	q := &catalog.Queue{ID: 1000, Options: options.Default}
+	p := &catalog.Partition{ID: 1000, QueueID: 1000, Name: "p"}
 	w.mu.Lock()
 	s := w.add(q, "g", pg.Group{ID: 1000})
 	w.mu.Unlock()
@@ -76,7 +77,7 @@ func TestALateReleaseHidesNothing(t *testing.T) {
 		return j.generation
 	}
 	before := claim(9)
-	w.reloadSet(namedSet{q.id, "g"}, 1, false)
+	w.reloadSet(namedSet{q.ID, "g"}, 1, false)
 	claim(2)
 	w.released(q, p, 1000, before, 9, false)
 	w.mu.Lock()

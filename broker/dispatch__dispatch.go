@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
@@ -64,7 +65,7 @@ func (w *watch) serveAndUnlock(s *readySet) {
 func (w *watch) dispatchPinned(s *readySet) []*claimJob {
 	var jobs []*claimJob
 	for e := range s.due {
-		l := s.pinned[e.partition.name]
+		l := s.pinned[e.partition.Name]
 		if l == nil || e.state != ready && e.state != suspect {
 			delete(s.due, e)
 			continue
@@ -86,7 +87,7 @@ func (w *watch) dispatchPinned(s *readySet) []*claimJob {
 // onHold lets an under-full pop of a queue wait for more, up to the queue's minPopWaitTime. added are records that
 // are just being written.
 func (w *watch) onHold(s *readySet, c *popCall, added int) bool {
-	wait := time.Duration(s.queue.options.MinPopWaitTime) * time.Millisecond
+	wait := time.Duration(s.queue.Options.MinPopWaitTime) * time.Millisecond
 	if wait <= 0 || !c.req.Wait || c.req.Batch <= 1 || c.req.Discovery || c.req.Pinned || c.holdOver {
 		return false
 	}
@@ -165,7 +166,7 @@ type recalled struct {
 // recall finds what the call is to be given in memory, for the first of the entries. What does not fill the batch has to be all that there
 // is: other brokers may have written more.
 func (w *watch) recall(s *readySet, c *popCall, entries []*readyEntry) (runs []recalled) {
-	o := s.queue.options
+	o := s.queue.Options
 	if s.distrust > 0 {
 		s.distrust--
 		return nil
@@ -192,7 +193,7 @@ func (w *watch) recall(s *readySet, c *popCall, entries []*readyEntry) (runs []r
 		if i == len(entries)-1 {
 			run.Last += min(left, 0)
 		}
-		if run.segments = w.tail.Recall(e.partition.id, run.First, run.Last, bytes); len(run.segments) == 0 {
+		if run.segments = w.tail.Recall(e.partition.ID, run.First, run.Last, bytes); len(run.segments) == 0 {
 			return nil
 		}
 		for _, s := range run.segments {
@@ -217,7 +218,7 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 		generation: s.group.Generation, batch: c.batch(), skips: s.skipsRecords(),
 		claims: make([]pg.Claim, 0, len(entries)),
 	}
-	o := s.queue.options
+	o := s.queue.Options
 	j.leased = !c.req.AutoAck || o.EncryptionEnabled || o.EverEncrypted || s.limit().RatePerSecond > 0 ||
 		j.skips || s.limit().Replays || o.EverTiered()
 	seconds := c.req.LeaseSeconds
@@ -239,7 +240,7 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 		e.tried = time.Now()
 		e.pinned = c.req.Pinned
 		claim := pg.Claim{
-			Partition: e.partition.id, Group: s.group.ID, Queue: s.queue.id, Version: s.queue.version, Lease: lease,
+			Partition: e.partition.ID, Group: s.group.ID, Queue: s.queue.ID, Version: s.queue.Version, Lease: lease,
 			LeaseSeconds: min(max(seconds, 1), math.MaxInt32), Batch: c.batch(),
 			Partitions: c.partitions(s), Delay: o.DelayedProcessing,
 			Quiet: o.WindowBuffer, AutoAck: !j.leased, LeaseRow: cursor == 0,
@@ -251,9 +252,9 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 		case runs != nil:
 			claim.Recalled = runs[i].Recalled
 		case j.newestOnly:
-			claim.CachedFrom, claim.CachedTo = w.tail.Run(e.partition.id, -1, c.batch())
+			claim.CachedFrom, claim.CachedTo = w.tail.Run(e.partition.ID, -1, c.batch())
 		default:
-			claim.CachedFrom, claim.CachedTo = w.tail.Run(e.partition.id, e.next, claim.Batch)
+			claim.CachedFrom, claim.CachedTo = w.tail.Run(e.partition.ID, e.next, claim.Batch)
 		}
 		j.claims = append(j.claims, claim)
 	}
@@ -273,14 +274,14 @@ func (w *watch) send(jobs []*claimJob) {
 
 // ClaimsForAppend returns claims that ride in the same commit as an append of so many records to the partition: at most one
 // pop of each group.
-func (w *watch) ClaimsForAppend(q *queue, p *partition, records int) []flushClaim {
+func (w *watch) ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, records int) []flushClaim {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.waiting == 0 || w.full() {
 		return nil
 	}
 	var jobs []flushClaim
-	for _, s := range w.setsOf(q.history, q.id) {
+	for _, s := range w.setsOf(q.History, q.ID) {
 		e := s.entry(p)
 		if e.state != idle && e.state != ready && e.state != suspect {
 			continue
@@ -314,11 +315,11 @@ func (w *watch) ClaimsForAcks(acks []*ackJob, limit int) (jobs []flushClaim) {
 	defer w.mu.Unlock()
 	for _, a := range acks {
 		a.passed = false // it may come for the second time
-		s := w.sets[setKey{a.partition.queue, a.group}]
+		s := w.sets[setKey{a.partition.QueueID, a.group}]
 		if !a.ends || s == nil || w.waiting == 0 || w.full() || len(jobs) == limit {
 			continue
 		}
-		e, o := s.entries[a.partition.id], s.queue.options
+		e, o := s.entries[a.partition.ID], s.queue.Options
 		if e == nil || e.state != leased || e.holder == nil || e.holder.claims[0].Lease != a.ack.Lease || e.newest < e.next ||
 			s.group.Conflation || o.DelayedProcessing > 0 || o.WindowBuffer > 0 || s.skipsRecords() {
 			continue
@@ -327,7 +328,7 @@ func (w *watch) ClaimsForAcks(acks []*ackJob, limit int) (jobs []flushClaim) {
 		if c == nil || c.asksPilot(w.autopilot) || c.wants(s) != 1 {
 			continue
 		}
-		from, to := w.tail.Run(e.partition.id, e.next, c.batch())
+		from, to := w.tail.Run(e.partition.ID, e.next, c.batch())
 		if from > e.next || to < min(e.newest+1, e.next+int64(c.batch())) {
 			continue // pushes must not wait until it is read
 		}
@@ -337,11 +338,11 @@ func (w *watch) ClaimsForAcks(acks []*ackJob, limit int) (jobs []flushClaim) {
 	return jobs
 }
 
-func (w *watch) oldest(s *readySet, p *partition, added int) *popCall {
+func (w *watch) oldest(s *readySet, p *catalog.Partition, added int) *popCall {
 	if s.messages != nil || s.paused() || s.limit().RatePerSecond > 0 {
 		return nil
 	}
-	for _, l := range []*list.List{s.pinned[p.name], s.parked} {
+	for _, l := range []*list.List{s.pinned[p.Name], s.parked} {
 		if l == nil || l == s.parked && s.isFresh() {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/logread"
@@ -43,7 +44,7 @@ type dispatchConfig struct {
 	// Spans is nil without tracing.
 	Spans *process.Spans
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
@@ -84,7 +85,7 @@ type watch struct {
 	touched     *process.Touched
 	tally       *tally.Sheet
 	spans       *process.Spans
-	catalog     *catalog
+	catalog     *catalog.Catalog
 	tail        *tail.Cache
 	codec       *codecService
 	leases      *leaseMemory
@@ -112,13 +113,13 @@ type watch struct {
 	byQueue map[int64][]*readySet
 	named   map[namedSet]*readySet
 	// hintable finds the queues that have sets for hints: by id, and more than one where a queue was made anew.
-	hintable namedIndex[[]int64]
+	hintable catalog.NameIndex[[]int64]
 
 	seq     uint64
 	waiting int // calls that wait
 	// missing are the pinned pops whose queue does not exist; discoveries the pops that take any queue of a namespace
 	// or task, newest the youngest queue whose first write made them look for others.
-	missing     namedIndex[[]chan struct{}]
+	missing     catalog.NameIndex[[]chan struct{}]
 	discoveries map[*popCall]struct{}
 	newest      int64
 	// expecting are the pops that have looked for queues and would take from others, parked or not, until expectNoMore forgets them.
@@ -182,8 +183,8 @@ func newDispatchComponent(config dispatchConfig) *watch {
 		sets:        map[setKey]*readySet{},
 		byQueue:     map[int64][]*readySet{},
 		named:       map[namedSet]*readySet{},
-		hintable:    newNamedIndex[[]int64](),
-		missing:     newNamedIndex[[]chan struct{}](),
+		hintable:    catalog.NewNameIndex[[]int64](),
+		missing:     catalog.NewNameIndex[[]chan struct{}](),
 		discoveries: map[*popCall]struct{}{},
 		expecting:   map[*popCall]struct{}{},
 		drained:     make(chan struct{}),

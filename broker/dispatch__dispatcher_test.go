@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 )
@@ -34,7 +35,7 @@ func TestARoundsNewsConcernOnlyTheirPartition(t *testing.T) {
 	s := w.addSet(0)
 	s.messages = newMessageSet(contract.PerKey)
 	for id, name := range []string{"a", "b"} {
-		s.entry(&partition{id: int64(id), name: name})
+		s.entry(&catalog.Partition{ID: int64(id), Name: name})
 		w.park(callFor(contract.PopRequest{Pinned: true, Partition: name}), []*readySet{s})
 	}
 

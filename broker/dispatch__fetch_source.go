@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/budget"
@@ -30,18 +31,18 @@ func (s logSource) Decode(history pg.History, queue, partition int64, stored *pg
 }
 
 func (s logSource) PartitionID(name pg.LogName) int64 {
-	q := s.w.catalog.cached(queueKey{name.Tenant, name.Queue})
+	q := s.w.catalog.Cached(catalog.QueueKey{Tenant: name.Tenant, Name: name.Queue})
 	if q == nil {
 		return 0
 	}
-	if p := s.w.catalog.cachedPartition(partitionKey{q.id, name.Partition}); p != nil {
-		return p.id
+	if p := s.w.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: name.Partition}); p != nil {
+		return p.ID
 	}
 	return 0
 }
 
 func (s logSource) Interested(tenant uuid.UUID, queue string) {
-	s.w.interested(queueKey{tenant, queue})
+	s.w.interested(catalog.QueueKey{Tenant: tenant, Name: queue})
 }
 
 func (s logSource) Wait(wanted time.Duration) (time.Duration, <-chan struct{}) {

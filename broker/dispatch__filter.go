@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/filter"
 	"waggle/pg"
@@ -69,13 +70,13 @@ func (w *watch) filterOf(ctx context.Context, j *claimJob) (*filter.Filter, erro
 	if j.queue.GroupLimit(j.set.key.group).Filter == "" {
 		return nil, nil
 	}
-	if cached := j.set.filter.Load(); cached != nil && cached.queueVersion >= j.queue.version {
+	if cached := j.set.filter.Load(); cached != nil && cached.queueVersion >= j.queue.Version {
 		return cached.Filter, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, w.timing.Database)
 	defer cancel()
-	group, found, err := w.db.FindGroup(ctx, j.queue.id, j.set.name)
+	group, found, err := w.db.FindGroup(ctx, j.queue.ID, j.set.name)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
@@ -87,14 +88,14 @@ func (w *watch) filterOf(ctx context.Context, j *claimJob) (*filter.Filter, erro
 	if err != nil {
 		return nil, fmt.Errorf("stored filter of group %q: %s", j.set.name, err.Error())
 	}
-	j.set.filter.Store(&groupFilter{Filter: compiled, queueVersion: j.queue.version})
+	j.set.filter.Store(&groupFilter{Filter: compiled, queueVersion: j.queue.Version})
 	return compiled, nil
 }
 
 // FilterVersion returns a text that changes with the filter of a pop's group. It is a hint from the caches that the pop
 // has used. It is empty without a filter, and for destinations, which check their filters themselves.
 func (w *watch) FilterVersion(req *contract.PopRequest) string {
-	q := w.catalog.cached(queueKey{req.Tenant, req.Queue})
+	q := w.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	if q == nil || strings.HasPrefix(req.Group, contract.DestinationGroup) {
 		return ""
 	}

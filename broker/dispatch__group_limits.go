@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/pg"
 )
 
@@ -10,9 +11,9 @@ import (
 // version every claim checks. A rate-limited claim is sized by a recent reading of the group's token bucket, charged to
 // the bucket before its response, and given back if other brokers were faster.
 
-func (s *readySet) limit() groupLimit { return s.queue.GroupLimit(s.key.group) }
+func (s *readySet) limit() catalog.GroupLimit { return s.queue.GroupLimit(s.key.group) }
 
-func (s *readySet) paused() bool { return s.queue.options.Paused || s.limit().Paused }
+func (s *readySet) paused() bool { return s.queue.Options.Paused || s.limit().Paused }
 
 // throttle is a ready set's estimate of its group's token bucket. It is guarded by watch.mu.
 type throttle struct {

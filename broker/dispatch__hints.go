@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -32,10 +33,10 @@ func (w *watch) handleWake(tenant *uuid.UUID, queue, partition string, claimed [
 		return
 	}
 	w.metrics.wakes["partition"].Add(float64(len(queues)))
-	var unknown []partitionKey
+	var unknown []catalog.PartitionKey
 	for _, q := range queues {
-		key := partitionKey{q.id, partition}
-		if p := w.catalog.cachedPartition(key); p != nil {
+		key := catalog.PartitionKey{QueueID: q.ID, Name: partition}
+		if p := w.catalog.CachedPartition(key); p != nil {
 			w.markHinted(p, claimed...)
 		} else {
 			unknown = append(unknown, key)
@@ -48,7 +49,7 @@ func (w *watch) handleWake(tenant *uuid.UUID, queue, partition string, claimed [
 
 // touchUnknown resolves partitions that one hint named and this broker had not met, all with one question: by itself
 // while few hints do so, else by a look that finds all of them.
-func (w *watch) touchUnknown(keys []partitionKey, claimed []int64) {
+func (w *watch) touchUnknown(keys []catalog.PartitionKey, claimed []int64) {
 	select {
 	case w.unknown <- struct{}{}:
 	default:
@@ -59,7 +60,7 @@ func (w *watch) touchUnknown(keys []partitionKey, claimed []int64) {
 		defer func() { <-w.unknown }()
 		ctx, cancel := context.WithTimeout(w.crew.Context(), w.timing.Database)
 		defer cancel()
-		found, err := w.catalog.findPartitions(ctx, keys)
+		found, err := w.catalog.FindPartitions(ctx, keys)
 		if err != nil || len(found) == 0 {
 			w.Repair()
 			return
@@ -82,9 +83,9 @@ func (w *watch) HandleCursorsMoved(tenant *uuid.UUID, queue, group string) {
 // HandleInvalidation drops what is remembered of a queue's options, and looks whether its cursors were moved.
 func (w *watch) HandleInvalidation(tenant *uuid.UUID, queue string) {
 	if tenant == nil {
-		w.catalog.invalidateName(queue)
+		w.catalog.InvalidateName(queue)
 	} else {
-		w.catalog.invalidate(queueKey{*tenant, queue})
+		w.catalog.Invalidate(catalog.QueueKey{Tenant: *tenant, Name: queue})
 	}
 	w.reconfigured(tenant, queue)
 	w.logs.Hint(tenant, queue, "")
@@ -103,19 +104,19 @@ func (w *watch) cursorsMoved(tenant uuid.UUID, queue, group string, moved pg.Mov
 }
 
 // groupLimitsChanged makes all brokers read the queue's options again.
-func (w *watch) groupLimitsChanged(ctx context.Context, key queueKey, queue int64) {
-	w.catalog.invalidate(key)
-	q, err := w.catalog.reload(ctx, queue)
+func (w *watch) groupLimitsChanged(ctx context.Context, key catalog.QueueKey, queue int64) {
+	w.catalog.Invalidate(key)
+	q, err := w.catalog.Reload(ctx, queue)
 	if err != nil || q == nil {
 		return // claims and polls notice the new version
 	}
-	w.QueueChanged(key, q.version)
+	w.QueueChanged(key, q.Version)
 }
 
 const maxUnknown = 4
 
 // QueueChanged tells the waiting pops of this broker, and the peers, that a queue's options have a new version.
-func (w *watch) QueueChanged(key queueKey, version int64) {
-	w.reconfigured(&key.tenant, key.name)
-	w.hints.Invalidate(key.tenant, key.name, version)
+func (w *watch) QueueChanged(key catalog.QueueKey, version int64) {
+	w.reconfigured(&key.Tenant, key.Name)
+	w.hints.Invalidate(key.Tenant, key.Name, version)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
@@ -41,20 +42,20 @@ func newCrowd(t testing.TB, tenants, names int) *crowd {
 	for i := range tenants {
 		for n := range names {
 			id++
-			c.hold(queueKey{tenantNumber(i), nameOf(n)}, id)
+			c.hold(catalog.QueueKey{Tenant: tenantNumber(i), Name: nameOf(n)}, id)
 		}
 	}
 	for i := range 3 {
 		id++
-		c.hold(queueKey{tenantNumber(i), "rare"}, id)
+		c.hold(catalog.QueueKey{Tenant: tenantNumber(i), Name: "rare"}, id)
 	}
 	return c
 }
 
-func (c *crowd) hold(key queueKey, id int64) {
-	row := pg.Queue{ID: id, Tenant: key.tenant, Name: key.name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
+func (c *crowd) hold(key catalog.QueueKey, id int64) {
+	row := pg.Queue{ID: id, Tenant: key.Tenant, Name: key.Name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
 	q := c.catalog.Replace(0, row)
-	c.catalog.storePartition(0, pg.Partition{ID: id, Queue: id, Name: "p"})
+	c.catalog.StorePartition(0, pg.Partition{ID: id, Queue: id, Name: "p"})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.add(q, contract.QueueMode, pg.Group{ID: id})
@@ -78,9 +79,9 @@ func (c *crowd) forgotten() (count int) {
 	held := slices.Collect(maps.Values(c.sets))
 	c.mu.Unlock()
 	for _, s := range held {
-		if c.catalog.cached(s.queue.queueKey) == nil {
+		if c.catalog.Cached(s.queue.QueueKey) == nil {
 			count++
-			row := pg.Queue{ID: s.queue.id, Tenant: s.queue.tenant, Name: s.queue.name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
+			row := pg.Queue{ID: s.queue.ID, Tenant: s.queue.Tenant, Name: s.queue.Name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
 			c.catalog.Replace(0, row)
 		}
 	}
@@ -102,9 +103,9 @@ func hintsAmongTenants(t *testing.T, tenants int) {
 	c := newCrowd(t, tenants, names)
 	some := tenantNumber(tenants / 2)
 	// Whoever meets this one follows it to a queue that has no set, and panics.
-	trap := func(key queueKey) (remove func()) {
-		c.hintable.set(key, []int64{-1})
-		return func() { c.hintable.remove(key) }
+	trap := func(key catalog.QueueKey) (remove func()) {
+		c.hintable.Set(key, []int64{-1})
+		return func() { c.hintable.Delete(key) }
 	}
 	for _, row := range []struct {
 		what   string
@@ -119,9 +120,9 @@ func hintsAmongTenants(t *testing.T, tenants int) {
 		{"a tenant that does not hold the name", &some, "rare", 0},
 	} {
 		t.Run(row.what, func(t *testing.T) {
-			defer trap(queueKey{tenantNumber(tenants), "another name"})()
+			defer trap(catalog.QueueKey{Tenant: tenantNumber(tenants), Name: "another name"})()
 			if row.tenant != nil {
-				defer trap(queueKey{tenantNumber(tenants), row.name})()
+				defer trap(catalog.QueueKey{Tenant: tenantNumber(tenants), Name: row.name})()
 			}
 			wakes := testutil.ToFloat64(c.metrics.wakes["partition"])
 			began := time.Now()
@@ -143,12 +144,12 @@ func TestAHintEndsTheWaitForAQueueOfItsName(t *testing.T) {
 	t.Parallel()
 	const tenants = 1000
 	c := newCrowd(t, 0, 0)
-	waiting := map[queueKey]chan struct{}{}
+	waiting := map[catalog.QueueKey]chan struct{}{}
 	for i := range tenants {
 		for _, name := range []string{"a", "b"} {
-			key := queueKey{tenantNumber(i), name}
+			key := catalog.QueueKey{Tenant: tenantNumber(i), Name: name}
 			waiting[key] = make(chan struct{})
-			c.missing.set(key, append(c.missing.at(key), waiting[key]))
+			c.missing.Set(key, append(c.missing.Get(key), waiting[key]))
 		}
 	}
 	ended := func() (count int) {
@@ -163,7 +164,7 @@ func TestAHintEndsTheWaitForAQueueOfItsName(t *testing.T) {
 		return count
 	}
 	met := func(tenant *uuid.UUID, name string) (count int) {
-		for range c.missing.hinted(tenant, name) {
+		for range c.missing.Matching(tenant, name) {
 			count++
 		}
 		return count
@@ -186,14 +187,14 @@ func TestAHintWithoutATenantAsksTheDatabaseOnce(t *testing.T) {
 	database := pgtest.New(t)
 	peer, b := newBaseFixture(t, database.URL), dispatcherOn(newBaseFixture(t, database.URL))
 	const tenants = 2 * maxUnknown
-	var keys []partitionKey
+	var keys []catalog.PartitionKey
 	for i := range tenants {
-		key := queueKey{tenantNumber(i), "shared"}
+		key := catalog.QueueKey{Tenant: tenantNumber(i), Name: "shared"}
 		peer.CreatePartition(t, key, "new")
-		q, err := b.catalog.find(t.Context(), key)
+		q, err := b.catalog.Find(t.Context(), key)
 		require.NoError(t, err)
 		b.add(q, contract.QueueMode, pg.Group{ID: 1})
-		keys = append(keys, partitionKey{q.id, "new"})
+		keys = append(keys, catalog.PartitionKey{QueueID: q.ID, Name: "new"})
 	}
 	for range maxUnknown - 1 {
 		b.unknown <- struct{}{} // other questions of this kind are on their way
@@ -201,7 +202,7 @@ func TestAHintWithoutATenantAsksTheDatabaseOnce(t *testing.T) {
 	b.HandleWake(nil, "shared", "new")
 	require.Eventually(t, func() bool {
 		for _, key := range keys {
-			if b.catalog.cachedPartition(key) == nil {
+			if b.catalog.CachedPartition(key) == nil {
 				return false
 			}
 		}
@@ -215,7 +216,7 @@ func BenchmarkFanOut(b *testing.B) {
 		c := newCrowd(b, tenants, 9)
 		for i := range tenants {
 			// The tenth name is shared by ten tenants each.
-			c.hold(queueKey{tenantNumber(i), fmt.Sprintf("shared-%d", i/10)}, int64(1_000_000+i))
+			c.hold(catalog.QueueKey{Tenant: tenantNumber(i), Name: fmt.Sprintf("shared-%d", i/10)}, int64(1_000_000+i))
 		}
 		for _, hint := range []struct {
 			what string

@@ -1,12 +1,16 @@
 package broker
 
-import "github.com/google/uuid"
+import (
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/catalog"
+)
 
 // EachInterest calls yield with every queue whose wakes do something here: there is a ready set, or a pop waits for the
 // queue to appear, or a fetch reads it.
 func (w *watch) EachInterest(yield func(tenant uuid.UUID, queue string)) {
 	for _, key := range w.interests() {
-		yield(key.tenant, key.name)
+		yield(key.Tenant, key.Name)
 	}
 	for _, name := range w.logs.Queues() {
 		yield(name.Tenant, name.Queue)
@@ -14,9 +18,9 @@ func (w *watch) EachInterest(yield func(tenant uuid.UUID, queue string)) {
 }
 
 // interested says that wakes of the queue do something here from now on.
-func (w *watch) interested(key queueKey) {
+func (w *watch) interested(key catalog.QueueKey) {
 	if w.onInterest != nil {
-		w.onInterest(key.tenant, key.name)
+		w.onInterest(key.Tenant, key.Name)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
@@ -70,7 +71,7 @@ type messageClaim struct {
 	claim delivery.Claim
 	seq   uint64
 	// reserved are the partitions that the peers must hear of unless the round takes everything.
-	reserved []*partition
+	reserved []*catalog.Partition
 	// claimed is set when the round has ended.
 	claimed delivery.Claimed
 }
@@ -164,8 +165,8 @@ func (w *watch) takeNews(s *readySet) {
 			e.dirty = false
 			e.become(idle)
 
-			offered = append(offered, e.partition.id)
-			w.tell(s, e.partition.name)
+			offered = append(offered, e.partition.ID)
+			w.tell(s, e.partition.Name)
 		}
 	}
 	m.feed.Offer(offered...)
@@ -228,7 +229,7 @@ func (w *watch) dispatchMessages(s *readySet) []*claimJob {
 	var jobs []*claimJob
 	for name := range m.changed {
 		if calls := s.waitingFor(name); calls != nil {
-			p := w.catalog.cachedPartition(partitionKey{s.key.queue, name})
+			p := w.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: name})
 			jobs = w.appendMessageJobs(jobs, s, calls, p)
 		}
 	}
@@ -237,7 +238,7 @@ func (w *watch) dispatchMessages(s *readySet) []*claimJob {
 }
 
 // appendMessageJobs makes claims for the oldest calls of a list. pinned is nil for a partition that is not known.
-func (w *watch) appendMessageJobs(jobs []*claimJob, s *readySet, calls *list.List, pinned *partition) []*claimJob {
+func (w *watch) appendMessageJobs(jobs []*claimJob, s *readySet, calls *list.List, pinned *catalog.Partition) []*claimJob {
 	m := s.messages
 	first := calls.Front()
 	if first == nil {
@@ -269,7 +270,7 @@ func (w *watch) appendMessageJobs(jobs []*claimJob, s *readySet, calls *list.Lis
 	return jobs
 }
 
-func (w *watch) messageJob(s *readySet, c *popCall, pinned *partition) *claimJob {
+func (w *watch) messageJob(s *readySet, c *popCall, pinned *catalog.Partition) *claimJob {
 	c.claiming = true
 	s.used = time.Now()
 	w.seq++
@@ -286,7 +287,7 @@ func (w *watch) messageJob(s *readySet, c *popCall, pinned *partition) *claimJob
 	}
 	switch {
 	case pinned != nil:
-		claim.Partition = pinned.id
+		claim.Partition = pinned.ID
 	case c.req.Pinned:
 		claim.Batch = 0 // the round still checks that the group exists and has this mode
 	case !c.req.PartitionsDefault:
@@ -415,7 +416,7 @@ func (w *watch) serveAfterRound(event *delivery.Event) {
 	}
 	for _, id := range event.Ready {
 		if e := s.entries[id]; e != nil {
-			w.tell(s, e.partition.name)
+			w.tell(s, e.partition.Name)
 		} else {
 			s.messages.stale = true
 		}

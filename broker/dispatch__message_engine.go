@@ -26,7 +26,7 @@ func (w *watch) roundEnded(event *delivery.Event) {
 
 	// If the names are not cached, the peers' polls find the change.
 	if q, p := w.catalog.CachedOwner(event.Announce); q != nil {
-		w.hints.Wake(q.tenant, q.name, p.name)
+		w.hints.Wake(q.Tenant, q.Name, p.Name)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 )
 
@@ -19,7 +20,7 @@ const (
 // reservations is part of a messageSet.
 type reservations struct {
 	// partitions have not been passed to a claim yet.
-	partitions []*partition
+	partitions []*catalog.Partition
 	// behind says that the last claim left something.
 	behind bool
 	// spare is how many more messages the last consumer that was answered had asked for. It is expected back until
@@ -31,7 +32,7 @@ type reservations struct {
 
 // appended passes an append of this broker to the set's feed. It reports whether it has reserved the partition, and is
 // called with mu held.
-func (w *watch) appended(s *readySet, p *partition, offsets delivery.Span) bool {
+func (w *watch) appended(s *readySet, p *catalog.Partition, offsets delivery.Span) bool {
 	m, e := s.messages, s.entry(p)
 	if e.state != idle || offsets.End-1 <= e.newest {
 		e.mark(offsets.End - 1)
@@ -39,10 +40,10 @@ func (w *watch) appended(s *readySet, p *partition, offsets delivery.Span) bool 
 	}
 
 	e.passed(offsets.End - 1)
-	m.feed.OfferAppended(p.id, offsets)
-	w.tellAppended(s, p.name)
+	m.feed.OfferAppended(p.ID, offsets)
+	w.tellAppended(s, p.Name)
 
-	r, options := &m.reservations, &s.queue.options
+	r, options := &m.reservations, &s.queue.Options
 	delays := options.DelayedProcessing > 0 || options.WindowBuffer > 0
 	if !w.reserves || r.behind || delays || len(r.partitions) == maxReserved {
 		return false
@@ -104,8 +105,8 @@ func (w *watch) reviewReservations(s *readySet) {
 	}
 }
 
-func (w *watch) wakePeers(s *readySet, partitions []*partition) {
+func (w *watch) wakePeers(s *readySet, partitions []*catalog.Partition) {
 	for _, p := range partitions {
-		w.hints.Wake(s.queue.tenant, s.queue.name, p.name)
+		w.hints.Wake(s.queue.Tenant, s.queue.Name, p.Name)
 	}
 }

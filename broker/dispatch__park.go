@@ -10,6 +10,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
@@ -90,8 +91,8 @@ func (c *popCall) StartAt(start pg.Start) { c.start = start }
 func (c *popCall) Discovered(fingerprint int64) { c.discovered = fingerprint }
 
 // LeaveOut records a discovered queue in which the group is still being registered. The call ends with errAppeared once the queue has had more than that many registrations. Call it before Serve.
-func (c *popCall) LeaveOut(q *queue, registrations int64) {
-	c.leftOut = append(c.leftOut, leftOut{q.activity, registrations})
+func (c *popCall) LeaveOut(q *catalog.Queue, registrations int64) {
+	c.leftOut = append(c.leftOut, leftOut{q.Activity, registrations})
 }
 
 // HasLeftOut reports whether LeaveOut has been called.
@@ -118,8 +119,8 @@ func (w *watch) park(c *popCall, sets []*readySet) {
 				l = list.New()
 				s.pinned[c.req.Partition] = l
 			}
-			if p := w.catalog.cachedPartition(partitionKey{s.key.queue, c.req.Partition}); p != nil && s.entries[p.id] != nil {
-				s.due[s.entries[p.id]] = struct{}{}
+			if p := w.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: c.req.Partition}); p != nil && s.entries[p.ID] != nil {
+				s.due[s.entries[p.ID]] = struct{}{}
 			}
 		}
 		after := l.Back()
@@ -403,7 +404,7 @@ func (s *readySet) reviveFor(c *popCall) {
 
 // takes tells whether the call could be given the entry.
 func (c *popCall) takes(e *readyEntry) bool {
-	return !c.req.Pinned || c.req.Partition == e.partition.name
+	return !c.req.Pinned || c.req.Partition == e.partition.Name
 }
 
 // undecided tells that something is on its way that the call may yet get: entries that cannot be claimed for a moment, or what a claim

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
@@ -74,7 +75,7 @@ func (w *watch) lookAfter(at time.Time) <-chan struct{} {
 // lookSoon asks for a look without waiting for it; called with mu held. Without anybody parked none is needed: every
 // pop brings its own.
 func (w *watch) lookSoon() {
-	if w.waiting > 0 || !w.missing.isEmpty() {
+	if w.waiting > 0 || !w.missing.IsEmpty() {
 		w.soon = true
 		w.wake()
 	}
@@ -119,7 +120,7 @@ func (w *watch) untilDue() time.Duration {
 		rhythm = w.timing.HintPollInterval
 	case w.onDemand:
 		return w.timing.IdlePollInterval
-	case w.waiting > 0 || !w.missing.isEmpty():
+	case w.waiting > 0 || !w.missing.IsEmpty():
 		rhythm = w.timing.PollInterval
 	}
 	return rhythm - time.Since(w.began)
@@ -236,13 +237,13 @@ func (w *watch) reconfigure(ctx context.Context, versions map[int64]int64) error
 	var stale []int64
 	w.mu.Lock()
 	for id, sets := range w.byQueue {
-		if slices.ContainsFunc(sets, func(s *readySet) bool { return s.queue.version < versions[id] }) {
+		if slices.ContainsFunc(sets, func(s *readySet) bool { return s.queue.Version < versions[id] }) {
 			stale = append(stale, id)
 		}
 	}
 	w.mu.Unlock()
 	for _, id := range stale {
-		q, err := w.catalog.reload(ctx, id)
+		q, err := w.catalog.Reload(ctx, id)
 		if err != nil {
 			return err
 		}
@@ -251,8 +252,8 @@ func (w *watch) reconfigure(ctx context.Context, versions map[int64]int64) error
 		}
 		var jobs []*claimJob
 		w.mu.Lock()
-		for _, s := range w.setsOf(q.history, id) {
-			if q.version > s.queue.version {
+		for _, s := range w.setsOf(q.History, id) {
+			if q.Version > s.queue.Version {
 				s.configured(q)
 				jobs = append(jobs, w.dispatch(s)...)
 			}
@@ -269,7 +270,7 @@ func (w *watch) mark(ctx context.Context, written []pg.Written) error {
 	for i, p := range written {
 		ids[i] = p.Partition
 	}
-	partitions, err := w.catalog.partitionsByID(ctx, ids)
+	partitions, err := w.catalog.PartitionsByID(ctx, ids)
 	if err != nil {
 		return err
 	}
@@ -283,7 +284,7 @@ func (w *watch) mark(ctx context.Context, written []pg.Written) error {
 		if at == nil {
 			continue
 		}
-		for _, s := range w.setsOf(at.history, p.Queue) {
+		for _, s := range w.setsOf(at.History, p.Queue) {
 			e := s.entry(at)
 			if e.state != idle || p.Newest <= max(e.newest, e.next-1) || len(unsure) == maxCursorsPolled {
 				e.mark(p.Newest)
@@ -398,11 +399,11 @@ func (w *watch) endLooks() {
 }
 
 // awaitQueue waits until the queue may exist; false when the time was over first.
-func (w *watch) awaitQueue(ctx context.Context, key queueKey, deadline time.Time) bool {
+func (w *watch) awaitQueue(ctx context.Context, key catalog.QueueKey, deadline time.Time) bool {
 	arrived := make(chan struct{})
 	w.interested(key)
 	w.mu.Lock()
-	w.missing.set(key, append(w.missing.at(key), arrived))
+	w.missing.Set(key, append(w.missing.Get(key), arrived))
 	w.waiting++
 	drained := w.drained
 	if w.draining {
@@ -424,11 +425,11 @@ func (w *watch) awaitQueue(ctx context.Context, key queueKey, deadline time.Time
 	return false
 }
 
-func (w *watch) forgetMissing(key queueKey, arrived chan struct{}) {
+func (w *watch) forgetMissing(key catalog.QueueKey, arrived chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.waiting--
-	waiting := w.missing.at(key)
+	waiting := w.missing.Get(key)
 	kept := waiting[:0]
 	for _, other := range waiting {
 		if other != arrived {
@@ -436,9 +437,9 @@ func (w *watch) forgetMissing(key queueKey, arrived chan struct{}) {
 		}
 	}
 	if len(kept) == 0 {
-		w.missing.remove(key)
+		w.missing.Delete(key)
 	} else {
-		w.missing.set(key, kept)
+		w.missing.Set(key, kept)
 	}
 }
 
@@ -446,8 +447,8 @@ func (w *watch) forgetMissing(key queueKey, arrived chan struct{}) {
 func (w *watch) findMissing(ctx context.Context) error {
 	w.mu.Lock()
 	var names []pg.QueueName
-	for key := range w.missing.keys() {
-		names = append(names, pg.QueueName{Tenant: key.tenant, Name: key.name})
+	for key := range w.missing.Keys() {
+		names = append(names, pg.QueueName{Tenant: key.Tenant, Name: key.Name})
 	}
 	w.mu.Unlock()
 	if len(names) == 0 {
@@ -460,17 +461,17 @@ func (w *watch) findMissing(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, row := range rows {
-		w.appeared(queueKey{row.Tenant, row.Name})
+		w.appeared(catalog.QueueKey{Tenant: row.Tenant, Name: row.Name})
 	}
 	return nil
 }
 
 // appeared is called with mu held.
-func (w *watch) appeared(key queueKey) {
-	for _, arrived := range w.missing.at(key) {
+func (w *watch) appeared(key catalog.QueueKey) {
+	for _, arrived := range w.missing.Get(key) {
 		close(arrived)
 	}
-	w.missing.remove(key)
+	w.missing.Delete(key)
 }
 
 // requestPoll is lookSoon for callers that do not hold mu.

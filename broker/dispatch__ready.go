@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
@@ -24,7 +25,7 @@ type readySet struct {
 	history pg.History
 
 	key   setKey
-	queue *queue
+	queue *catalog.Queue
 	name  string
 	group pg.Group
 
@@ -86,7 +87,7 @@ const (
 // readyEntry is one partition as one group sees it.
 type readyEntry struct {
 	set       *readySet
-	partition *partition
+	partition *catalog.Partition
 	element   *list.Element
 	timer     *time.Timer
 	// next is the offset after what the group was last known to have been given, -1 for not known.
@@ -107,11 +108,11 @@ type readyEntry struct {
 	tried  time.Time
 }
 
-func newReadySet(q *queue, name string, group pg.Group, timing *dispatchTiming) *readySet {
+func newReadySet(q *catalog.Queue, name string, group pg.Group, timing *dispatchTiming) *readySet {
 	return &readySet{
 		timing: timing,
-		key:    setKey{q.id, group.ID}, queue: q, name: name, group: group, entries: map[int64]*readyEntry{},
-		ready: list.New(), suspects: list.New(), leased: map[*readyEntry]struct{}{}, history: q.history,
+		key:    setKey{q.ID, group.ID}, queue: q, name: name, group: group, entries: map[int64]*readyEntry{},
+		ready: list.New(), suspects: list.New(), leased: map[*readyEntry]struct{}{}, history: q.History,
 		claiming: map[*readyEntry]struct{}{}, blocked: map[*readyEntry]struct{}{},
 		delayed: map[*readyEntry]struct{}{}, parked: list.New(), stalls: map[*readyEntry]*stall{},
 		pinned: map[string]*list.List{}, due: map[*readyEntry]struct{}{}, built: make(chan struct{}), hurry: make(chan struct{}), made: time.Now(), used: time.Now(), pruned: time.Now(),
@@ -160,11 +161,11 @@ func closeOnce(c chan struct{}) {
 	}
 }
 
-func (s *readySet) entry(p *partition) *readyEntry {
-	e := s.entries[p.id]
+func (s *readySet) entry(p *catalog.Partition) *readyEntry {
+	e := s.entries[p.ID]
 	if e == nil {
 		e = &readyEntry{set: s, partition: p, next: -1, newest: -1}
-		s.entries[p.id] = e
+		s.entries[p.ID] = e
 	}
 	return e
 }
@@ -200,7 +201,7 @@ func (e *readyEntry) become(state entryState) {
 	case suspect:
 		e.element = e.set.suspects.PushBack(e)
 	}
-	if e.element != nil && len(e.set.pinned) > 0 && e.set.pinned[e.partition.name] != nil {
+	if e.element != nil && len(e.set.pinned) > 0 && e.set.pinned[e.partition.Name] != nil {
 		e.set.due[e] = struct{}{}
 	}
 	if members := e.members(); members != nil {
@@ -392,13 +393,13 @@ func (w *watch) waitersOf(name namedSet) (waiters int, exists bool) {
 }
 
 // interests returns the queues that have a set, or that a pop waits to see created.
-func (w *watch) interests() []queueKey {
+func (w *watch) interests() []catalog.QueueKey {
 	w.mu.Lock()
-	keys := make([]queueKey, 0, len(w.byQueue))
+	keys := make([]catalog.QueueKey, 0, len(w.byQueue))
 	for _, sets := range w.byQueue {
-		keys = append(keys, sets[0].queue.queueKey)
+		keys = append(keys, sets[0].queue.QueueKey)
 	}
-	for key := range w.missing.keys() {
+	for key := range w.missing.Keys() {
 		keys = append(keys, key)
 	}
 	w.mu.Unlock()

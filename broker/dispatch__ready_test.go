@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -17,7 +18,7 @@ import (
 func (w *watch) addSet(age time.Duration) *readySet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := w.add(&queue{queueKey: queueKey{contract.DefaultTenant, "q"}, id: 1}, contract.QueueMode, pg.Group{ID: 1, Registered: true})
+	s := w.add(&catalog.Queue{QueueKey: catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}, ID: 1}, contract.QueueMode, pg.Group{ID: 1, Registered: true})
 	s.made = time.Now().Add(-age)
 	return s
 }
@@ -64,7 +65,7 @@ func TestACallThatNeedsAllOfAQueueEndsTheRests(t *testing.T) {
 	b := idleDispatcher(t)
 
 	s := b.addSet(0)
-	s.entry(&partition{id: 1}).become(leased)
+	s.entry(&catalog.Partition{ID: 1}).become(leased)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := b.conclude(ctx, callFor(contract.PopRequest{Batch: 200, Partitions: 1}), []*readySet{s})
@@ -80,10 +81,10 @@ func TestACallThatNeedsAllOfAQueueEndsTheRests(t *testing.T) {
 
 func TestSetsForgetWhatLongStoodStill(t *testing.T) {
 	t.Parallel()
-	s := newReadySet(&queue{}, "g", pg.Group{}, defaultDispatchTiming())
+	s := newReadySet(&catalog.Queue{}, "g", pg.Group{}, defaultDispatchTiming())
 	now := time.Now()
 	for id, tried := range map[int64]time.Time{1: now, 2: now.Add(-2 * s.timing.PruneAge), 3: now.Add(-2 * s.timing.PruneAge)} {
-		s.entry(&partition{id: id}).tried = tried
+		s.entry(&catalog.Partition{ID: id}).tried = tried
 	}
 	s.entries[3].become(leased)
 	s.prune(now)
@@ -98,7 +99,7 @@ func TestTheFirstPopOfAGroupWaitsForAPage(t *testing.T) {
 	t.Parallel()
 	b := idleDispatcher(t)
 	s := b.addSet(-time.Hour) // the wait for the page does not run out
-	s.entry(&partition{id: 1, queue: s.queue.id, name: "p"}).mark(0)
+	s.entry(&catalog.Partition{ID: 1, QueueID: s.queue.ID, Name: "p"}).mark(0)
 	b.park(callFor(contract.PopRequest{Batch: 200, Partitions: 1}), []*readySet{s})
 	require.Empty(t, b.dispatch(s))
 	s.paged = true
@@ -109,7 +110,7 @@ func TestTheFirstPopOfAGroupWaitsForAPage(t *testing.T) {
 func TestAGroupWaitsForThePartitionThatItNames(t *testing.T) {
 	t.Parallel()
 	b := idleDispatcher(t)
-	q := &queue{id: 1, queueKey: queueKey{contract.DefaultTenant, "q"}, made: time.Now()}
+	q := &catalog.Queue{ID: 1, QueueKey: catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}, CreatedAt: time.Now()}
 	req := popRequest{PopRequest: contract.PopRequest{Tenant: contract.DefaultTenant, Queue: "q"}}
 	req.Group, req.Pinned, req.Partition = "g", true, "p"
 	b.expect(&req, newPopCall(req, time.Now(), nil))
@@ -121,17 +122,19 @@ func TestAGroupWaitsForThePartitionThatItNames(t *testing.T) {
 func TestAppendsAndWakesReachWaitingFetchesWithoutAPoll(t *testing.T) {
 	t.Parallel()
 	b := idleDispatcher(t)
-	key := queueKey{contract.DefaultTenant, "q"}
-	subscription := b.logs.Subscribe([]pg.LogName{{Tenant: key.tenant, Queue: key.name, Partition: "0"}})
+	key := catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}
+	subscription := b.logs.Subscribe([]pg.LogName{{Tenant: key.Tenant, Queue: key.Name, Partition: "0"}})
 
-	b.Appended(&queue{queueKey: key}, &partition{name: "0"}, 0, 0, nil)
+	b.Appended(&catalog.Queue{QueueKey: key}, &catalog.Partition{Name: "0"}, 0, 0, nil)
 	require.Len(t, subscription.Changed(), 1)
 	subscription.Observe()
 
-	b.HandleWake(&key.tenant, key.name, "0")
+	b.HandleWake(&key.Tenant, key.Name, "0")
 	require.Len(t, subscription.Changed(), 1)
 
-	var interests []queueKey
-	b.EachInterest(func(tenant uuid.UUID, name string) { interests = append(interests, queueKey{tenant, name}) })
-	require.Equal(t, []queueKey{key}, interests)
+	var interests []catalog.QueueKey
+	b.EachInterest(func(tenant uuid.UUID, name string) {
+		interests = append(interests, catalog.QueueKey{Tenant: tenant, Name: name})
+	})
+	require.Equal(t, []catalog.QueueKey{key}, interests)
 }

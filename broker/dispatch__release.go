@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 	"waggle/pg"
 )
@@ -46,7 +47,7 @@ func (w *watch) giveBack(lease uuid.UUID, parts []heldPart) {
 		return w.db.GiveBack(ctx, lease, cursors)
 	}
 	w.crew.Go(func() { // all are of the queue that the claim was for
-		if err := w.slots.RetryRelease(parts[0].queue.activity, end); err != nil {
+		if err := w.slots.RetryRelease(parts[0].queue.Activity, end); err != nil {
 			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
 			return
 		}
@@ -60,7 +61,7 @@ func (w *watch) giveBack(lease uuid.UUID, parts []heldPart) {
 func (w *watch) returned(lease uuid.UUID, p heldPart) {
 	w.leases.end(lease, p.cursor)
 	w.released(p.queue, p.partition, p.group, p.generation, p.low, true)
-	w.hints.Wake(p.queue.tenant, p.queue.name, p.partition.name)
+	w.hints.Wake(p.queue.Tenant, p.queue.Name, p.partition.Name)
 }
 
 // releaseLease gives back, in the background, a lease that did not reach its consumer.
@@ -89,7 +90,7 @@ func (w *watch) releaseLease(group delivery.GroupRef, lease uuid.UUID) {
 // giveBackReplay ends, in the background, the lease of a replay that did not reach its consumer.
 func (w *watch) giveBackReplay(lease uuid.UUID, held heldPart) {
 	undo := func(tx *pg.AckTx) error {
-		replay, err := tx.LeasedReplay(held.partition.id, held.groupName)
+		replay, err := tx.LeasedReplay(held.partition.ID, held.groupName)
 		if replay == nil || replay.Lease != lease {
 			return err
 		}
@@ -99,8 +100,8 @@ func (w *watch) giveBackReplay(lease uuid.UUID, held heldPart) {
 
 	w.metrics.givenBack.Inc()
 	w.crew.Go(func() {
-		err := w.slots.RetryRelease(held.queue.activity, func(ctx context.Context) error {
-			err := w.db.AckSet(ctx, held.queue.id, held.partition.id, held.groupName, undo)
+		err := w.slots.RetryRelease(held.queue.Activity, func(ctx context.Context) error {
+			err := w.db.AckSet(ctx, held.queue.ID, held.partition.ID, held.groupName, undo)
 			if errors.Is(err, pg.ErrNoCursor) {
 				return nil
 			}
@@ -117,14 +118,14 @@ func (w *watch) giveBackReplay(lease uuid.UUID, held heldPart) {
 // ReleaseLost implements flushDispatcher.
 func (w *watch) ReleaseLost(claims []flushClaim) {
 	leased := map[int64][]pg.Claim{}
-	partitions := map[int64][]*partition{}
+	partitions := map[int64][]*catalog.Partition{}
 	for _, claim := range claims {
 		j := claim.(*claimJob)
 		if j.leased {
-			leased[j.queue.id] = append(leased[j.queue.id], j.claims...)
+			leased[j.queue.ID] = append(leased[j.queue.ID], j.claims...)
 		}
 		for _, e := range j.entries {
-			partitions[j.queue.id] = append(partitions[j.queue.id], e.partition)
+			partitions[j.queue.ID] = append(partitions[j.queue.ID], e.partition)
 		}
 	}
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -31,7 +32,7 @@ type replayState struct {
 type replayClaim struct {
 	call  *popCall
 	set   *readySet
-	queue *queue
+	queue *catalog.Queue
 	// partitions is nil for all of the queue's.
 	partitions []int64
 	// lease and claims are those of a claim that the replay may replace.
@@ -54,8 +55,8 @@ func (w *watch) offerReplays(s *readySet) {
 	if s.parked.Len() == 0 {
 		attempt.partitions = []int64{}
 		for name := range s.pinned {
-			if p := w.catalog.cachedPartition(partitionKey{s.key.queue, name}); p != nil {
-				attempt.partitions = append(attempt.partitions, p.id)
+			if p := w.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: name}); p != nil {
+				attempt.partitions = append(attempt.partitions, p.ID)
 			}
 		}
 	}
@@ -71,7 +72,7 @@ func (w *watch) probeReplays(attempt *replayClaim) {
 	w.mu.Lock()
 	s.replays.probing = false
 	for _, p := range due {
-		w.restartForReplay(cmp.Or(s.pinned[p.name], s.parked))
+		w.restartForReplay(cmp.Or(s.pinned[p.Name], s.parked))
 	}
 	w.serveAndUnlock(s)
 }
@@ -123,7 +124,7 @@ func (w *watch) replayDelivered(s *readySet, attempt int) {
 }
 
 // dueReplays returns some partitions whose first replay can be leased.
-func (w *watch) dueReplays(ctx context.Context, attempt *replayClaim) ([]*partition, error) {
+func (w *watch) dueReplays(ctx context.Context, attempt *replayClaim) ([]*catalog.Partition, error) {
 	s := attempt.set
 	ids, pending, err := w.db.DueReplays(ctx, pg.ReplayQuery{
 		Queue: s.key.queue, Group: s.key.group, GroupName: s.name, Partitions: attempt.partitions, Lease: attempt.lease,
@@ -135,11 +136,11 @@ func (w *watch) dueReplays(ctx context.Context, attempt *replayClaim) ([]*partit
 		w.clearReplayFlag(s, attempt.queue)
 	}
 
-	partitions, err := w.catalog.partitionsByID(ctx, ids)
+	partitions, err := w.catalog.PartitionsByID(ctx, ids)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
-	var due []*partition
+	var due []*catalog.Partition
 	for _, id := range ids {
 		if p := partitions[id]; p != nil {
 			due = append(due, p)
@@ -149,7 +150,7 @@ func (w *watch) dueReplays(ctx context.Context, attempt *replayClaim) ([]*partit
 }
 
 // clearReplayFlag removes the flag of a group without replays in the background. After a failure, the next pop does.
-func (w *watch) clearReplayFlag(s *readySet, q *queue) {
+func (w *watch) clearReplayFlag(s *readySet, q *catalog.Queue) {
 	if s.replays.clearing.Swap(true) {
 		return
 	}
@@ -159,8 +160,8 @@ func (w *watch) clearReplayFlag(s *readySet, q *queue) {
 
 		ctx, cancel := w.contextOf(s, w.timing.Database)
 		defer cancel()
-		if err := w.slots.ForQueue(ctx, q.activity, func() error { return w.db.PublishGroupLimits(ctx, q.id) }); err == nil {
-			w.groupLimitsChanged(ctx, q.queueKey, q.id)
+		if err := w.slots.ForQueue(ctx, q.Activity, func() error { return w.db.PublishGroupLimits(ctx, q.ID) }); err == nil {
+			w.groupLimitsChanged(ctx, q.QueueKey, q.ID)
 		}
 	})
 }

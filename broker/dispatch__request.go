@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
@@ -26,7 +27,7 @@ type popRequest struct {
 // receiveTerms are what an SQS receive adds to a pop.
 type receiveTerms struct {
 	// Queue is the only version of the queue from which the pop may take messages.
-	Queue *queue
+	Queue *catalog.Queue
 	// Visibility is the lease time. It may be zero.
 	Visibility time.Duration
 	// MaxReceives, if positive, is the number of deliveries after which the caller dead-letters a message.
@@ -61,11 +62,11 @@ func (r *popRequest) discovery() discovery {
 }
 
 // covers tells whether the pop would take from the queue.
-func (r *popRequest) covers(q *queue) bool {
+func (r *popRequest) covers(q *catalog.Queue) bool {
 	if !r.Discovery {
-		return q.queueKey == queueKey{r.Tenant, r.Queue}
+		return q.QueueKey == catalog.QueueKey{Tenant: r.Tenant, Name: r.Queue}
 	}
-	return r.Tenant == q.tenant && (r.Namespace == nil || *r.Namespace == q.namespace) && (r.Task == nil || *r.Task == q.task)
+	return r.Tenant == q.Tenant && (r.Namespace == nil || *r.Namespace == q.Namespace) && (r.Task == nil || *r.Task == q.Task)
 }
 
 // leftOut is a queue that a discovery did not wait for, and how many registrations had ended there.
@@ -75,8 +76,8 @@ type leftOut struct {
 }
 
 // expects tells whether a call that takes from the queue came before it.
-func (c *popCall) expects(q *queue, partition string, timing *dispatchTiming) bool {
-	return q.made.After(c.arrived.Add(-timing.LateQueue)) && (partition == "" || !c.req.Pinned || c.req.Partition == partition)
+func (c *popCall) expects(q *catalog.Queue, partition string, timing *dispatchTiming) bool {
+	return q.CreatedAt.After(c.arrived.Add(-timing.LateQueue)) && (partition == "" || !c.req.Pinned || c.req.Partition == partition)
 }
 
 // maxConflated bounds the partitions of a conflated pop that names no number of its own.
@@ -101,7 +102,7 @@ func (r *receiveTerms) shape(claim *delivery.Claim) {
 		return
 	}
 
-	claim.QueueVersion = r.Queue.version
+	claim.QueueVersion = r.Queue.Version
 	claim.LeaseTime = max(r.Visibility, time.Nanosecond) // zero would select the queue's
 	claim.MaxAttempts = r.MaxReceives
 	claim.FillsKeys = claim.Keyed && claim.Batch > 1

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
@@ -35,18 +36,18 @@ func (w *watch) riderMissed(j *claimJob) {
 }
 
 // ExpectsRiders implements flushDispatcher.
-func (w *watch) ExpectsRiders(q *queue) bool {
+func (w *watch) ExpectsRiders(q *catalog.Queue) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	keepsUp := func(s *readySet) bool { return s.messages != nil && !s.messages.reservations.behind }
-	return slices.ContainsFunc(w.setsOf(q.history, q.id), keepsUp)
+	return slices.ContainsFunc(w.setsOf(q.History, q.ID), keepsUp)
 }
 
 // Riders implements flushDispatcher.
-func (w *watch) Riders(q *queue, p *partition, appended *tail.Entry, limit int) []flushRider {
+func (w *watch) Riders(q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int) []flushRider {
 	var riders []flushRider
 	for _, j := range w.riderJobs(q, limit) {
-		statement := j.messages.group.Ride(&j.messages.claim, p.id, appended)
+		statement := j.messages.group.Ride(&j.messages.claim, p.ID, appended)
 		if statement == nil {
 			w.riderMissed(j)
 			continue
@@ -80,11 +81,11 @@ func (r *messageRider) End(result *pg.Flushed, err error) (group int64, leased b
 }
 
 // riderJobs makes a claim for each of up to limit groups of the queue.
-func (w *watch) riderJobs(q *queue, limit int) (jobs []*claimJob) {
+func (w *watch) riderJobs(q *catalog.Queue, limit int) (jobs []*claimJob) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	for _, s := range w.setsOf(q.history, q.id) {
+	for _, s := range w.setsOf(q.History, q.ID) {
 		if c := s.nextRider(); c != nil && len(jobs) < limit && !w.full() {
 			jobs = append(jobs, w.messageJob(s, c, nil))
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/lib/chans"
@@ -22,11 +23,11 @@ type namedSet struct {
 func (w *watch) wake() { chans.Signal(w.signal) }
 
 // find returns the set of the queue's group if there is one.
-func (w *watch) find(q *queue, group string) *readySet {
+func (w *watch) find(q *catalog.Queue, group string) *readySet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := w.named[namedSet{q.id, group}]
-	if s == nil || !q.sameRow(s.queue) {
+	s := w.named[namedSet{q.ID, group}]
+	if s == nil || !q.SameRow(s.queue) {
 		return nil
 	}
 	s.use(q)
@@ -34,26 +35,26 @@ func (w *watch) find(q *queue, group string) *readySet {
 }
 
 // findRegistered is find for groups that are registered.
-func (w *watch) findRegistered(q *queue, group string) *readySet {
+func (w *watch) findRegistered(q *catalog.Queue, group string) *readySet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := w.named[namedSet{q.id, group}]
-	if s == nil || !q.sameRow(s.queue) || !s.group.Registered {
+	s := w.named[namedSet{q.ID, group}]
+	if s == nil || !q.SameRow(s.queue) || !s.group.Registered {
 		return nil
 	}
 	s.use(q)
 	return s
 }
 
-func (s *readySet) use(q *queue) {
+func (s *readySet) use(q *catalog.Queue) {
 	s.used = time.Now()
-	if q.version > s.queue.version {
+	if q.Version > s.queue.Version {
 		s.configured(q)
 	}
 }
 
 // configured lets what was delayed be tried again: the delay may have been shortened.
-func (s *readySet) configured(q *queue) {
+func (s *readySet) configured(q *catalog.Queue) {
 	s.queue = q
 	s.throttle.reset()
 	s.replays.news = s.limit().Replays
@@ -67,13 +68,13 @@ func (s *readySet) configured(q *queue) {
 
 // open returns the set of the queue's group, making it. A registered group's set is filled in the background.
 // It returns contract.ErrGone for a queue of a past history.
-func (w *watch) open(q *queue, name string, group pg.Group) (*readySet, error) {
+func (w *watch) open(q *catalog.Queue, name string, group pg.Group) (*readySet, error) {
 	w.mu.Lock()
-	if !w.db.IsCurrent(q.history) {
+	if !w.db.IsCurrent(q.History) {
 		w.mu.Unlock()
 		return nil, contract.ErrGone
 	}
-	s := w.sets[setKey{q.id, group.ID}]
+	s := w.sets[setKey{q.ID, group.ID}]
 	fresh := s == nil || s.messages != nil && s.messages.mode != contract.Delivery(group.Settings.Delivery)
 	switch {
 	case fresh:
@@ -112,20 +113,20 @@ func (w *watch) contextOf(s *readySet, timeout time.Duration) (context.Context, 
 }
 
 // add is called with mu held.
-func (w *watch) add(q *queue, name string, group pg.Group) *readySet {
-	if old := w.named[namedSet{q.id, name}]; old != nil {
+func (w *watch) add(q *catalog.Queue, name string, group pg.Group) *readySet {
+	if old := w.named[namedSet{q.ID, name}]; old != nil {
 		w.remove(old, contract.ErrGone) // the group was deleted and made anew
 	}
-	w.interested(q.queueKey)
+	w.interested(q.QueueKey)
 	s := newReadySet(q, name, group, w.timing)
 	if pg.TracksMessages(group.ID) {
 		s.messages = newMessageSet(contract.Delivery(group.Settings.Delivery))
 	}
 	w.sets[s.key] = s
-	w.byQueue[q.id] = append(w.byQueue[q.id], s)
-	w.named[namedSet{q.id, name}] = s
-	if ids := w.hintable.at(q.queueKey); !slices.Contains(ids, q.id) {
-		w.hintable.set(q.queueKey, append(ids, q.id))
+	w.byQueue[q.ID] = append(w.byQueue[q.ID], s)
+	w.named[namedSet{q.ID, name}] = s
+	if ids := w.hintable.Get(q.QueueKey); !slices.Contains(ids, q.ID) {
+		w.hintable.Set(q.QueueKey, append(ids, q.ID))
 	}
 	if !group.Registered {
 		close(s.built)
@@ -162,13 +163,13 @@ func (w *watch) remove(s *readySet, err error) {
 
 // unlist takes the queue of the set, its last one, away from what hints find.
 func (w *watch) unlist(s *readySet) {
-	key := s.queue.queueKey
-	ids := slices.DeleteFunc(w.hintable.at(key), func(id int64) bool { return id == s.key.queue })
+	key := s.queue.QueueKey
+	ids := slices.DeleteFunc(w.hintable.Get(key), func(id int64) bool { return id == s.key.queue })
 	if len(ids) > 0 {
-		w.hintable.set(key, ids)
+		w.hintable.Set(key, ids)
 		return
 	}
-	w.hintable.remove(key)
+	w.hintable.Delete(key)
 }
 
 // forget drops every set: they speak of rows of another history. Their calls begin anew.
@@ -192,11 +193,11 @@ func (w *watch) queueGone(id int64) {
 
 // written notes an append of this broker. To the groups that have claimed it already, it adds those for which it
 // reserves the partition.
-func (w *watch) Appended(q *queue, p *partition, first, newest int64, claimed []int64) []int64 {
-	w.logs.Hint(&q.tenant, q.name, p.name)
+func (w *watch) Appended(q *catalog.Queue, p *catalog.Partition, first, newest int64, claimed []int64) []int64 {
+	w.logs.Hint(&q.Tenant, q.Name, p.Name)
 	w.mu.Lock()
 	var jobs []*claimJob
-	for _, s := range w.setsOf(q.history, q.id) {
+	for _, s := range w.setsOf(q.History, q.ID) {
 		switch {
 		case s.messages == nil:
 			s.entry(p).mark(newest)
@@ -207,11 +208,11 @@ func (w *watch) Appended(q *queue, p *partition, first, newest int64, claimed []
 		}
 		jobs = append(jobs, w.dispatch(s)...)
 	}
-	if !w.missing.isEmpty() {
-		w.appeared(q.queueKey)
+	if !w.missing.IsEmpty() {
+		w.appeared(q.QueueKey)
 	}
-	if len(w.discoveries) > 0 && q.id > w.newest {
-		w.newest = q.id
+	if len(w.discoveries) > 0 && q.ID > w.newest {
+		w.newest = q.ID
 		w.lookSoon()
 	}
 	w.mu.Unlock()
@@ -220,10 +221,10 @@ func (w *watch) Appended(q *queue, p *partition, first, newest int64, claimed []
 }
 
 // markHinted notes a hint: the partition may have something, for every group of its queue but the given ones.
-func (w *watch) markHinted(p *partition, except ...int64) {
+func (w *watch) markHinted(p *catalog.Partition, except ...int64) {
 	w.mu.Lock()
 	var jobs []*claimJob
-	for _, s := range w.setsOf(p.history, p.queue) {
+	for _, s := range w.setsOf(p.History, p.QueueID) {
 		if slices.Contains(except, s.key.group) {
 			continue
 		}
@@ -237,11 +238,11 @@ func (w *watch) markHinted(p *partition, except ...int64) {
 // released notes that the group's lease on the partition has ended. It reports whether there is more for the group
 // and nobody here to take it; where no pop of the group was seen, that is not known, and others are to find out.
 // generation is that of the group while the lease was live: where cursors were moved since, committed says nothing.
-func (w *watch) released(q *queue, p *partition, group, generation, committed int64, signalled bool) (left bool) {
+func (w *watch) released(q *catalog.Queue, p *catalog.Partition, group, generation, committed int64, signalled bool) (left bool) {
 	w.mu.Lock()
 	left = true
 	var jobs []*claimJob
-	if s := w.sets[setKey{q.id, group}]; s != nil && s.history == q.history {
+	if s := w.sets[setKey{q.ID, group}]; s != nil && s.history == q.History {
 		e := s.entry(p)
 		if generation < s.group.Generation {
 			e.mark(-1)
@@ -258,7 +259,7 @@ func (w *watch) released(q *queue, p *partition, group, generation, committed in
 }
 
 // suspectOne makes the entry one to be tried, whatever is remembered of it.
-func (w *watch) suspectOne(s *readySet, p *partition) {
+func (w *watch) suspectOne(s *readySet, p *catalog.Partition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if e := s.entry(p); !s.gone && (e.state == idle || e.state == leased) {
@@ -298,9 +299,9 @@ func (w *watch) answered(bytes int64) {
 func (w *watch) full() bool { return w.answering >= int64(w.answerBytes) }
 
 // hinted lists, with mu held, the queues of a hint that anything here waits on.
-func (w *watch) hinted(tenant *uuid.UUID, name string) []*queue {
-	var out []*queue
-	for _, ids := range w.hintable.hinted(tenant, name) {
+func (w *watch) hinted(tenant *uuid.UUID, name string) []*catalog.Queue {
+	var out []*catalog.Queue
+	for _, ids := range w.hintable.Matching(tenant, name) {
 		for _, id := range ids {
 			out = append(out, w.byQueue[id][0].queue)
 		}
@@ -309,9 +310,9 @@ func (w *watch) hinted(tenant *uuid.UUID, name string) []*queue {
 }
 
 // woken notes a wake, and returns the queues whose sets may have to hear of its partition.
-func (w *watch) woken(tenant *uuid.UUID, queue, partition string) []*queue {
+func (w *watch) woken(tenant *uuid.UUID, queue, partition string) []*catalog.Queue {
 	w.mu.Lock()
-	for key := range w.missing.hinted(tenant, queue) {
+	for key := range w.missing.Matching(tenant, queue) {
 		if tenant != nil {
 			w.appeared(key)
 		} else {
@@ -364,16 +365,16 @@ func (w *watch) expectNoMore(req *popRequest, empty bool) {
 
 // expected tells whether the queue was made while a pop of the group waited here that would take from it: from the
 // partition, if one is named.
-func (w *watch) expected(q *queue, group, partition string) bool {
+func (w *watch) expected(q *catalog.Queue, group, partition string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for c := range w.expecting {
-		if c.req.Group == group && c.req.covers(q) && q.id > c.lost && c.expects(q, partition, w.timing) {
+		if c.req.Group == group && c.req.covers(q) && q.ID > c.lost && c.expects(q, partition, w.timing) {
 			return true
 		}
 	}
-	for _, id := range w.hintable.at(q.queueKey) { // some may still wait at the queue whose place this one has taken
-		if s := w.named[namedSet{id, group}]; s != nil && id < q.id {
+	for _, id := range w.hintable.Get(q.QueueKey) { // some may still wait at the queue whose place this one has taken
+		if s := w.named[namedSet{id, group}]; s != nil && id < q.ID {
 			for c := range s.calls() {
 				if c.expects(q, partition, w.timing) {
 					return true
@@ -385,14 +386,14 @@ func (w *watch) expected(q *queue, group, partition string) bool {
 }
 
 // NewestOffset implements flushDispatcher.
-func (w *watch) NewestOffset(p *partition, maxAge time.Duration) int64 {
+func (w *watch) NewestOffset(p *catalog.Partition, maxAge time.Duration) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	sets := w.setsOf(p.history, p.queue)
+	sets := w.setsOf(p.History, p.QueueID)
 	if len(sets) == 0 || time.Since(w.looked) > maxAge {
 		return -1
 	}
-	if e := sets[0].entries[p.id]; e != nil {
+	if e := sets[0].entries[p.ID]; e != nil {
 		return e.newest
 	}
 	return -1

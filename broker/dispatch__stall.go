@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/internal/storage/objectread"
 )
 
@@ -66,7 +67,7 @@ func (w *watch) pauseStalled(e *readyEntry, failure *objectread.Error) {
 }
 
 // downloadStalled fetches the body that a stalled entry waits for.
-func (w *watch) downloadStalled(q *queue, e *readyEntry, pending *stall, reference []byte) {
+func (w *watch) downloadStalled(q *catalog.Queue, e *readyEntry, pending *stall, reference []byte) {
 	err := w.delivery.Downloads().Fetch(reference)
 	failure, failed := errors.AsType[*objectread.Error](err)
 	if failed {

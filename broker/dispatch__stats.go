@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"waggle/broker/internal/catalog"
 )
 
 // ParkedByName counts the pops that wait, by the names of their queues, those of all tenants together.
@@ -14,7 +16,7 @@ func (w *watch) ParkedByName() map[string]int64 {
 
 	for id, n := range parked {
 		if q := w.catalog.CachedByID(id); q != nil {
-			out[q.name] += n
+			out[q.Name] += n
 		}
 	}
 	return out
@@ -23,11 +25,11 @@ func (w *watch) ParkedByName() map[string]int64 {
 // Consumers says how many pops of a group wait here for messages of a queue, and whether the group has popped from it here
 // in the last minute: for so long its ready set is kept.
 func (w *watch) Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error) {
-	q, err := w.catalog.find(ctx, queueKey{tenant, queue}) // a configure has just made it forgotten
+	q, err := w.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: queue}) // a configure has just made it forgotten
 	if q == nil {
 		return 0, false, err
 	}
-	parked, popped = w.waitersOf(namedSet{q.id, group})
+	parked, popped = w.waitersOf(namedSet{q.ID, group})
 	return parked, popped, nil
 }
 

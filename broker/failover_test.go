@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
@@ -27,7 +28,7 @@ func TestAPushThatWaitsThroughAFailoverKeepsToItsQueue(t *testing.T) {
 	standby := pgtest.NewStandby(t, server)
 	standby.Lag()
 	tb.push(b, "mine", "x", 0, 1)
-	lost := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "mine"}).id, "x"})
+	lost := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "mine"}).ID, Name: "x"})
 
 	fired := proxy.CutOnSync(pgtest.BeforeServer, func(sql string) bool {
 		if !appending(sql) {
@@ -52,8 +53,8 @@ func TestAPushThatWaitsThroughAFailoverKeepsToItsQueue(t *testing.T) {
 	there := tb.database.On(standby.Server)
 	other := tb.addAt(there, quiet)
 	tb.push(other, "theirs", "y", 100, 101)
-	made := other.catalog.cachedPartition(partitionKey{other.catalog.cached(queueKey{DefaultTenant, "theirs"}).id, "y"})
-	require.Equal(t, lost.id, made.id, "this is about an id that is given twice")
+	made := other.catalog.CachedPartition(catalog.PartitionKey{QueueID: other.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "theirs"}).ID, Name: "y"})
+	require.Equal(t, lost.ID, made.ID, "this is about an id that is given twice")
 	proxy.Redirect(t, there)
 	<-doubtful
 	require.Equal(t, Queued, <-withID)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
@@ -29,7 +30,7 @@ type baseFixture struct {
 	// Activities allows fixtureQueueSlots for each queue.
 	Activities *process.Activities
 	// Catalog is empty.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Segments is empty.
 	Segments *tail.Cache
 	// Codec has no keys.
@@ -67,8 +68,8 @@ func assembleFixture(t testing.TB, db *pg.DB) *baseFixture {
 	}
 	b.Clock = process.NewClock(db, b.Tasks, log, timing)
 	b.Segments = tail.New(16<<20, db.IsCurrent)
-	b.Codec = newCodecComponent(codecConfig{Logger: log, Alarms: &alarms{}, Segments: b.Segments})
-	b.Catalog = newCatalogComponent(catalogConfig{
+	b.Codec = newCodecComponent(codecConfig{Logger: log, Alarms: &catalog.Alarms{}, Segments: b.Segments})
+	b.Catalog = catalog.New(catalog.Config{
 		DB: db, IDs: ids, Logger: log, Slots: b.Slots, Activities: b.Activities, Segments: b.Segments,
 		Limits: quota.New(pg.TenantCounts{Queues: 1000, Partitions: 1000, Groups: 1000}, db.CountTenant, time.Minute),
 	})
@@ -76,13 +77,13 @@ func assembleFixture(t testing.TB, db *pg.DB) *baseFixture {
 }
 
 // CreatePartition creates a queue and one of its partitions, unless they exist.
-func (b *baseFixture) CreatePartition(t testing.TB, key queueKey, name string) (*queue, *partition) {
+func (b *baseFixture) CreatePartition(t testing.TB, key catalog.QueueKey, name string) (*catalog.Queue, *catalog.Partition) {
 	t.Helper()
-	queues, err := b.Catalog.ensure(t.Context(), []queueKey{key})
+	queues, err := b.Catalog.Ensure(t.Context(), []catalog.QueueKey{key})
 	require.NoError(t, err)
 
-	at := partitionKey{queues[key].id, name}
-	partitions, err := b.Catalog.ensurePartitions(t.Context(), key.tenant, []partitionKey{at})
+	at := catalog.PartitionKey{QueueID: queues[key].ID, Name: name}
+	partitions, err := b.Catalog.EnsurePartitions(t.Context(), key.Tenant, []catalog.PartitionKey{at})
 	require.NoError(t, err)
 	return queues[key], partitions[at]
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/broker/internal/catalog"
 )
 
 func TestRoundsBorrowSpareConnections(t *testing.T) {
@@ -31,7 +33,7 @@ func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
 	j.sendVia(1, "p", "-")
 	j.sendVia(1, "q", "-")
 	j.testBundle.await("those flushes to end", func() bool { return b.slots.InUse().Solo == 0 })
-	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "jobs"}).id, "p"})
+	p := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "jobs"}).ID, Name: "p"})
 
 	release := j.hold(j.connect(), "p")
 	pushed := make(chan []PushResult, 2)
@@ -58,7 +60,7 @@ func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
 func TestAQuietPartitionIsAppendedToWithoutALookup(t *testing.T) {
 	j := newTapped(t, PerKey, 2)
 	b := j.brokers[0]
-	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "jobs"}).id, "p"})
+	p := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "jobs"}).ID, Name: "p"})
 
 	j.sendVia(1, "p", "a")
 	j.poll()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 )
@@ -31,8 +32,8 @@ type heldLease struct {
 
 // heldPart is what a lease holds of one cursor: the ids of the records from first on. Up to low they are acked already.
 type heldPart struct {
-	partition *partition
-	queue     *queue
+	partition *catalog.Partition
+	queue     *catalog.Queue
 	group     int64
 	groupName string
 	// generation is that of the group when the claim was made, or an earlier one.
@@ -100,7 +101,7 @@ func (m *leaseMemory) find(id uuid.UUID, partition int64, group string) (heldPar
 		return heldPart{}, false
 	}
 	for _, p := range h.parts {
-		if p.partition.id == partition && p.groupName == group {
+		if p.partition.ID == partition && p.groupName == group {
 			return p, true
 		}
 	}
@@ -158,7 +159,7 @@ func (m *leaseMemory) holding(leases iter.Seq[uuid.UUID]) map[leasedPlace][]uuid
 	for id := range leases {
 		if h := m.leases[id]; h != nil {
 			for _, p := range h.parts {
-				at := leasedPlace{p.partition.id, p.groupName}
+				at := leasedPlace{p.partition.ID, p.groupName}
 				found[at] = append(found[at], id)
 			}
 		}
@@ -171,7 +172,7 @@ type leaseHolder struct {
 	// Consumer sent the pop.
 	Consumer contract.Consumer
 	// Queue has the leased messages.
-	Queue *queue
+	Queue *catalog.Queue
 	// Group is the name of the consumer group.
 	Group string
 }

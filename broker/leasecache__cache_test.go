@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 )
@@ -14,9 +15,9 @@ import (
 func TestLeaseMemory(t *testing.T) {
 	t.Parallel()
 	id := uuid.New()
-	p := &partition{id: 3}
+	p := &catalog.Partition{ID: 3}
 	m := newLeaseMemory(10_000, process.Metrics{})
-	m.add(id, contract.Consumer{}, []heldPart{{partition: p, groupName: "g", cursor: 1, low: -1}, {partition: &partition{id: 4}, groupName: "g", cursor: 2}})
+	m.add(id, contract.Consumer{}, []heldPart{{partition: p, groupName: "g", cursor: 1, low: -1}, {partition: &catalog.Partition{ID: 4}, groupName: "g", cursor: 2}})
 	held, ok := m.find(id, 3, "g")
 	require.True(t, ok)
 	require.Equal(t, int64(-1), held.low)

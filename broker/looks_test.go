@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/process"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
@@ -247,7 +248,7 @@ func TestParkedPopsFindEverythingWithoutHints(t *testing.T) {
 		_, err := a.DeleteQueue(t.Context(), DefaultTenant, "found")
 		require.NoError(t, err)
 		tb.push(a, "found", "p", 7, 8)
-		b.catalog.invalidate(queueKey{DefaultTenant, "found"})
+		b.catalog.Invalidate(catalog.QueueKey{Tenant: DefaultTenant, Name: "found"})
 		if answer := tb.pop(b, req); len(payloads(answer)) > 0 {
 			require.Equal(t, numbers(7, 8), payloads(answer))
 			tb.ackAll(b, "g", answer)
@@ -414,7 +415,7 @@ func TestAGroupWaitsUntilItsPopIsAnswered(t *testing.T) {
 	_, err = tb.connect().Exec(t.Context(), "update waggle.queue set namespace = 'ns', created_at = clock_timestamp() where name = 'q'")
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return b.Parked() == 0 }, 30*time.Second, time.Millisecond)
-	q, err := b.catalog.reload(t.Context(), b.catalog.cached(queueKey{DefaultTenant, "q"}).id)
+	q, err := b.catalog.Reload(t.Context(), b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"}).ID)
 	require.NoError(t, err)
 	require.True(t, b.watch.expected(q, "g", ""), "whoever comes now decides no less for the group")
 	require.False(t, b.watch.expected(q, "another", ""))
@@ -448,20 +449,20 @@ func TestADiscoveryIsAsNewAsItsAnswer(t *testing.T) {
 		return tb.count(watcher, `select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'
 			and query like '-- DiscoverQueues%'`) == 1
 	}, 30*time.Second, time.Millisecond)
-	b.catalog.invalidate(queueKey{DefaultTenant, "q"})
+	b.catalog.Invalidate(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"})
 	_, err = tx.Exec(t.Context(), "update waggle.queue set namespace = 'ns', created_at = clock_timestamp() where name = 'q'")
 	require.NoError(t, err)
 	require.NoError(t, tx.Commit(t.Context()))
 	require.NoError(t, <-discovered)
-	require.Nil(t, b.catalog.cached(queueKey{DefaultTenant, "q"}), "the row may have been read before it was invalidated")
+	require.Nil(t, b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"}), "the row may have been read before it was invalidated")
 	require.Equal(t, numbers(0, 1), payloads(answer), "the queue was made after the pop had come")
 }
 
 func (tb *testBundle) registered(b *Broker, queue, group string) bool {
 	tb.t.Helper()
-	q, err := b.catalog.find(tb.t.Context(), queueKey{DefaultTenant, queue})
+	q, err := b.catalog.Find(tb.t.Context(), catalog.QueueKey{Tenant: DefaultTenant, Name: queue})
 	require.NoError(tb.t, err)
-	g, _, err := b.db.FindGroup(tb.t.Context(), q.id, group)
+	g, _, err := b.db.FindGroup(tb.t.Context(), q.ID, group)
 	require.NoError(tb.t, err)
 	return g.Registered
 }
@@ -535,8 +536,8 @@ func TestHintsWakeAtOnce(t *testing.T) {
 		b.HandleWake(nil, "shared", "p")
 		require.Equal(t, woken+2, tb.counter(b, "wakes_total", "partition"))
 		b.HandleInvalidation(nil, "shared")
-		require.Nil(t, b.catalog.cached(queueKey{other, "shared"}))
-		require.Nil(t, b.catalog.cached(queueKey{DefaultTenant, "shared"}))
+		require.Nil(t, b.catalog.Cached(catalog.QueueKey{Tenant: other, Name: "shared"}))
+		require.Nil(t, b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "shared"}))
 	})
 }
 

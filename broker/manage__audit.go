@@ -19,7 +19,7 @@ func (svc *manageService) writeQueue(ctx context.Context, queue pg.NewQueue,
 	describing := func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
 		merged, err := merge(tx, stored, created)
 		if err == nil {
-			merged, err = svc.catalog.settleStorage(ctx, tx, stored.Options, merged, created)
+			merged, err = svc.catalog.ApplyStorage(ctx, tx, stored.Options, merged, created)
 		}
 		if err == nil && audit.Active(ctx) {
 			change = queueChange(stored, merged, created)

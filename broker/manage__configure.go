@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -23,12 +24,12 @@ func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (
 	if err := svc.admitOptions(ctx, req.Options); err != nil {
 		return ConfigureAnswer{}, contract.MarkUnreachable(err)
 	}
-	key := queueKey{req.Tenant, req.Queue}
+	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
 	if err := svc.admitConfigured(ctx, key); err != nil {
 		return ConfigureAnswer{}, contract.MarkUnreachable(err)
 	}
 	ctx = pg.OneHistory(ctx)
-	fresh := newQueue(key)
+	fresh := catalog.NewRow(key)
 	fresh.Namespace, fresh.Task = "", ""
 	var ignored []string
 	var before []byte
@@ -63,18 +64,18 @@ func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (
 	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
 	svc.watch.QueueChanged(key, row.Version)
 	return ConfigureAnswer{
-		QueueID: q.wire, Namespace: q.namespace, Task: q.task, Options: q.options.Echo(), OptionsVersion: q.version,
-		Ignored: ignored, Warnings: optionWarnings(before, &q.options, req.Options),
+		QueueID: q.WireID, Namespace: q.Namespace, Task: q.Task, Options: q.Options.Echo(), OptionsVersion: q.Version,
+		Ignored: ignored, Warnings: optionWarnings(before, &q.Options, req.Options),
 	}, nil
 }
 
 // admitConfigured counts a queue that a configure is about to make.
-func (svc *manageService) admitConfigured(ctx context.Context, key queueKey) error {
-	q, err := svc.catalog.find(pg.InHistory(ctx, 0), key) // the caller does not rely on the row
+func (svc *manageService) admitConfigured(ctx context.Context, key catalog.QueueKey) error {
+	q, err := svc.catalog.Find(pg.InHistory(ctx, 0), key) // the caller does not rely on the row
 	if err != nil || q != nil {
 		return err
 	}
-	return svc.limits.Admit(ctx, key.tenant, pg.TenantCounts{Queues: 1})
+	return svc.limits.Admit(ctx, key.Tenant, pg.TenantCounts{Queues: 1})
 }
 
 // DeleteQueue removes a queue with all it holds; its segments are purged later. Dead letters go first and in batches, because
@@ -102,7 +103,7 @@ func (svc *manageService) deleteQueue(ctx context.Context, tenant uuid.UUID, nam
 	if err != nil {
 		return false, contract.MarkUnreachable(err)
 	}
-	svc.catalog.invalidate(queueKey{tenant, name})
+	svc.catalog.Invalidate(catalog.QueueKey{Tenant: tenant, Name: name})
 	if id == 0 {
 		return false, nil
 	}

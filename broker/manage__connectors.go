@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -17,12 +18,12 @@ func (svc *manageService) replayQueue(ctx context.Context, tenant uuid.UUID, let
 		return letter.Queue, nil
 	}
 	// Only a running destination creates that queue. An ordinary group with such a name keeps the ordinary replay.
-	q, err := svc.catalog.find(ctx, queueKey{tenant, letter.Queue + suffix})
+	q, err := svc.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: letter.Queue + suffix})
 	if q == nil {
 		return letter.Queue, err
 	}
 	if letter.Sealed {
-		_, err = svc.Configure(ctx, ConfigureRequest{Tenant: tenant, Queue: q.name, Options: map[string]any{"encryptionEnabled": true}})
+		_, err = svc.Configure(ctx, ConfigureRequest{Tenant: tenant, Queue: q.Name, Options: map[string]any{"encryptionEnabled": true}})
 	}
-	return q.name, err
+	return q.Name, err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
@@ -113,7 +114,7 @@ func (svc *manageService) PreviewQueue(ctx context.Context, req ConfigureRequest
 	case len(found) == 0:
 		err = svc.limits.Fits(ctx, req.Tenant, pg.TenantCounts{Queues: earlier + 1})
 	case before.Options["keyPartitions"] != after.Options["keyPartitions"]:
-		err = svc.tryKeyPartitions(ctx, queueKey{req.Tenant, req.Queue}, row.Options)
+		err = svc.tryKeyPartitions(ctx, catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}, row.Options)
 	}
 	return before, after, contract.MarkUnreachable(err)
 }
@@ -140,7 +141,7 @@ func (svc *manageService) admitPreviewed(ctx context.Context, sent map[string]an
 }
 
 // tryKeyPartitions runs checkKeyPartitions in a transaction that it rolls back.
-func (svc *manageService) tryKeyPartitions(ctx context.Context, key queueKey, document []byte) error {
+func (svc *manageService) tryKeyPartitions(ctx context.Context, key catalog.QueueKey, document []byte) error {
 	try := func(tx pg.ConfigureTx, row pg.Queue, _ bool) (pg.Queue, error) {
 		if err := checkKeyPartitions(ctx, tx, row.Options, document); err != nil {
 			return row, err
@@ -148,7 +149,7 @@ func (svc *manageService) tryKeyPartitions(ctx context.Context, key queueKey, do
 		return row, errValidated
 	}
 
-	_, err := svc.db.ConfigureWith(ctx, newQueue(key), try)
+	_, err := svc.db.ConfigureWith(ctx, catalog.NewRow(key), try)
 	if errors.Is(err, errValidated) {
 		return nil
 	}

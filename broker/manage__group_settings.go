@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/filter"
@@ -140,8 +141,8 @@ func groupSettingsError(err error) error {
 }
 
 func (svc *manageService) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequest) (pg.Group, error) {
-	key := queueKey{req.Tenant, req.Queue}
-	queues, err := svc.catalog.ensure(ctx, []queueKey{key})
+	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
+	queues, err := svc.catalog.Ensure(ctx, []catalog.QueueKey{key})
 	if err != nil {
 		return pg.Group{}, err
 	}
@@ -150,7 +151,7 @@ func (svc *manageService) configureGroupOnce(ctx context.Context, req *Configure
 		return pg.Group{}, pg.ErrNoQueue
 	}
 
-	_, found, err := svc.db.FindGroup(ctx, q.id, req.Group)
+	_, found, err := svc.db.FindGroup(ctx, q.ID, req.Group)
 	if err == nil && !found {
 		err = svc.limits.Admit(ctx, req.Tenant, pg.TenantCounts{Groups: 1})
 	}
@@ -165,16 +166,16 @@ func (svc *manageService) configureGroupOnce(ctx context.Context, req *Configure
 	}
 	subscribes := req.SubscriptionMode != "" || req.SubscriptionFrom != ""
 	var group pg.Group
-	err = svc.slots.ForQueue(ctx, q.activity, func() (err error) {
-		group, err = svc.db.ConfigureGroup(ctx, q.id, req.Group, svc.pops.start(&first, false), subscribes, req.merge)
+	err = svc.slots.ForQueue(ctx, q.Activity, func() (err error) {
+		group, err = svc.db.ConfigureGroup(ctx, q.ID, req.Group, svc.pops.start(&first, false), subscribes, req.merge)
 		return err
 	})
 
-	svc.catalog.invalidate(key)
+	svc.catalog.Invalidate(key)
 	if err != nil {
 		return pg.Group{}, err
 	}
-	svc.watch.QueueChanged(key, q.version+1)
+	svc.watch.QueueChanged(key, q.Version+1)
 	return group, nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/grant"
@@ -65,14 +66,14 @@ func (svc *manageService) Seek(ctx context.Context, req SeekRequest) (cursors in
 
 // admitSought counts a group that a seek is about to make.
 func (svc *manageService) admitSought(ctx context.Context, req SeekRequest) error {
-	q, err := svc.catalog.find(ctx, queueKey{req.Tenant, req.Queue})
+	q, err := svc.catalog.Find(ctx, catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	if err != nil {
 		return contract.ReadFailure(err)
 	}
 	if q == nil {
 		return ErrNoPartitions
 	}
-	_, found, err := svc.db.FindGroup(ctx, q.id, req.Group)
+	_, found, err := svc.db.FindGroup(ctx, q.ID, req.Group)
 	if err != nil {
 		return contract.ReadFailure(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/ineffective"
@@ -122,7 +123,7 @@ func (svc *manageService) admitStorage(ctx context.Context, sent map[string]any)
 
 	err := svc.db.RequireStep(ctx, migration.Objects)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return errStorageNotFinalized
+		return catalog.ErrStorageNotFinalized
 	}
 	if err != nil {
 		return err
@@ -140,7 +141,7 @@ func (svc *manageService) admitStorage(ctx context.Context, sent map[string]any)
 	}
 }
 
-// previewStorage runs changeStorage, if the request concerns it, in a transaction that it rolls back.
+// previewStorage runs catalog.ChangeStorage, if the request concerns it, in a transaction that it rolls back.
 func (svc *manageService) previewStorage(ctx context.Context, req ConfigureRequest, before, after DeclaredQueue) error {
 	sets := func(name string, value any) bool {
 		return before.Options[name] != value && after.Options[name] == value
@@ -156,12 +157,12 @@ func (svc *manageService) previewStorage(ctx context.Context, req ConfigureReque
 		if err != nil {
 			return row, err
 		}
-		if _, err := changeStorage(ctx, tx, stored, row); err != nil {
+		if _, err := catalog.ChangeStorage(ctx, tx, stored, row); err != nil {
 			return row, err
 		}
 		return row, errValidated
 	}
-	_, err := svc.db.ConfigureWith(ctx, newQueue(queueKey{req.Tenant, req.Queue}), try)
+	_, err := svc.db.ConfigureWith(ctx, catalog.NewRow(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}), try)
 	if errors.Is(err, errValidated) {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/audit"
 	"waggle/pg"
@@ -21,9 +22,9 @@ func (svc *manageService) PurgeQueue(ctx context.Context, tenant uuid.UUID, name
 	if !contract.ValidName(name) {
 		return 0, contract.ErrNotFound
 	}
-	key := queueKey{tenant, name}
-	svc.catalog.invalidate(key) // another broker may have recreated the queue
-	q, err := svc.catalog.find(ctx, key)
+	key := catalog.QueueKey{Tenant: tenant, Name: name}
+	svc.catalog.Invalidate(key) // another broker may have recreated the queue
+	q, err := svc.catalog.Find(ctx, key)
 	if err != nil {
 		return 0, contract.MarkUnreachable(err)
 	}
@@ -35,21 +36,21 @@ func (svc *manageService) PurgeQueue(ctx context.Context, tenant uuid.UUID, name
 	defer func() { work.End(ctx, err) }()
 
 	// Delayed SQS messages go first, so that one which fires meanwhile is removed from the log.
-	held, err := svc.db.CancelHeldTimers(ctx, pg.QueueName{Tenant: tenant, Name: name}, q.id)
+	held, err := svc.db.CancelHeldTimers(ctx, pg.QueueName{Tenant: tenant, Name: name}, q.ID)
 	if err != nil {
 		return held, contract.MarkUnreachable(err)
 	}
 
-	removed, err := svc.db.EmptyQueue(ctx, q.id, q.options.LookupWindow())
+	removed, err := svc.db.EmptyQueue(ctx, q.ID, q.Options.LookupWindow())
 	if err == nil || removed > 0 {
-		err = errors.Join(err, svc.forgetSQSSends(ctx, key, q.id, nil))
+		err = errors.Join(err, svc.forgetSQSSends(ctx, key, q.ID, nil))
 	}
 	if err == nil {
-		err = svc.watch.dropRemoved(ctx, q.id)
+		err = svc.watch.dropRemoved(ctx, q.ID)
 	}
 	if err == nil {
-		err = svc.db.ReturnReplays(ctx, q.id)
+		err = svc.db.ReturnReplays(ctx, q.ID)
 	}
-	svc.watch.QueueChanged(key, q.version) // retry delays have ended with their messages
+	svc.watch.QueueChanged(key, q.Version) // retry delays have ended with their messages
 	return held + removed, contract.MarkUnreachable(err)
 }

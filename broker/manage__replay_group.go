@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/domain/audit"
@@ -100,7 +101,7 @@ func (svc *manageService) replayForGroup(ctx context.Context, tenant uuid.UUID, 
 	if err != nil {
 		return Replayed{}, contract.ReadFailure(err)
 	}
-	replayed, err := svc.makeReplays(ctx, queueKey{tenant, letter.Queue}, letter.QueueID, letters)
+	replayed, err := svc.makeReplays(ctx, catalog.QueueKey{Tenant: tenant, Name: letter.Queue}, letter.QueueID, letters)
 	if err != nil {
 		return Replayed{}, err
 	}
@@ -188,7 +189,7 @@ func (svc *manageService) replaySelected(ctx context.Context, r *ReplayManyReque
 	for began := time.Now(); len(ids) > 0 && time.Since(began) < svc.timing.Replay; {
 		var count int
 		if r.Scope == ScopeGroup {
-			count, ids, err = svc.replayNextForGroups(ctx, queueKey{r.Tenant, r.Queue}, selection.Queue, ids)
+			count, ids, err = svc.replayNextForGroups(ctx, catalog.QueueKey{Tenant: r.Tenant, Name: r.Queue}, selection.Queue, ids)
 		} else {
 			count, ids, err = svc.replayNextForQueue(ctx, r.Tenant, ids)
 		}
@@ -215,7 +216,7 @@ func (svc *manageService) replayNextForQueue(ctx context.Context, tenant uuid.UU
 }
 
 // replayNextForGroups replays as many of the dead letters as fit one transaction.
-func (svc *manageService) replayNextForGroups(ctx context.Context, key queueKey, queue int64, ids []int64,
+func (svc *manageService) replayNextForGroups(ctx context.Context, key catalog.QueueKey, queue int64, ids []int64,
 ) (replayed int, rest []int64, err error) {
 	letters, err := svc.db.ReplayLetters(ctx, queue, ids, replayBytes)
 	if err != nil || len(letters) == 0 {
@@ -228,7 +229,7 @@ func (svc *manageService) replayNextForGroups(ctx context.Context, key queueKey,
 }
 
 // makeReplays turns dead letters into replays, and tells their groups' consumers.
-func (svc *manageService) makeReplays(ctx context.Context, key queueKey, queue int64, letters []pg.ReplayLetter) (int, error) {
+func (svc *manageService) makeReplays(ctx context.Context, key catalog.QueueKey, queue int64, letters []pg.ReplayLetter) (int, error) {
 	for i := range letters {
 		l := &letters[i]
 		if l.Payload == nil {
@@ -237,7 +238,7 @@ func (svc *manageService) makeReplays(ctx context.Context, key queueKey, queue i
 		place := letterPlace{queue: queue, partition: l.Partition, offset: l.Offset, group: l.Group}
 		metadata, _, err := svc.codec.openLetter(place, l.Payload, l.Sealed)
 		if err != nil {
-			return 0, fmt.Errorf("dead letter %d: %w", l.ID, contract.AsSealedError(key.name, err))
+			return 0, fmt.Errorf("dead letter %d: %w", l.ID, contract.AsSealedError(key.Name, err))
 		}
 		l.KeyHash = delivery.KeyHash(metadata)
 	}
@@ -276,14 +277,14 @@ func replayRefusal(result *pg.GroupReplays) error {
 }
 
 // announceReplays wakes waiting pops. If it fails, the next poll finds the replays.
-func (svc *manageService) announceReplays(ctx context.Context, key queueKey, queue int64, groups map[string]int64) {
+func (svc *manageService) announceReplays(ctx context.Context, key catalog.QueueKey, queue int64, groups map[string]int64) {
 	for name, id := range groups {
 		if !pg.TracksMessages(id) {
 			continue
 		}
 		group := delivery.GroupRef{ID: id, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}
 		if err := svc.delivery.Group(group).OpenReplays(); err != nil {
-			svc.log.Debug("replays not opened", zap.String("queue", key.name), zap.String("group", name), zap.Error(err))
+			svc.log.Debug("replays not opened", zap.String("queue", key.Name), zap.String("group", name), zap.Error(err))
 		}
 	}
 	svc.watch.groupLimitsChanged(ctx, key, queue)

@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
@@ -31,7 +32,7 @@ type manageConfig struct {
 	// Limits bounds what a tenant may create.
 	Limits *quota.Limiter
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
 	Codec *codecService
 	// Delivery serves key and message delivery.
@@ -57,7 +58,7 @@ type manageService struct {
 	slots        *process.Slots
 	activities   *process.Activities
 	limits       *quota.Limiter
-	catalog      *catalog
+	catalog      *catalog.Catalog
 	codec        *codecService
 	delivery     *delivery.Engine
 	commits      *commitService

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -25,7 +26,7 @@ func (svc *manageService) forgetSkippedSends(ctx context.Context, seek pg.Seek, 
 	if !seek.ToEnd {
 		before = &seek.At
 	}
-	return svc.forgetSQSSends(ctx, queueKey{seek.Queue.Tenant, seek.Queue.Name}, queueID, before)
+	return svc.forgetSQSSends(ctx, catalog.QueueKey{Tenant: seek.Queue.Tenant, Name: seek.Queue.Name}, queueID, before)
 }
 
 // forgetSQSSends frees the deduplication IDs of the messages that a FIFO queue stored before a time, or until now if
@@ -33,8 +34,8 @@ func (svc *manageService) forgetSkippedSends(ctx context.Context, seek pg.Seek, 
 // protocols keep their deduplication window.
 //
 // Call it after discarding the messages, so that none is newer than the time, and also if only some were discarded.
-func (svc *manageService) forgetSQSSends(ctx context.Context, key queueKey, queueID int64, before *time.Time) error {
-	if !strings.HasSuffix(key.name, sqsFIFOSuffix) {
+func (svc *manageService) forgetSQSSends(ctx context.Context, key catalog.QueueKey, queueID int64, before *time.Time) error {
+	if !strings.HasSuffix(key.Name, sqsFIFOSuffix) {
 		return nil
 	}
 
@@ -49,20 +50,20 @@ func (svc *manageService) forgetSQSSends(ctx context.Context, key queueKey, queu
 		return err
 	}
 
-	svc.catalog.invalidate(key)
-	svc.hints.Invalidate(key.tenant, key.name, version)
+	svc.catalog.Invalidate(key)
+	svc.hints.Invalidate(key.Tenant, key.Name, version)
 	return nil
 }
 
-func (svc *manageService) seekSQSToEnd(ctx context.Context, q *queue) error {
-	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.history), svc.timing.Bulk)
+func (svc *manageService) seekSQSToEnd(ctx context.Context, q *catalog.Queue) error {
+	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History), svc.timing.Bulk)
 	defer cancel()
 
-	name := pg.QueueName{Tenant: q.tenant, Name: q.name}
-	seek := pg.Seek{Queue: name, QueueID: q.id, Group: contract.SQSGroup, ToEnd: true, Purges: true}
+	name := pg.QueueName{Tenant: q.Tenant, Name: q.Name}
+	seek := pg.Seek{Queue: name, QueueID: q.ID, Group: contract.SQSGroup, ToEnd: true, Purges: true}
 	moved, err := svc.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
-		svc.watch.cursorsMoved(q.tenant, q.name, contract.SQSGroup, moved, false)
+		svc.watch.cursorsMoved(q.Tenant, q.Name, contract.SQSGroup, moved, false)
 		err = errors.Join(err, svc.forgetSkippedSends(ctx, seek, moved.Queue))
 	}
 

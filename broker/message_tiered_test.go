@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/fault"
 	"waggle/internal/storage/objectread"
 	"waggle/internal/testkit/memstore"
@@ -223,10 +224,10 @@ func TestColdJobsDoNotHideAQueueThatRegistersSlowly(t *testing.T) {
 	j.push(j.brokers[0], "jobs.other", "p", 1, 2)
 
 	b := j.brokers[2]
-	other, err := b.catalog.find(t.Context(), queueKey{DefaultTenant, "jobs.other"})
+	other, err := b.catalog.Find(t.Context(), catalog.QueueKey{Tenant: DefaultTenant, Name: "jobs.other"})
 	require.NoError(t, err)
 	release := j.holdSlot(func(ctx context.Context, hold func() error) error {
-		return b.slots.ForRegistration(ctx, other.activity, hold)
+		return b.slots.ForRegistration(ctx, other.Activity, hold)
 	})
 
 	// The pop must not report that the namespace is empty.
@@ -235,7 +236,7 @@ func TestColdJobsDoNotHideAQueueThatRegistersSlowly(t *testing.T) {
 
 	// The registration outlives the failed pop.
 	release()
-	j.testBundle.await("the registration", func() bool { return other.activity.Registrations() > 1 })
+	j.testBundle.await("the registration", func() bool { return other.Activity.Registrations() > 1 })
 	j.takeWith(2, req, 1)
 }
 

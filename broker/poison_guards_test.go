@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/pg"
 )
 
@@ -18,9 +19,9 @@ func TestRedeliveryReviewNeedsTheCurrentLease(t *testing.T) {
 	tb.push(b, "q", "p", 0, 3)
 	current := tb.pop(b, request("q"))
 
-	q, err := b.catalog.find(t.Context(), queueKey{DefaultTenant, "q"})
+	q, err := b.catalog.Find(t.Context(), catalog.QueueKey{Tenant: DefaultTenant, Name: "q"})
 	require.NoError(t, err)
-	p := &partition{id: int64(tb.number("select id from waggle.partition"))}
+	p := &catalog.Partition{ID: int64(tb.number("select id from waggle.partition"))}
 
 	// review returns the end of the batch after a pop with the lease has tried to isolate the first message.
 	review := func(lease uuid.UUID) (int, error) {

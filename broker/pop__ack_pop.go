@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/grant"
@@ -56,7 +57,7 @@ func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckI
 
 // sharesRound reports whether all acks are for the pop's group, and that uses key or message delivery.
 func (svc *popService) sharesRound(items []AckItem, req *popRequest) bool {
-	q := svc.catalog.cached(queueKey{req.Tenant, req.Queue})
+	q := svc.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	if q == nil || req.mode() == contract.PerPartition || req.Discovery || req.AutoAck || svc.watch.PopsPaused() {
 		return false
 	}

@@ -78,17 +78,17 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 			closed = append(closed, job.holds(i, c))
 			continue
 		}
-		part := PopPart{Queue: job.queue.name, Partition: p.name, PartitionID: p.wire, Attempt: c.Attempt}
+		part := PopPart{Queue: job.queue.Name, Partition: p.Name, PartitionID: p.WireID, Attempt: c.Attempt}
 		hold := job.holds(i, c)
 		if err := part.fill(&parts[i], c, &hold); err != nil {
 			return nil, err
 		}
-		svc.touched.Add(p.id)
+		svc.touched.Add(p.ID)
 		if len(part.Messages) == 0 { // only without a lease
 			continue
 		}
 		if c.AfterExpiry {
-			svc.tally.Add(job.queue.group(req.Group), tally.Counts{Failed: int64(part.Repeated)})
+			svc.tally.Add(job.queue.TallyGroup(req.Group), tally.Counts{Failed: int64(part.Repeated)})
 		}
 		held = append(held, hold)
 		out.Parts = append(out.Parts, part)
@@ -139,7 +139,7 @@ func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *heldPart) err
 	part.Messages = make([]contract.Message, 0, count)
 
 	for _, s := range from.segments {
-		if err := part.take(s, from.selected, c, hold, hold.partition.id); err != nil {
+		if err := part.take(s, from.selected, c, hold, hold.partition.ID); err != nil {
 			return err
 		}
 	}
@@ -194,7 +194,7 @@ func (a *PopAnswer) commit(svc *popService, held []heldPart) (size int64, inDoub
 	if len(lost) > 0 {
 		svc.watch.giveBack(a.Lease, lost)
 		a.Parts = slices.DeleteFunc(a.Parts, func(part PopPart) bool {
-			return slices.ContainsFunc(lost, func(h heldPart) bool { return h.partition.wire == part.PartitionID })
+			return slices.ContainsFunc(lost, func(h heldPart) bool { return h.partition.WireID == part.PartitionID })
 		})
 	}
 	a.Lease = uuid.Nil
@@ -233,7 +233,7 @@ func (svc *popService) chargeRate(ctx context.Context, job *claimJob, answer *Po
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	var allowed bool
-	err := svc.slots.ForQueue(ctx, job.queue.activity, func() (err error) {
+	err := svc.slots.ForQueue(ctx, job.queue.Activity, func() (err error) {
 		allowed, err = delivery.TakeRate(ctx, svc.db, group, messages)
 		return err
 	})

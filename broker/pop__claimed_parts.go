@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/tail"
 	"waggle/internal/storage/objectread"
@@ -75,17 +76,17 @@ func (svc *popService) refusePart(job *claimJob, part *claimedPart, err error) e
 }
 
 // segmentsOf decodes the segments of a claim. An entry is nil if c.Segments is left with no body or a reference there.
-func (svc *popService) segmentsOf(ctx context.Context, p *partition, c *pg.Claiming) ([]*tail.Entry, error) {
+func (svc *popService) segmentsOf(ctx context.Context, p *catalog.Partition, c *pg.Claiming) ([]*tail.Entry, error) {
 	entries := make([]*tail.Entry, len(c.Segments))
 	var absent []pg.Place
 	var absentAt []int
 	for i := range c.Segments {
 		s := &c.Segments[i]
 		if s.Body == nil || objectref.Is(s.Body) {
-			entries[i], _ = svc.tail.Get(p.id, s.Base, s.CreatedAt)
+			entries[i], _ = svc.tail.Get(p.ID, s.Base, s.CreatedAt)
 		}
 		if s.Body == nil && entries[i] == nil {
-			absent = append(absent, pg.Place{Partition: p.id, Base: s.Base})
+			absent = append(absent, pg.Place{Partition: p.ID, Base: s.Base})
 			absentAt = append(absentAt, i)
 		}
 	}

@@ -21,7 +21,7 @@ func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet
 			*text = &storable
 		}
 	}
-	before := svc.catalog.lastGeneration()
+	before := svc.catalog.Generation()
 	rows, err := svc.db.DiscoverQueues(ctx, pg.Discovery{Tenant: req.Tenant, Namespace: req.Namespace, Task: req.Task})
 	if err != nil {
 		return nil, contract.ReadFailure(err)
@@ -35,14 +35,14 @@ func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet
 		if !access.Allows(grant.ToConsume(row.Name, req.Group)) {
 			continue
 		}
-		q, req := svc.catalog.storeFound(pg.HistoryOf(ctx), row.Queue, before), *call.Request()
-		if q.made.After(call.Arrived()) {
+		q, req := svc.catalog.Store(pg.HistoryOf(ctx), row.Queue, before), *call.Request()
+		if q.CreatedAt.After(call.Arrived()) {
 			svc.startBefore(&req)
 		}
 		if req.registerBy = time.Now().Add(svc.timing.DiscoveryRegister / 20); patience.After(req.registerBy) {
 			req.registerBy = patience
 		}
-		registrations := q.activity.Registrations()
+		registrations := q.Activity.Registrations()
 		set, err := svc.openGroup(ctx, q, req)
 		switch {
 		case errors.Is(err, contract.ErrGone):

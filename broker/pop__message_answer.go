@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 )
@@ -22,7 +23,7 @@ func (svc *popService) answerMessages(ctx context.Context, job *claimJob) (*PopA
 		rest = rest[n:]
 	}
 
-	partitions, err := svc.catalog.partitionsByID(ctx, ids)
+	partitions, err := svc.catalog.PartitionsByID(ctx, ids)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
@@ -48,9 +49,9 @@ func (svc *popService) answerMessages(ctx context.Context, job *claimJob) (*PopA
 	return out, nil
 }
 
-func messagePart(q *queue, p *partition, run []delivery.Delivered) PopPart {
+func messagePart(q *catalog.Queue, p *catalog.Partition, run []delivery.Delivered) PopPart {
 	part := PopPart{
-		Queue: q.name, Partition: p.name, PartitionID: p.wire, Attempt: run[0].Attempt,
+		Queue: q.Name, Partition: p.Name, PartitionID: p.WireID, Attempt: run[0].Attempt,
 		Messages: make([]contract.Message, len(run)), Offsets: make([]int64, len(run)), Attempts: make([]int, len(run)),
 	}
 	for i, delivered := range run {

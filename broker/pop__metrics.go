@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 	"waggle/internal/domain/tally"
@@ -42,23 +43,23 @@ func (m *popMetrics) popped(answer *PopAnswer, err error) {
 }
 
 // countDelivered counts the messages of a response, their age by the database's clock, the redeliveries, and the jobs that need no ack.
-func (svc *popService) countDelivered(q *queue, req *popRequest, parts []PopPart) {
-	q.activity.CountPop()
+func (svc *popService) countDelivered(q *catalog.Queue, req *popRequest, parts []PopPart) {
+	q.Activity.CountPop()
 	now := svc.clock.Micros()
 
 	var counts tally.Counts
 	for i := range parts {
 		lagMillis := max((now-parts[i].Messages[0].CreatedAt.UnixMicro())/1000, 0)
-		q.activity.CountDelivered(len(parts[i].Messages), lagMillis)
+		q.Activity.CountDelivered(len(parts[i].Messages), lagMillis)
 		counts.Retried += parts[i].redeliveries(req.sqs)
 		if req.AutoAck {
 			counts.Completed += int64(len(parts[i].Messages))
 		}
 	}
-	svc.tally.Add(q.group(req.Group), counts)
+	svc.tally.Add(q.TallyGroup(req.Group), counts)
 
 	if req.Discovery { // it may wait for thousands of queues, so it counts only where it is served
-		svc.tally.See(q.group(req.Group), contract.WorkerOf(&req.Consumer))
+		svc.tally.See(q.TallyGroup(req.Group), contract.WorkerOf(&req.Consumer))
 	}
 }
 
@@ -93,7 +94,7 @@ func linkPushes(tracing *process.Spans, pop trace.Span, outcome popOutcome, answ
 	}
 	for i := range outcome.claims {
 		given := &outcome.claims[i]
-		tracing.LinkPushes(pop, q.LogName(outcome.job.Partition(i).name), func(push contract.TracedPush) bool {
+		tracing.LinkPushes(pop, q.LogName(outcome.job.Partition(i).Name), func(push contract.TracedPush) bool {
 			return given.Outcome == pg.Claimed && push.First <= given.Last && push.Last >= given.First
 		})
 	}

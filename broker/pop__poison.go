@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/pg"
@@ -20,7 +21,7 @@ var errOnlyPoison = errors.New("all claimed messages were dead-lettered")
 // limitDeliveries edits the claims in place. An isolated message is the only one in its response, across all partitions: otherwise
 // one crash would count against several messages.
 func (svc *popService) limitDeliveries(ctx context.Context, j *claimJob, claims []pg.Claiming, parts []claimedPart) error {
-	if j.queue.options.DeliveryLimit == 0 || j.call.Request().AutoAck {
+	if j.queue.Options.DeliveryLimit == 0 || j.call.Request().AutoAck {
 		return nil
 	}
 	alone, left := -1, 0
@@ -46,20 +47,20 @@ func (svc *popService) limitDeliveries(ctx context.Context, j *claimJob, claims 
 	if alone < 0 {
 		return nil
 	}
-	svc.watch.Count(j.queue.activity, delivery.Counts{Isolated: 1})
+	svc.watch.Count(j.queue.Activity, delivery.Counts{Isolated: 1})
 	return svc.keepOnly(ctx, j, claims, alone)
 }
 
 // reviewFailed returns the pop's error, or nil if it can go on without the limit.
-func (svc *popService) reviewFailed(q *queue, err error) error {
+func (svc *popService) reviewFailed(q *catalog.Queue, err error) error {
 	switch {
 	case errors.Is(err, errStaleLease), errors.Is(err, pg.ErrNoCursor):
 		return contract.ErrRetry
 	case !errors.Is(err, pg.ErrNotFinalized):
 		return contract.MarkUnreachable(err)
 	}
-	if svc.alarms.Due(q.queueKey, "WG0430") {
-		svc.log.Warn("deliveryLimit is not enforced", zap.String("code", "WG0430"), zap.String("queue", q.name), zap.Error(err))
+	if svc.alarms.Due(q.QueueKey, "WG0430") {
+		svc.log.Warn("deliveryLimit is not enforced", zap.String("code", "WG0430"), zap.String("queue", q.Name), zap.Error(err))
 	}
 	return nil
 }
@@ -77,7 +78,7 @@ func (svc *popService) keepOnly(ctx context.Context, j *claimJob, claims []pg.Cl
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
-	if err := svc.slots.ForQueue(ctx, j.queue.activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
+	if err := svc.slots.ForQueue(ctx, j.queue.Activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
 		return contract.MarkUnreachable(err)
 	}
 	for i := range claims {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/domain/tally"
@@ -98,8 +99,8 @@ func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnsw
 		}
 		svc.metrics.popped(answer, err)
 		if answer == nil && err == nil && !req.Discovery {
-			if q := svc.catalog.cached(queueKey{req.Tenant, req.Queue}); q != nil {
-				q.activity.CountEmptyPop()
+			if q := svc.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}); q != nil {
+				q.Activity.CountEmptyPop()
 			}
 		}
 		return answer, err
@@ -187,7 +188,7 @@ func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, de
 
 // deliverClaim returns the messages of a committed claim. If that fails, it gives the lease back.
 func (svc *popService) deliverClaim(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
-	answer, err := svc.answer(pg.InHistory(ctx, outcome.job.queue.history), outcome)
+	answer, err := svc.answer(pg.InHistory(ctx, outcome.job.queue.History), outcome)
 	if (contract.IsUnavailable(err) || pg.HistoryEnded(err)) && !outcome.job.leased {
 		return nil, contract.ErrResponseLost // the messages are consumed, so the call must not look as if nothing had happened
 	}
@@ -204,15 +205,15 @@ func (svc *popService) deliverClaim(ctx context.Context, outcome popOutcome) (*P
 
 // openQueue finds or makes the queue and registers the group at its first pop.
 func (svc *popService) openQueue(ctx context.Context, req popRequest) ([]*readySet, error) {
-	key := queueKey{req.Tenant, req.Queue}
-	if q := svc.catalog.cached(key); q != nil {
+	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
+	if q := svc.catalog.Cached(key); q != nil {
 		if s := svc.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
 			return []*readySet{s}, nil
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	queues, err := svc.catalog.ensure(ctx, []queueKey{key})
+	queues, err := svc.catalog.Ensure(ctx, []catalog.QueueKey{key})
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
@@ -227,17 +228,17 @@ func (svc *popService) openQueue(ctx context.Context, req popRequest) ([]*readyS
 	return []*readySet{set}, nil
 }
 
-func (svc *popService) openGroup(ctx context.Context, q *queue, req popRequest) (*readySet, error) {
+func (svc *popService) openGroup(ctx context.Context, q *catalog.Queue, req popRequest) (*readySet, error) {
 	if s := svc.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
 		return s, nil
 	}
 	ctx, settle := svc.db.SettleAfter(ctx)
-	group, found, err := svc.db.FindGroup(ctx, q.id, req.Group)
+	group, found, err := svc.db.FindGroup(ctx, q.ID, req.Group)
 	if err == nil && group.Registered && group.Start.Mode == pg.StartNew {
 		err = settle() // if a failover lost the registration, the next one would start later
 	}
 	if err == nil && !found {
-		err = svc.limits.Admit(ctx, q.tenant, pg.TenantCounts{Groups: 1})
+		err = svc.limits.Admit(ctx, q.Tenant, pg.TenantCounts{Groups: 1})
 	}
 	if err == nil && !group.Registered {
 		if svc.watch.expected(q, req.Group, "") {
@@ -249,7 +250,7 @@ func (svc *popService) openGroup(ctx context.Context, q *queue, req popRequest) 
 		group, err = svc.matchMode(ctx, q, req, group)
 	}
 	if errors.Is(err, pg.ErrNoQueue) {
-		svc.catalog.outdated(q)
+		svc.catalog.Evict(q)
 		return nil, contract.ErrGone
 	}
 	if err != nil {
@@ -264,8 +265,8 @@ func (svc *popService) pin(ctx context.Context, call *popCall, req *popRequest, 
 	setup, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 
-	key := queueKey{req.Tenant, req.Queue}
-	q, err := svc.catalog.find(setup, key)
+	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
+	q, err := svc.catalog.Find(setup, key)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
@@ -281,11 +282,11 @@ func (svc *popService) pin(ctx context.Context, call *popCall, req *popRequest, 
 	if err != nil {
 		return nil, err
 	}
-	found, err := svc.catalog.findPartitions(setup, []partitionKey{{q.id, req.Partition}})
+	found, err := svc.catalog.FindPartitions(setup, []catalog.PartitionKey{{QueueID: q.ID, Name: req.Partition}})
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
-	if p := found[partitionKey{q.id, req.Partition}]; p != nil {
+	if p := found[catalog.PartitionKey{QueueID: q.ID, Name: req.Partition}]; p != nil {
 		// Whatever is remembered, the claim itself is the look at the database.
 		svc.watch.suspectOne(set, p)
 	} else {
@@ -304,7 +305,7 @@ func (svc *popService) startBefore(req *popRequest) {
 
 // pinnedSet is the set of a group that pops a single partition, which registers the group only with conflation,
 // or with key or message delivery.
-func (svc *popService) pinnedSet(ctx context.Context, q *queue, req popRequest) (*readySet, error) {
+func (svc *popService) pinnedSet(ctx context.Context, q *catalog.Queue, req popRequest) (*readySet, error) {
 	if req.conflates() || req.mode() != contract.PerPartition {
 		return svc.openGroup(ctx, q, req)
 	}
@@ -314,13 +315,13 @@ func (svc *popService) pinnedSet(ctx context.Context, q *queue, req popRequest) 
 	return svc.openPinned(ctx, q, req)
 }
 
-func (svc *popService) openPinned(ctx context.Context, q *queue, req popRequest) (*readySet, error) {
+func (svc *popService) openPinned(ctx context.Context, q *catalog.Queue, req popRequest) (*readySet, error) {
 	name := req.Group
-	group, found, err := svc.db.FindGroup(ctx, q.id, name)
+	group, found, err := svc.db.FindGroup(ctx, q.ID, name)
 	if err == nil && !found {
-		if err = svc.limits.Admit(ctx, q.tenant, pg.TenantCounts{Groups: 1}); err == nil {
-			err = svc.slots.ForQueue(ctx, q.activity, func() (err error) {
-				group, err = svc.db.PinGroup(ctx, q.id, name)
+		if err = svc.limits.Admit(ctx, q.Tenant, pg.TenantCounts{Groups: 1}); err == nil {
+			err = svc.slots.ForQueue(ctx, q.Activity, func() (err error) {
+				group, err = svc.db.PinGroup(ctx, q.ID, name)
 				return err
 			})
 		}
@@ -329,7 +330,7 @@ func (svc *popService) openPinned(ctx context.Context, q *queue, req popRequest)
 		group, err = svc.matchMode(ctx, q, req, group)
 	}
 	if errors.Is(err, pg.ErrNoQueue) {
-		svc.catalog.outdated(q)
+		svc.catalog.Evict(q)
 		return nil, contract.ErrGone
 	}
 	if err != nil {
@@ -352,7 +353,7 @@ func (svc *popService) openWithin(ctx context.Context, req *popRequest) ([]*read
 	defer cancel()
 
 	q := req.sqs.Queue
-	err := svc.catalog.stillCurrent(ctx, q)
+	err := svc.catalog.CheckCurrent(ctx, q)
 	if errors.Is(err, contract.ErrQueueChanged) {
 		return nil, err
 	}

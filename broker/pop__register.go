@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
@@ -13,15 +14,15 @@ import (
 
 // register stores where the group starts, and its policy. It goes on when its caller has left, who finds the group there when he comes
 // again; all who come meanwhile wait for the same.
-func (svc *popService) register(ctx context.Context, q *queue, req popRequest) (pg.Group, error) {
+func (svc *popService) register(ctx context.Context, q *catalog.Queue, req popRequest) (pg.Group, error) {
 	start, conflates := svc.start(&req.PopRequest, req.Pinned), req.conflates()
-	key := fmt.Sprint(q.history, q.id, conflates, req.mode(), ":", req.Group)
+	key := fmt.Sprint(q.History, q.ID, conflates, req.mode(), ":", req.Group)
 	done := svc.registering.DoChan(key, func() (any, error) {
-		ctx, cancel := context.WithTimeout(pg.InHistory(svc.crew.Context(), q.history), svc.timing.Register)
+		ctx, cancel := context.WithTimeout(pg.InHistory(svc.crew.Context(), q.History), svc.timing.Register)
 		defer cancel()
 		asked, at, known := time.Now(), time.UnixMicro(svc.clock.Micros()), svc.clock.HasReading()
 		var group pg.Group
-		err := svc.slots.ForRegistration(ctx, q.activity, func() (err error) {
+		err := svc.slots.ForRegistration(ctx, q.Activity, func() (err error) {
 			if start.Mode == pg.StartNew && time.Since(asked) > svc.timing.RegisterDelay && known { // what was pushed while it waited for its turn is new, too
 				start = pg.Start{Mode: pg.StartFrom, At: at}
 			}
@@ -29,9 +30,9 @@ func (svc *popService) register(ctx context.Context, q *queue, req popRequest) (
 			case req.mode() != contract.PerPartition:
 				group, err = svc.chooseMode(ctx, q, req.Group, req.mode(), start)
 			case conflates:
-				group, err = svc.db.RegisterConflating(ctx, q.id, req.Group, start)
+				group, err = svc.db.RegisterConflating(ctx, q.ID, req.Group, start)
 			default:
-				group, err = svc.db.RegisterGroup(ctx, q.id, req.Group, start)
+				group, err = svc.db.RegisterGroup(ctx, q.ID, req.Group, start)
 			}
 			return err
 		})
@@ -75,9 +76,9 @@ func (svc *popService) checkDelivery(ctx context.Context, req *popRequest) error
 }
 
 // matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.
-func (svc *popService) matchMode(ctx context.Context, q *queue, req popRequest, group pg.Group) (pg.Group, error) {
+func (svc *popService) matchMode(ctx context.Context, q *catalog.Queue, req popRequest, group pg.Group) (pg.Group, error) {
 	if group.Settings.Delivery == pg.DeliveryUnset {
-		err := svc.slots.ForQueue(ctx, q.activity, func() (err error) {
+		err := svc.slots.ForQueue(ctx, q.Activity, func() (err error) {
 			group, err = svc.chooseMode(ctx, q, req.Group, req.mode(), svc.start(&req.PopRequest, req.Pinned))
 			return err
 		})
@@ -87,13 +88,13 @@ func (svc *popService) matchMode(ctx context.Context, q *queue, req popRequest, 
 	}
 
 	if stored := contract.Delivery(group.Settings.Delivery); stored != req.mode() {
-		return group, &contract.DeliveryMismatchError{Queue: q.name, Group: req.Group, Stored: stored, Requested: req.mode()}
+		return group, &contract.DeliveryMismatchError{Queue: q.Name, Group: req.Group, Stored: stored, Requested: req.mode()}
 	}
 	return group, nil
 }
 
 // chooseMode registers the group if needed, and gives it the pop's mode unless it has one.
-func (svc *popService) chooseMode(ctx context.Context, q *queue, group string, mode contract.Delivery, start pg.Start) (pg.Group, error) {
+func (svc *popService) chooseMode(ctx context.Context, q *catalog.Queue, group string, mode contract.Delivery, start pg.Start) (pg.Group, error) {
 	choose := func(settings pg.GroupSettings) (pg.GroupSettings, error) {
 		if settings.Delivery != pg.DeliveryUnset {
 			return settings, nil
@@ -106,5 +107,5 @@ func (svc *popService) chooseMode(ctx context.Context, q *queue, group string, m
 		}
 		return settings, nil
 	}
-	return svc.db.ConfigureGroup(ctx, q.id, group, start, false, choose)
+	return svc.db.ConfigureGroup(ctx, q.ID, group, start, false, choose)
 }

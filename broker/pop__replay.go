@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
@@ -24,11 +25,11 @@ import (
 func (svc *popService) popReplay(ctx context.Context, call *popCall, sets []*readySet) (*PopAnswer, error) {
 	for _, attempt := range svc.watch.replayClaims(call, sets) {
 		if call.Request().Pinned {
-			p := svc.catalog.cachedPartition(partitionKey{attempt.queue.id, call.Request().Partition})
+			p := svc.catalog.CachedPartition(catalog.PartitionKey{QueueID: attempt.queue.ID, Name: call.Request().Partition})
 			if p == nil {
 				continue
 			}
-			attempt.partitions = []int64{p.id}
+			attempt.partitions = []int64{p.ID}
 		}
 
 		if answer, err := svc.leaseReplay(ctx, &attempt); answer != nil || err != nil {
@@ -47,7 +48,7 @@ func (svc *popService) replayInstead(ctx context.Context, j *claimJob, claims []
 	attempt := replayClaim{call: j.call, set: j.set, queue: j.queue, lease: j.Lease(), claims: claims}
 	for i := range claims {
 		if claims[i].Outcome == pg.Claimed {
-			attempt.partitions = append(attempt.partitions, j.Partition(i).id)
+			attempt.partitions = append(attempt.partitions, j.Partition(i).ID)
 		}
 	}
 	answer, err := svc.leaseReplay(ctx, &attempt)
@@ -89,7 +90,7 @@ func (svc *popService) chargeReplay(ctx context.Context, attempt *replayClaim) (
 		return true, nil
 	}
 
-	err = svc.slots.ForQueue(ctx, attempt.queue.activity, func() (err error) {
+	err = svc.slots.ForQueue(ctx, attempt.queue.Activity, func() (err error) {
 		allowed, err = delivery.TakeRate(ctx, svc.db, group, 1)
 		return err
 	})
@@ -109,7 +110,7 @@ type takenReplay struct {
 	poisoned bool
 }
 
-func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, p *partition) (*PopAnswer, error) {
+func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, p *catalog.Partition) (*PopAnswer, error) {
 	q := attempt.queue
 	var taken takenReplay
 	err := svc.acks.lockCursor(ctx, q, p, attempt.set.Name(), func(tx *pg.AckTx) error {
@@ -120,7 +121,7 @@ func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, 
 	_, sealed := errors.AsType[*contract.SealedError](err)
 	switch {
 	case errors.Is(err, contract.ErrOptionsChanged):
-		if _, err := svc.catalog.reload(ctx, q.id); err != nil {
+		if _, err := svc.catalog.Reload(ctx, q.ID); err != nil {
 			return nil, contract.ReadFailure(err)
 		}
 		return nil, contract.ErrRetry
@@ -129,7 +130,7 @@ func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, 
 	case err != nil:
 		return nil, contract.MarkUnreachable(err)
 	case taken.poisoned:
-		svc.watch.Count(q.activity, delivery.Counts{Poisoned: 1, DeadLetters: 1})
+		svc.watch.Count(q.Activity, delivery.Counts{Poisoned: 1, DeadLetters: 1})
 		return nil, errOnlyPoison
 	case taken.replay == nil:
 		return nil, nil
@@ -138,21 +139,21 @@ func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, 
 }
 
 // takeReplay runs under the cursor's lock.
-func (svc *popService) takeReplay(tx *pg.AckTx, attempt *replayClaim, p *partition, taken *takenReplay) error {
+func (svc *popService) takeReplay(tx *pg.AckTx, attempt *replayClaim, p *catalog.Partition, taken *takenReplay) error {
 	q := attempt.queue
 	if tx.Cursor.Group != attempt.set.GroupID() {
 		return pg.ErrNoCursor
 	}
-	if tx.Cursor.QueueVersion != q.version {
+	if tx.Cursor.QueueVersion != q.Version {
 		return contract.ErrOptionsChanged
 	}
-	replay, err := tx.DeliverableReplay(p.id, attempt.set.Name(), attempt.lease)
+	replay, err := tx.DeliverableReplay(p.ID, attempt.set.Name(), attempt.lease)
 	if replay == nil {
 		return err
 	}
 
 	// A replay is leased alone, so every expiry is its own.
-	if limit := q.options.DeliveryLimit; limit > 0 && replay.Lease != uuid.Nil {
+	if limit := q.Options.DeliveryLimit; limit > 0 && replay.Lease != uuid.Nil {
 		replay.Expiries++
 		if taken.poisoned = replay.Expiries >= limit; taken.poisoned {
 			cause := fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", replay.Attempts)
@@ -176,7 +177,7 @@ func (svc *popService) takeReplay(tx *pg.AckTx, attempt *replayClaim, p *partiti
 	if leaseRow {
 		replay.Lease, _ = wireid.Lease(time.Now(), 0)
 	}
-	seconds := cmp.Or(max(attempt.call.Request().LeaseSeconds, 0), q.options.LeaseTime)
+	seconds := cmp.Or(max(attempt.call.Request().LeaseSeconds, 0), q.Options.LeaseTime)
 	return tx.LeaseReplay(replay, min(max(seconds, 1), math.MaxInt32), leaseRow)
 }
 
@@ -190,8 +191,8 @@ func undoClaim(tx *pg.AckTx, a *replayClaim) error {
 	return nil
 }
 
-func (svc *popService) replayMessage(q *queue, p *partition, group string, replay *pg.Replay) (contract.Message, error) {
-	place := letterPlace{queue: q.id, partition: p.id, offset: replay.Offset, group: group}
+func (svc *popService) replayMessage(q *catalog.Queue, p *catalog.Partition, group string, replay *pg.Replay) (contract.Message, error) {
+	place := letterPlace{queue: q.ID, partition: p.ID, offset: replay.Offset, group: group}
 	metadata, payload, err := svc.codec.openLetter(place, replay.Payload, replay.Sealed)
 	if err != nil {
 		return contract.Message{}, svc.codec.unreadable(q, err)
@@ -203,12 +204,12 @@ func (svc *popService) replayMessage(q *queue, p *partition, group string, repla
 	}, nil
 }
 
-func (svc *popService) replayAnswer(attempt *replayClaim, p *partition, taken *takenReplay) *PopAnswer {
+func (svc *popService) replayAnswer(attempt *replayClaim, p *catalog.Partition, taken *takenReplay) *PopAnswer {
 	q := attempt.queue
 	s := attempt.set
 	req := attempt.call.Request()
 	part := PopPart{
-		Queue: q.name, Partition: p.name, PartitionID: p.wire,
+		Queue: q.Name, Partition: p.Name, PartitionID: p.WireID,
 		Attempt: taken.replay.Attempts + 1, Repeated: 1, Messages: []contract.Message{taken.message},
 	}
 	out := &PopAnswer{

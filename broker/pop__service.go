@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/singleflight"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
@@ -39,9 +40,9 @@ type popConfig struct {
 	// Limits bounds what a tenant may create.
 	Limits *quota.Limiter
 	// Alarms limits repeated log lines.
-	Alarms *alarms
+	Alarms *catalog.Alarms
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
@@ -74,8 +75,8 @@ type popService struct {
 	tally            *tally.Sheet
 	spans            *process.Spans
 	limits           *quota.Limiter
-	alarms           *alarms
-	catalog          *catalog
+	alarms           *catalog.Alarms
+	catalog          *catalog.Catalog
 	tail             *tail.Cache
 	codec            *codecService
 	leases           *leaseMemory

@@ -160,7 +160,7 @@ func (svc *popService) skipRecords(ctx context.Context, j *claimJob, claims []pg
 	if err := svc.narrowClaims(ctx, j, claims, narrowed, narrowings); err != nil {
 		return err
 	}
-	svc.watch.Count(j.queue.activity, delivery.Counts{Filtered: int(choice.filtered)})
+	svc.watch.Count(j.queue.Activity, delivery.Counts{Filtered: int(choice.filtered)})
 
 	for i := range claims {
 		if claims[i].Outcome == pg.Claimed && (len(parts[i].selected) > 0 || parts[i].unreadable != nil) {
@@ -197,7 +197,7 @@ func (svc *popService) narrowClaims(ctx context.Context, j *claimJob, claims []p
 		c := &claims[i]
 		n := narrowings[k]
 		held := j.holds(i, c)
-		svc.touched.Add(held.partition.id)
+		svc.touched.Add(held.partition.ID)
 
 		_, done := slices.BinarySearch(applied, n.Cursor)
 		switch {
@@ -209,7 +209,7 @@ func (svc *popService) narrowClaims(ctx context.Context, j *claimJob, claims []p
 		default:
 			c.Outcome = pg.Empty
 			if svc.watch.released(j.queue, held.partition, held.group, held.generation, n.Committed, false) {
-				svc.hints.Wake(j.queue.tenant, j.queue.name, held.partition.name)
+				svc.hints.Wake(j.queue.Tenant, j.queue.Name, held.partition.Name)
 			}
 		}
 	}
@@ -222,14 +222,14 @@ func (svc *popService) applyNarrowings(ctx context.Context, j *claimJob, narrowi
 	defer cancel()
 	lease := j.Lease()
 	var applied []int64
-	err := svc.slots.ForQueue(ctx, j.queue.activity, func() (err error) {
+	err := svc.slots.ForQueue(ctx, j.queue.Activity, func() (err error) {
 		applied, err = svc.db.NarrowClaims(ctx, lease, narrowings)
 		return err
 	})
 	if err != nil {
-		if svc.alarms.Due(j.queue.queueKey, "WG0408") {
+		if svc.alarms.Due(j.queue.QueueKey, "WG0408") {
 			svc.log.Warn("cursor not moved past skipped records", zap.String("code", "WG0408"),
-				zap.String("queue", j.queue.name), zap.Error(err))
+				zap.String("queue", j.queue.Name), zap.Error(err))
 		}
 		return nil, contract.MarkUnreachable(err)
 	}

@@ -70,7 +70,7 @@ func TestAFailedReadAfterAnAutoAckClaimIsAnUnknownOutcome(t *testing.T) {
 
 		// Neither the partition's name nor its segment is cached any longer.
 		b.watch.Poll()
-		b.catalog.forget()
+		b.catalog.Reset()
 		b.tail.Clear()
 		for i := range outcome.claims {
 			outcome.claims[i].Segments[0].Body = nil

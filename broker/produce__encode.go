@@ -26,7 +26,7 @@ func (svc *produceService) EncodeProduce(ctx context.Context, request ProduceReq
 		}
 
 		batches, err := call.encode()
-		return batches, call.partition.history, err
+		return batches, call.partition.History, err
 	}
 	return nil, 0, contract.ErrContention
 }
@@ -40,9 +40,9 @@ func (c *produceCall) encode() ([][]pg.Append, error) {
 				return nil, err
 			}
 			batches[i] = append(batches[i], pg.Append{
-				Partition: c.partition.id, Queue: c.queue.id, Version: c.queue.version, Format: c.queue.format,
+				Partition: c.partition.ID, Queue: c.queue.ID, Version: c.queue.Version, Format: c.queue.Format,
 				Count: records.Len(), Size: records.Size(), IDs: records.IDs(), Body: body,
-				MaxTimestamp: records.MaxTimestamp(c.queue.format),
+				MaxTimestamp: records.MaxTimestamp(c.queue.Format),
 			})
 		}
 	}

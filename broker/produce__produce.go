@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
@@ -97,8 +98,8 @@ type produceCall struct {
 	packed   bool
 
 	// The rest is set by each attempt. state is nil if no batch is idempotent.
-	queue     *queue
-	partition *partition
+	queue     *catalog.Queue
+	partition *catalog.Partition
 	state     *producer.State
 }
 
@@ -137,28 +138,28 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.svc.timing.Database)
 	defer cancel()
 
-	c.queue, err = c.svc.topicQueue(ctx, queueKey{c.Tenant, c.Queue}, c.Partition, c.format)
+	c.queue, err = c.svc.topicQueue(ctx, catalog.QueueKey{Tenant: c.Tenant, Name: c.Queue}, c.Partition, c.format)
 	if err != nil {
 		return err
 	}
 	if c.svc.codec.refusesClearText(c.queue) {
-		c.svc.catalog.outdated(c.queue) // no flush would notice that encryption has been switched off
+		c.svc.catalog.Evict(c.queue) // no flush would notice that encryption has been switched off
 		return errPushNoKey
 	}
 
-	key := partitionKey{c.queue.id, strconv.Itoa(c.Partition)}
-	c.partition = c.svc.catalog.cachedPartition(key)
+	key := catalog.PartitionKey{QueueID: c.queue.ID, Name: strconv.Itoa(c.Partition)}
+	c.partition = c.svc.catalog.CachedPartition(key)
 	if c.partition != nil {
-		return pg.Rely(ctx, c.partition.history)
+		return pg.Rely(ctx, c.partition.History)
 	}
 
-	partitions, err := c.svc.catalog.ensurePartitions(ctx, c.Tenant, []partitionKey{key})
+	partitions, err := c.svc.catalog.EnsurePartitions(ctx, c.Tenant, []catalog.PartitionKey{key})
 	if err != nil {
 		return err
 	}
 	c.partition = partitions[key]
 	if c.partition == nil {
-		c.svc.catalog.outdated(c.queue)
+		c.svc.catalog.Evict(c.queue)
 		return errReroute
 	}
 	return nil
@@ -179,7 +180,7 @@ func (c *produceCall) store() ([]int64, error) {
 
 // pack compresses large batches here, because a lane does one thing at a time.
 func (c *produceCall) pack() {
-	if c.packed || c.queue.options.EncryptionEnabled {
+	if c.packed || c.queue.Options.EncryptionEnabled {
 		return
 	}
 

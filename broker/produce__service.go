@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/producer"
 	"waggle/pg"
@@ -15,7 +16,7 @@ type produceConfig struct {
 	// Slots bounds the use of connections.
 	Slots *process.Slots
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
 	Codec *codecService
 	// Commits runs the flushes.
@@ -29,7 +30,7 @@ type produceConfig struct {
 type produceService struct {
 	db      *pg.DB
 	slots   *process.Slots
-	catalog *catalog
+	catalog *catalog.Catalog
 	codec   *codecService
 	commits *commitService
 	timing  *produceTiming

@@ -27,20 +27,20 @@ func (c *produceCall) decide(ctx context.Context) error {
 
 	began := time.Now()
 	key := producer.Key{
-		Epoch: int64(c.partition.history), Partition: c.partition.id, Window: contract.Options(c.queue.options).ProducerWindow(),
+		Epoch: int64(c.partition.History), Partition: c.partition.ID, Window: contract.Options(c.queue.Options).ProducerWindow(),
 	}
 	c.state = c.svc.producers.Get(key, began)
 
 	// An append reads what its state lacks while it holds the partition's lock, so that must be little.
 	_, current := c.state.Head()
-	if c.attempts == 1 && began.Sub(current) < c.svc.timing.CatchUpAfter && !c.queue.full() { // a refusal confirms nothing
+	if c.attempts == 1 && began.Sub(current) < c.svc.timing.CatchUpAfter && !c.queue.Full() { // a refusal confirms nothing
 		c.verdicts, _ = c.state.Check(c.sequences)
 		if allNew(c.verdicts) {
 			return nil
 		}
 	}
 
-	if err := c.svc.readProducers(ctx, c.partition.id, c.state, began); err != nil {
+	if err := c.svc.readProducers(ctx, c.partition.ID, c.state, began); err != nil {
 		return err
 	}
 	c.verdicts, _ = c.state.Check(c.sequences)
@@ -55,12 +55,12 @@ func (c *produceCall) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.svc.timing.Database)
 	defer cancel()
 
-	versions, err := c.svc.catalog.storedVersions(ctx, []int64{c.queue.id})
+	versions, err := c.svc.catalog.StoredVersions(ctx, []int64{c.queue.ID})
 	if err != nil {
 		return err
 	}
-	if versions[c.queue.id] != c.queue.version {
-		c.svc.catalog.outdated(c.queue)
+	if versions[c.queue.ID] != c.queue.Version {
+		c.svc.catalog.Evict(c.queue)
 		return errReroute
 	}
 	return nil

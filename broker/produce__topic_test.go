@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg/pgtest"
@@ -17,7 +18,7 @@ func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 	t.Parallel()
 	base := newBaseFixture(t, pgtest.New(t, pgtest.Finalized()).URL)
 	b := &produceService{db: base.DB, catalog: base.Catalog, slots: base.Slots}
-	key := queueKey{contract.DefaultTenant, "t"}
+	key := catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "t"}
 	base.CreatePartition(t, key, "0")
 	_, err := b.db.Pool().Exec(t.Context(), `create table public.markings ();
 		create function public.count_marking() returns trigger language plpgsql
@@ -25,7 +26,7 @@ func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 		create trigger counted after update on waggle.gate execute function public.count_marking()`)
 	require.NoError(t, err)
 
-	unmarked := b.catalog.cached(key)
+	unmarked := b.catalog.Cached(key)
 	var using sync.WaitGroup
 	for range 100 {
 		using.Go(func() {

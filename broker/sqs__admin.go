@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
@@ -29,7 +30,7 @@ type SQSChange struct {
 }
 
 // EverCompacted reports whether compaction may have left gaps in the queue's log.
-func (q SQSQueue) EverCompacted() bool { return q.queue.options.EverCompacted() }
+func (q SQSQueue) EverCompacted() bool { return q.queue.Options.EverCompacted() }
 
 // CreateSQSQueue creates a queue with the operator's defaults and the change, and registers SQSGroup in the given
 // mode. If the queue exists, it changes nothing and returns false.
@@ -54,7 +55,7 @@ func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, nam
 		return false, contract.MarkUnreachable(err)
 	}
 
-	q, err := svc.writeSQSQueue(ctx, queueKey{tenant, name}, func(_ pg.Queue, created bool) ([]byte, error) {
+	q, err := svc.writeSQSQueue(ctx, catalog.QueueKey{Tenant: tenant, Name: name}, func(_ pg.Queue, created bool) ([]byte, error) {
 		if !created {
 			return nil, errSQSQueueExists
 		}
@@ -86,7 +87,7 @@ func (svc *sqsService) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	_, err := svc.writeSQSQueue(ctx, queueKey{tenant, name}, func(row pg.Queue, created bool) ([]byte, error) {
+	_, err := svc.writeSQSQueue(ctx, catalog.QueueKey{Tenant: tenant, Name: name}, func(row pg.Queue, created bool) ([]byte, error) {
 		if created {
 			return nil, contract.ErrUnknownQueue
 		}
@@ -135,9 +136,9 @@ func (svc *sqsService) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode contr
 	return svc.manage.seekSQSToEnd(ctx, q.queue)
 }
 
-func (svc *sqsService) chooseSQSMode(ctx context.Context, q *queue, mode contract.Delivery) error {
-	ctx = pg.InHistory(ctx, q.history)
-	err := svc.slots.ForQueue(ctx, q.activity, func() error {
+func (svc *sqsService) chooseSQSMode(ctx context.Context, q *catalog.Queue, mode contract.Delivery) error {
+	ctx = pg.InHistory(ctx, q.History)
+	err := svc.slots.ForQueue(ctx, q.Activity, func() error {
 		_, err := svc.pops.chooseMode(ctx, q, contract.SQSGroup, mode, pg.Start{Mode: pg.StartAll})
 		return err
 	})
@@ -148,15 +149,15 @@ func (svc *sqsService) chooseSQSMode(ctx context.Context, q *queue, mode contrac
 }
 
 // writeSQSQueue stores the options that document returns, in one transaction, and tells the peers.
-func (svc *sqsService) writeSQSQueue(ctx context.Context, key queueKey,
+func (svc *sqsService) writeSQSQueue(ctx context.Context, key catalog.QueueKey,
 	document func(row pg.Queue, created bool) ([]byte, error),
-) (*queue, error) {
+) (*catalog.Queue, error) {
 	ctx = pg.OneHistory(ctx)
 	merge := func(_ pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
 		row.Options, err = document(row, created)
 		return row, err
 	}
-	row, err := svc.manage.writeQueue(ctx, newQueue(key), merge)
+	row, err := svc.manage.writeQueue(ctx, catalog.NewRow(key), merge)
 	if err != nil {
 		return nil, contract.MarkUnreachable(err)
 	}

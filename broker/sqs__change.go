@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
@@ -77,7 +78,7 @@ func (svc *sqsService) ChangeSQS(ctx context.Context, q SQSQueue, changes []SQSH
 		}
 	}
 	svc.countDeletes(q.queue, changes, outcomes)
-	svc.tally.See(q.queue.group(contract.SQSGroup), tally.Sender(ctx))
+	svc.tally.See(q.queue.TallyGroup(contract.SQSGroup), tally.Sender(ctx))
 	return outcomes, nil
 }
 
@@ -97,7 +98,7 @@ func (g *groupChanges) add(index int, change SQSHandleChange, receipt wireid.Rec
 	})
 }
 
-func (svc *sqsService) changeInGroup(ctx context.Context, q *queue, id int64, g *groupChanges, outcomes []SQSOutcome) error {
+func (svc *sqsService) changeInGroup(ctx context.Context, q *catalog.Queue, id int64, g *groupChanges, outcomes []SQSOutcome) error {
 	for _, i := range g.indexes {
 		outcomes[i] = SQSGroupDeleted
 	}
@@ -108,7 +109,7 @@ func (svc *sqsService) changeInGroup(ctx context.Context, q *queue, id int64, g 
 	if err != nil {
 		return err
 	}
-	if group == nil || group.Queue != q.id {
+	if group == nil || group.Queue != q.ID {
 		return settle() // a delete then succeeds, so the group must stay deleted
 	}
 
@@ -119,14 +120,14 @@ func (svc *sqsService) changeInGroup(ctx context.Context, q *queue, id int64, g 
 	for k, standing := range standings {
 		outcomes[g.indexes[k]] = SQSOutcome(standing)
 		if standing == delivery.Changed && g.changes[k].Settle {
-			svc.acks.tallyEnded(q.group(contract.SQSGroup), g.changes[k].Lease, 1, tally.Counts{Completed: 1})
+			svc.acks.tallyEnded(q.TallyGroup(contract.SQSGroup), g.changes[k].Lease, 1, tally.Counts{Completed: 1})
 		}
 	}
 	return err
 }
 
 // countDeletes adds the deleted messages to the metrics of acks.
-func (svc *sqsService) countDeletes(q *queue, changes []SQSHandleChange, outcomes []SQSOutcome) {
+func (svc *sqsService) countDeletes(q *catalog.Queue, changes []SQSHandleChange, outcomes []SQSOutcome) {
 	var deleted int64
 	for i, outcome := range outcomes {
 		if changes[i].Delete && outcome == SQSChanged {

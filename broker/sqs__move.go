@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -26,7 +27,7 @@ type SQSMove struct {
 // and are not deduplicated. It reports false if their lease has ended, and returns ErrUnknownQueue without a target.
 func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, err error) {
 	source := move.Source.queue
-	ctx = pg.InHistory(ctx, source.history)
+	ctx = pg.InHistory(ctx, source.History)
 	acks := make([]AckItem, len(move.Messages))
 	groups := make([]string, len(move.Messages))
 	for i := range move.Messages {
@@ -47,9 +48,9 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 		return placed, err
 	}
 
-	sealed := source.options.EverEncrypted && svc.keys.CanSeal()
+	sealed := source.Options.EverEncrypted && svc.keys.CanSeal()
 	pushes := svc.commits.BatchPushes(place, txOptions{KeepDuplicates: true, AlwaysSealed: sealed})
-	deletions := svc.acks.NewTx(source.tenant, acks, groups, nil)
+	deletions := svc.acks.NewTx(source.Tenant, acks, groups, nil)
 
 	err = deletions.own(ctx)
 	if err == nil {
@@ -63,14 +64,14 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 	}
 
 	pushes.countPushes()
-	source.activity.CountAcks(int64(len(acks)), 0)
+	source.Activity.CountAcks(int64(len(acks)), 0)
 	svc.commits.CountResults(results)
 	return true, nil
 }
 
 // placeMoved encodes the messages for the target's current version.
 func (svc *sqsService) placeMoved(ctx context.Context, move *SQSMove, results []PushResult) ([]*pushGroup, error) {
-	target, err := svc.catalog.find(ctx, queueKey{move.Source.Tenant(), move.Target})
+	target, err := svc.catalog.Find(ctx, catalog.QueueKey{Tenant: move.Source.Tenant(), Name: move.Target})
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +96,7 @@ func (svc *sqsService) placeMoved(ctx context.Context, move *SQSMove, results []
 }
 
 // item keeps the messages of one source partition together, unless their key decides.
-func (move *SQSMove) item(m *SQSMessage, target *queue) PushItem {
+func (move *SQSMove) item(m *SQSMessage, target *catalog.Queue) PushItem {
 	transactionID := m.TransactionID
 	if move.ByKey {
 		transactionID = m.ID.String()
@@ -103,8 +104,8 @@ func (move *SQSMove) item(m *SQSMessage, target *queue) PushItem {
 
 	_, hasKey := m.Metadata.RawKey()
 	return PushItem{
-		Queue:     target.name,
-		Partition: strconv.FormatInt(m.receipt.Partition%int64(target.options.KeyPartitions), 10),
+		Queue:     target.Name,
+		Partition: strconv.FormatInt(m.receipt.Partition%int64(target.Options.KeyPartitions), 10),
 		ByKey:     move.ByKey && hasKey,
 		Payload:   m.Payload,
 		Metadata:  m.Metadata,

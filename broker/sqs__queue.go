@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -13,33 +14,33 @@ import (
 // SQSQueue is one version of a queue, for the SQS protocol. The calls that take one never create a queue. Sends and
 // receives take effect only if the version is still current, so what a caller decides from it cannot be outdated.
 type SQSQueue struct {
-	queue *queue
+	queue *catalog.Queue
 }
 
 // ID returns the ID of the queue's row. A queue that is deleted and created again has a new one.
-func (q SQSQueue) ID() int64 { return q.queue.id }
+func (q SQSQueue) ID() int64 { return q.queue.ID }
 
 // Version returns the version of the queue's options.
-func (q SQSQueue) Version() int64 { return q.queue.version }
+func (q SQSQueue) Version() int64 { return q.queue.Version }
 
 // History returns the history of the database in which the ID and the version were read.
-func (q SQSQueue) History() pg.History { return q.queue.history }
+func (q SQSQueue) History() pg.History { return q.queue.History }
 
 // Tenant returns the queue's owner.
-func (q SQSQueue) Tenant() uuid.UUID { return q.queue.tenant }
+func (q SQSQueue) Tenant() uuid.UUID { return q.queue.Tenant }
 
 // Name returns the queue's name.
-func (q SQSQueue) Name() string { return q.queue.name }
+func (q SQSQueue) Name() string { return q.queue.Name }
 
 // Options returns the queue's options.
-func (q SQSQueue) Options() contract.Options { return contract.Options(q.queue.options) }
+func (q SQSQueue) Options() contract.Options { return contract.Options(q.queue.Options) }
 
 // Settings returns the JSON text of the object "sqs" in the queue's stored options, or nothing.
-func (q SQSQueue) Settings() string { return q.queue.options.SQS() }
+func (q SQSQueue) Settings() string { return q.queue.Options.SQS() }
 
 // CachedSQSQueue returns the version that this broker last saw, which may be outdated or deleted.
 func (svc *sqsService) CachedSQSQueue(tenant uuid.UUID, name string) (q SQSQueue, cached bool) {
-	q.queue = svc.catalog.cached(queueKey{tenant, name})
+	q.queue = svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: name})
 	return q, q.queue != nil
 }
 
@@ -51,7 +52,7 @@ func (svc *sqsService) RefreshSQSQueue(ctx context.Context, tenant uuid.UUID, na
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	q, err := svc.catalog.refresh(ctx, queueKey{tenant, name})
+	q, err := svc.catalog.Refresh(ctx, catalog.QueueKey{Tenant: tenant, Name: name})
 	if err != nil {
 		return SQSQueue{}, contract.MarkUnreachable(err)
 	}

@@ -64,12 +64,12 @@ func (r *SQSReceived) GiveBack() { giveBackAnswer(r.answer) }
 // and *DeliveryMismatchError.
 func (svc *sqsService) ReceiveSQS(ctx context.Context, receive SQSReceive) (*SQSReceived, error) {
 	q := receive.Queue.queue
-	visit := svc.tally.Enter(q.group(contract.SQSGroup), tally.Sender(ctx))
+	visit := svc.tally.Enter(q.TallyGroup(contract.SQSGroup), tally.Sender(ctx))
 	defer visit.Leave()
 
 	terms := receiveTerms{Queue: q, Visibility: receive.Visibility, MaxReceives: receive.MaxReceives}
 	answer, claimed, err := svc.pops.Receive(ctx, contract.PopRequest{
-		Tenant: q.tenant, Queue: q.name, Group: contract.SQSGroup, SubscriptionMode: "all", Delivery: receive.Delivery,
+		Tenant: q.Tenant, Queue: q.Name, Group: contract.SQSGroup, SubscriptionMode: "all", Delivery: receive.Delivery,
 		Batch: receive.Batch, PerKey: receive.Batch, MaxBytes: maxSQSReceiveBytes,
 		Wait: receive.Wait, Timeout: max(time.Until(receive.Deadline), 0),
 	}, terms)
@@ -80,7 +80,7 @@ func (svc *sqsService) ReceiveSQS(ctx context.Context, receive SQSReceive) (*SQS
 	received := &SQSReceived{answer: answer, Messages: make([]SQSMessage, len(claimed.Messages))}
 	for i, delivered := range claimed.Messages {
 		receipt := wireid.Receipt{
-			Queue: q.id, Partition: delivered.Partition, Offset: delivered.Offset,
+			Queue: q.ID, Partition: delivered.Partition, Offset: delivered.Offset,
 			Lease: answer.Lease, ReceivedAt: claimed.At.UnixMilli(),
 		}
 		received.Messages[i] = SQSMessage{

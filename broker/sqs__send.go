@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -74,7 +75,7 @@ func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []Pus
 	if err != nil {
 		return err
 	}
-	if send.UniqueIDs != nil && q.options.DedupWindowSeconds > 0 {
+	if send.UniqueIDs != nil && q.Options.DedupWindowSeconds > 0 {
 		return svc.sendUnique(ctx, send, items, results)
 	}
 
@@ -89,17 +90,17 @@ func (svc *sqsService) ReservePartitions(ctx context.Context, q SQSQueue, names 
 		return err
 	}
 
-	var keys []partitionKey
+	var keys []catalog.PartitionKey
 	for _, name := range names {
 		if !contract.ValidName(name) {
 			return errPushName
 		}
-		if key := (partitionKey{q.ID(), name}); !slices.Contains(keys, key) {
+		if key := (catalog.PartitionKey{QueueID: q.ID(), Name: name}); !slices.Contains(keys, key) {
 			keys = append(keys, key)
 		}
 	}
 
-	partitions, err := svc.catalog.ensurePartitions(pg.InHistory(ctx, q.History()), q.Tenant(), keys)
+	partitions, err := svc.catalog.EnsurePartitions(pg.InHistory(ctx, q.History()), q.Tenant(), keys)
 	if err != nil {
 		return changedWithHistory(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -20,7 +21,7 @@ var errAllDuplicates = errors.New("all messages are duplicates")
 type uniqueSend struct {
 	commits     *commitService
 	pushes      *txPushes
-	queue       *queue
+	queue       *catalog.Queue
 	producerSub string
 	items       []PushItem
 	digests     []uuid.UUID
@@ -96,7 +97,7 @@ func (s *uniqueSend) claimDigests(_ context.Context, tx *pg.BundleTx) error {
 		}
 	}
 
-	taken, err := tx.ClaimSQSDigests(s.queue.id, appended, s.queue.options.DedupWindowSeconds)
+	taken, err := tx.ClaimSQSDigests(s.queue.ID, appended, s.queue.Options.DedupWindowSeconds)
 	if err != nil || len(taken) == 0 {
 		return err
 	}

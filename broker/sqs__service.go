@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
@@ -25,7 +26,7 @@ type sqsConfig struct {
 	// Limits bounds what a tenant may create.
 	Limits *quota.Limiter
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Commits runs the flushes.
@@ -51,7 +52,7 @@ type sqsService struct {
 	slots        *process.Slots
 	tally        *tally.Sheet
 	limits       *quota.Limiter
-	catalog      *catalog
+	catalog      *catalog.Catalog
 	delivery     *delivery.Engine
 	commits      *commitService
 	watch        *watch

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/pg/pgtest"
 )
 
@@ -14,7 +15,7 @@ func TestSQSPurgeSparesANewerQueue(t *testing.T) {
 	b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 1)})
 	old, err := b.RefreshSQSQueue(t.Context(), DefaultTenant, "q")
 	require.NoError(t, err)
-	row := b.catalog.cached(queueKey{DefaultTenant, "q"})
+	row := b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"})
 
 	_, err = b.DeleteQueue(t.Context(), DefaultTenant, "q")
 	require.NoError(t, err)

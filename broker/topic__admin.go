@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/audit"
@@ -62,7 +63,7 @@ func (svc *topicService) CreateTopic(ctx context.Context, req TopicRequest) (Top
 		return TopicDetails{}, contract.ErrName
 	}
 
-	existing, err := svc.catalog.refresh(ctx, queueKey{req.Tenant, req.Name})
+	existing, err := svc.catalog.Refresh(ctx, catalog.QueueKey{Tenant: req.Tenant, Name: req.Name})
 	if err != nil {
 		return TopicDetails{}, contract.MarkUnreachable(err)
 	}
@@ -129,9 +130,9 @@ func (svc *topicService) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name
 		row.Options, err = withoutMark(ctx, tx, row.Options)
 		return row, err
 	}
-	key := queueKey{tenant, name}
+	key := catalog.QueueKey{Tenant: tenant, Name: name}
 	change := audit.Change{Tenant: tenant, Action: "queue.unmark", Queue: name}
-	row, err := svc.db.ConfigureWith(audit.Attach(ctx, &change), newQueue(key), unmark)
+	row, err := svc.db.ConfigureWith(audit.Attach(ctx, &change), catalog.NewRow(key), unmark)
 	if errors.Is(err, errNotMarked) {
 		return false, nil
 	}
@@ -139,7 +140,7 @@ func (svc *topicService) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name
 		return false, contract.MarkUnreachable(err)
 	}
 
-	svc.catalog.invalidate(key)
+	svc.catalog.Invalidate(key)
 	svc.watch.QueueChanged(key, row.Version)
 	return true, nil
 }
@@ -194,7 +195,7 @@ func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
 		}
 
 		if req.ValidateOnly {
-			if _, err := changeStorage(ctx, tx, before, row); err != nil {
+			if _, err := catalog.ChangeStorage(ctx, tx, before, row); err != nil {
 				return row, err
 			}
 			validated = row
@@ -203,8 +204,8 @@ func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
 		return row, nil
 	}
 
-	key := queueKey{req.Tenant, req.Name}
-	row, err := svc.manage.writeQueue(ctx, newQueue(key), merge)
+	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Name}
+	row, err := svc.manage.writeQueue(ctx, catalog.NewRow(key), merge)
 	if errors.Is(err, errValidated) {
 		return svc.topicDetails(validated), nil
 	}
@@ -212,7 +213,7 @@ func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
 		return TopicDetails{}, contract.MarkUnreachable(err)
 	}
 
-	svc.catalog.invalidate(key)
+	svc.catalog.Invalidate(key)
 	svc.watch.QueueChanged(key, row.Version)
 	return svc.topicDetails(row), nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
@@ -27,22 +28,22 @@ func DefaultTopicPartitions() int { return options.Default.KeyPartitions }
 func (svc *topicService) AddTopicGroup(ctx context.Context, tenant uuid.UUID, name, group string, numbers []int32,
 ) (Topic, error) {
 	ctx = pg.OneHistory(ctx)
-	key := queueKey{tenant, name}
-	if cached := svc.catalog.cached(key); cached != nil {
-		svc.catalog.outdated(cached)
+	key := catalog.QueueKey{Tenant: tenant, Name: name}
+	if cached := svc.catalog.Cached(key); cached != nil {
+		svc.catalog.Evict(cached)
 	}
 	q, err := svc.produces.topicQueue(ctx, key, 0, segment.Format)
 	if err != nil {
 		return Topic{}, err
 	}
 
-	if err := svc.pinTopicGroup(ctx, tenant, q.id, group); err != nil {
+	if err := svc.pinTopicGroup(ctx, tenant, q.ID, group); err != nil {
 		return Topic{}, err
 	}
 	if err := svc.addTopicPartitions(ctx, tenant, q, numbers); err != nil {
 		return Topic{}, err
 	}
-	return Topic{QueueID: q.id, Partitions: q.options.KeyPartitions}, nil
+	return Topic{QueueID: q.ID, Partitions: q.Options.KeyPartitions}, nil
 }
 
 // DeleteTopicGroup is DeleteGroup for Kafka clients: it keeps the positions that other protocols use, and their group.
@@ -88,18 +89,18 @@ func (svc *topicService) pinTopicGroup(ctx context.Context, tenant uuid.UUID, qu
 	return err
 }
 
-func (svc *topicService) addTopicPartitions(ctx context.Context, tenant uuid.UUID, q *queue, numbers []int32) error {
-	var keys []partitionKey
+func (svc *topicService) addTopicPartitions(ctx context.Context, tenant uuid.UUID, q *catalog.Queue, numbers []int32) error {
+	var keys []catalog.PartitionKey
 	for _, number := range slices.Compact(slices.Sorted(slices.Values(numbers))) {
-		if number >= 0 && int(number) < q.options.KeyPartitions {
-			keys = append(keys, partitionKey{q.id, strconv.Itoa(int(number))})
+		if number >= 0 && int(number) < q.Options.KeyPartitions {
+			keys = append(keys, catalog.PartitionKey{QueueID: q.ID, Name: strconv.Itoa(int(number))})
 		}
 	}
 
 	// Idle cleanup may have deleted a cached partition before the queue was marked.
-	if err := svc.catalog.dropDeletedPartitions(ctx, keys); err != nil {
+	if err := svc.catalog.EvictDeletedPartitions(ctx, keys); err != nil {
 		return err
 	}
-	_, err := svc.catalog.ensurePartitions(ctx, tenant, keys)
+	_, err := svc.catalog.EnsurePartitions(ctx, tenant, keys)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -148,7 +149,7 @@ func (svc *topicService) checkTopic(known knownPartitions, k int, state pg.LogSt
 		return nil
 	}
 
-	svc.catalog.invalidate(queueKey{known.names[k].Tenant, known.names[k].Queue})
+	svc.catalog.Invalidate(catalog.QueueKey{Tenant: known.names[k].Tenant, Name: known.names[k].Queue})
 	if state.Queue == 0 {
 		return contract.ErrUnknownTopic
 	}

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/process"
@@ -30,9 +31,9 @@ type topicConfig struct {
 	// Limits bounds what a tenant may create.
 	Limits *quota.Limiter
 	// Alarms limits repeated log lines.
-	Alarms *alarms
+	Alarms *catalog.Alarms
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
 	Codec *codecService
 	// Logs reads by offset.
@@ -59,8 +60,8 @@ type topicService struct {
 	slots      *process.Slots
 	activities *process.Activities
 	limits     *quota.Limiter
-	alarms     *alarms
-	catalog    *catalog
+	alarms     *catalog.Alarms
+	catalog    *catalog.Catalog
 	codec      *codecService
 	logs       *logread.Reader
 	commits    *commitService

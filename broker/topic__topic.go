@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg"
@@ -18,10 +19,10 @@ import (
 // It never creates a queue. The answer may come from the cache, but is read again unless it has more than partition
 // partitions. It returns ErrUnknownTopic if there is no such queue or partition.
 func (svc *topicService) UseTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
-	q, err := pg.Reloaded(ctx, svc.db, func(ctx context.Context) (*queue, error) {
-		key := queueKey{tenant, name}
-		if q := svc.catalog.cached(key); q != nil && time.Since(q.readAt) > svc.timing.MarkAge {
-			if _, err := svc.catalog.refresh(ctx, key); err != nil {
+	q, err := pg.Reloaded(ctx, svc.db, func(ctx context.Context) (*catalog.Queue, error) {
+		key := catalog.QueueKey{Tenant: tenant, Name: name}
+		if q := svc.catalog.Cached(key); q != nil && time.Since(q.ReadAt) > svc.timing.MarkAge {
+			if _, err := svc.catalog.Refresh(ctx, key); err != nil {
 				return nil, err
 			}
 		}
@@ -30,7 +31,7 @@ func (svc *topicService) UseTopic(ctx context.Context, tenant uuid.UUID, name st
 	if err != nil {
 		return Topic{}, err
 	}
-	return Topic{QueueID: q.id, Partitions: q.options.KeyPartitions}, nil
+	return Topic{QueueID: q.ID, Partitions: q.Options.KeyPartitions}, nil
 }
 
 // PeekTopic is UseTopic for requests that must not mark the queue.
@@ -39,20 +40,20 @@ func (svc *topicService) PeekTopic(ctx context.Context, tenant uuid.UUID, name s
 		return Topic{}, contract.ErrUnknownTopic
 	}
 
-	q, err := pg.Reloaded(ctx, svc.db, func(ctx context.Context) (*queue, error) {
-		key := queueKey{tenant, name}
-		if q := svc.catalog.cached(key); q != nil && partition < q.options.KeyPartitions {
-			return q, pg.Rely(ctx, q.history)
+	q, err := pg.Reloaded(ctx, svc.db, func(ctx context.Context) (*catalog.Queue, error) {
+		key := catalog.QueueKey{Tenant: tenant, Name: name}
+		if q := svc.catalog.Cached(key); q != nil && partition < q.Options.KeyPartitions {
+			return q, pg.Rely(ctx, q.History)
 		}
-		return svc.catalog.refresh(ctx, key)
+		return svc.catalog.Refresh(ctx, key)
 	})
 	if err != nil {
 		return Topic{}, err
 	}
-	if q == nil || partition >= q.options.KeyPartitions {
+	if q == nil || partition >= q.Options.KeyPartitions {
 		return Topic{}, contract.ErrUnknownTopic
 	}
-	return Topic{QueueID: q.id, Partitions: q.options.KeyPartitions}, nil
+	return Topic{QueueID: q.ID, Partitions: q.Options.KeyPartitions}, nil
 }
 
 // TopicLookup is Broker.UseTopic or Broker.PeekTopic.
@@ -61,9 +62,9 @@ type TopicLookup func(ctx context.Context, tenant uuid.UUID, name string, partit
 // TopicSettings returns Options.TopicSettings of a partition's queue, or ErrUnknownTopic. Unless reload is set, it
 // answers from the cache if it can, without checking the partition.
 func (svc *topicService) TopicSettings(ctx context.Context, tenant uuid.UUID, at TopicPartition, reload bool) (string, error) {
-	key := queueKey{tenant, at.Topic}
-	if q := svc.catalog.cached(key); q != nil && !reload {
-		return q.options.TopicSettings(), nil
+	key := catalog.QueueKey{Tenant: tenant, Name: at.Topic}
+	if q := svc.catalog.Cached(key); q != nil && !reload {
+		return q.Options.TopicSettings(), nil
 	}
 	if at.Partition < 0 || !contract.ValidName(at.Topic) {
 		return "", contract.ErrUnknownTopic
@@ -71,14 +72,14 @@ func (svc *topicService) TopicSettings(ctx context.Context, tenant uuid.UUID, at
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	q, err := svc.catalog.refresh(ctx, key)
+	q, err := svc.catalog.Refresh(ctx, key)
 	if err != nil {
 		return "", err
 	}
-	if q == nil || at.Partition >= q.options.KeyPartitions {
+	if q == nil || at.Partition >= q.Options.KeyPartitions {
 		return "", contract.ErrUnknownTopic
 	}
-	return q.options.TopicSettings(), nil
+	return q.Options.TopicSettings(), nil
 }
 
 // Topic is a queue as the Kafka protocol sees it.
@@ -93,5 +94,5 @@ type Topic struct {
 func (svc *topicService) AnnounceProduced(tenant uuid.UUID, at TopicPartition, records int) {
 	partition := strconv.Itoa(at.Partition)
 	svc.watch.HandleWake(&tenant, at.Topic, partition)
-	svc.commits.Announce(queueKey{tenant, at.Topic}, partition, records)
+	svc.commits.Announce(catalog.QueueKey{Tenant: tenant, Name: at.Topic}, partition, records)
 }

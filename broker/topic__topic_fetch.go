@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/tail"
@@ -111,7 +112,7 @@ func (svc *topicService) FetchTopics(ctx context.Context, request TopicFetch) (l
 		case log.Problem == logread.OutOfRange:
 			answer.Err = ErrOffsetOutOfRange
 		case log.Unreadable != nil:
-			svc.topicUnreadable(queueKey{request.Tenant, known.names[k].Queue}, &answer, log.Unreadable)
+			svc.topicUnreadable(catalog.QueueKey{Tenant: request.Tenant, Name: known.names[k].Queue}, &answer, log.Unreadable)
 		}
 		logs[known.indexes[k]] = answer
 	}
@@ -140,15 +141,15 @@ func (f *TopicFetch) read(known knownPartitions, maxWait time.Duration) logread.
 }
 
 // topicUnreadable logs a segment that cannot be decoded. The records before it are delivered first.
-func (svc *topicService) topicUnreadable(key queueKey, log *TopicLog, err error) {
-	err = svc.codec.unreadable(&queue{queueKey: key}, err)
+func (svc *topicService) topicUnreadable(key catalog.QueueKey, log *TopicLog, err error) {
+	err = svc.codec.unreadable(&catalog.Queue{QueueKey: key}, err)
 	_, logged := errors.AsType[*contract.SealedError](err)
 	if _, isTiered := errors.AsType[*objectread.Error](err); isTiered {
 		logged = true
 	}
 	if !logged && svc.alarms.Due(key, codeUnreadableSegment) {
 		svc.log.Error("fetch cannot decode a segment", zap.String("code", codeUnreadableSegment),
-			zap.String("queue", key.name), zap.Stringer("tenant", key.tenant), zap.Error(err))
+			zap.String("queue", key.Name), zap.Stringer("tenant", key.Tenant), zap.Error(err))
 	}
 
 	if len(log.Runs) == 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/catalog"
 	"waggle/pg/pgtest"
 )
 
@@ -361,9 +362,9 @@ func TestATransactionReadsNewOptionsOutsideOfItsLocks(t *testing.T) {
 		_, err := tb.transact(a, acking(answer, "", AckCompleted)...)
 		done <- err
 	}()
-	key := queueKey{DefaultTenant, "q"}
+	key := catalog.QueueKey{Tenant: DefaultTenant, Name: "q"}
 	require.Eventually(t, func() bool {
-		return a.catalog.cached(key) == nil
+		return a.catalog.Cached(key) == nil
 	}, 30*time.Second, 5*time.Millisecond, "it has found out")
 	tx, err := tb.connect().Begin(t.Context())
 	require.NoError(t, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/segment"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
@@ -72,7 +73,7 @@ func (svc *txnService) Reject(ctx context.Context, tenant uuid.UUID, item PushIt
 
 func (svc *txnService) reject(ctx context.Context, tenant uuid.UUID, item PushItem, group, cause string) error {
 	// No append checks the queue's version here, so the cached options could miss that encryption has been enabled.
-	svc.catalog.invalidate(queueKey{tenant, item.Queue})
+	svc.catalog.Invalidate(catalog.QueueKey{Tenant: tenant, Name: item.Queue})
 	groups, err := svc.commits.resolveAccepted(ctx, []Accepted{{PushItem: item, Tenant: tenant}}, make([]PushResult, 1))
 	if err != nil {
 		return err
@@ -80,7 +81,7 @@ func (svc *txnService) reject(ctx context.Context, tenant uuid.UUID, item PushIt
 	q, p := groups[0].Target()
 	hash := segment.HashOf(item.TransactionID)
 	letter := pg.DeadLetter{
-		Queue: q.id, Partition: p.id, Group: group, MessageID: uuid.New(), TransactionID: item.TransactionID,
+		Queue: q.ID, Partition: p.ID, Group: group, MessageID: uuid.New(), TransactionID: item.TransactionID,
 		Payload: item.Payload, Error: cause, PushedAt: time.Now(),
 		Offset: -1 - int64(binary.BigEndian.Uint64(hash[:])>>12), // no record has a negative offset
 	}

@@ -132,7 +132,7 @@ func (u *bundle) run(ctx context.Context) error {
 func (u *bundle) activities() []*process.Activity {
 	var all []*process.Activity
 	for _, q := range append(u.Acks.Queues(), u.Pushes.CachedQueues()...) {
-		all = append(all, q.activity)
+		all = append(all, q.Activity)
 	}
 	return all
 }

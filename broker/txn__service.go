@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/pg"
@@ -23,7 +24,7 @@ type txnConfig struct {
 	// Spans is nil without tracing.
 	Spans *process.Spans
 	// Catalog finds queues and partitions.
-	Catalog *catalog
+	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
 	Codec *codecService
 	// Delivery serves key and message delivery.
@@ -47,7 +48,7 @@ type txnService struct {
 	clock       *process.Clock
 	activities  *process.Activities
 	spans       *process.Spans
-	catalog     *catalog
+	catalog     *catalog.Catalog
 	codec       *codecService
 	delivery    *delivery.Engine
 	commits     *commitService

@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/fault"
 	"waggle/pg"
@@ -37,11 +38,11 @@ func (u *bundle) refuseIfFull() error {
 		return nil
 	}
 
-	refusal := &QueuesFullError{cause: full[0].fullCause()}
+	refusal := &QueuesFullError{cause: full[0].FullCause()}
 	expired := false
 	for _, q := range full {
 		expired = u.svc.commits.expireFull(q) || expired
-		if name := (pg.QueueName{Tenant: q.tenant, Name: q.name}); !slices.Contains(refusal.Queues, name) {
+		if name := (pg.QueueName{Tenant: q.Tenant, Name: q.Name}); !slices.Contains(refusal.Queues, name) {
 			refusal.Queues = append(refusal.Queues, name)
 		}
 	}
@@ -51,8 +52,8 @@ func (u *bundle) refuseIfFull() error {
 	return refusal
 }
 
-func (u *bundle) acknowledges(q *queue) bool {
-	return slices.ContainsFunc(u.Acks.Queues(), func(acked *queue) bool { return acked.id == q.id })
+func (u *bundle) acknowledges(q *catalog.Queue) bool {
+	return slices.ContainsFunc(u.Acks.Queues(), func(acked *catalog.Queue) bool { return acked.ID == q.ID })
 }
 
 // delayedPushes returns the lookups of the riders that schedule pushes.

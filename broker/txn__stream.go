@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
@@ -84,10 +85,10 @@ func (svc *txnService) streamState(ctx context.Context, r StateRequest) ([]State
 	if err != nil {
 		return nil, err
 	}
-	if err := grant.Require(ctx, grant.ToInspectGroup(owner.queue.name, grant.EveryGroup)); err != nil {
+	if err := grant.Require(ctx, grant.ToInspectGroup(owner.queue.Name, grant.EveryGroup)); err != nil {
 		return nil, err
 	}
-	filter := pg.StateFilter{Query: query, Partition: owner.partition.id, RipeUpTo: r.RipeUpTo, Limit: maxStateRows + 1, MaxBytes: maxStateBytes}
+	filter := pg.StateFilter{Query: query, Partition: owner.partition.ID, RipeUpTo: r.RipeUpTo, Limit: maxStateRows + 1, MaxBytes: maxStateBytes}
 	for _, key := range r.Keys {
 		filter.Keys = append(filter.Keys, []byte(key))
 	}
@@ -113,8 +114,8 @@ func (svc *txnService) streamState(ctx context.Context, r StateRequest) ([]State
 
 // streamSource is the partition that a stream query reads.
 type streamSource struct {
-	queue     *queue
-	partition *partition
+	queue     *catalog.Queue
+	partition *catalog.Partition
 }
 
 // streamPlace resolves the IDs of a stream request. The partition must be the tenant's.
@@ -180,7 +181,7 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 		return CycleAnswer{}, err
 	}
 	// The state of a query belongs to no single group.
-	if err := grant.Require(ctx, grant.ToConsume(owner.queue.name, grant.EveryGroup)); err != nil {
+	if err := grant.Require(ctx, grant.ToConsume(owner.queue.Name, grant.EveryGroup)); err != nil {
 		return CycleAnswer{}, err
 	}
 	writes, deletes, err := lastOps(c.State)
@@ -189,7 +190,7 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 	}
 	pushed := make([]PushResult, len(c.Pushes))
 	pushes := svc.commits.ItemPushes(c.Tenant, c.ProducerSub, c.Pushes, pushed, txOptions{DropDuplicates: true})
-	answer := CycleAnswer{Queue: owner.queue.name}
+	answer := CycleAnswer{Queue: owner.queue.Name}
 	var source *txAcks
 	if c.Ack != nil {
 		source = svc.acks.NewCycleTx(owner.queue, owner.partition, c.Group)
@@ -202,14 +203,14 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 			}
 			answer.Count, answer.LeaseReleased = progress.Count, progress.LeaseReleased
 		}
-		found, err := tx.HoldStream(query, c.Tenant, owner.partition.id)
+		found, err := tx.HoldStream(query, c.Tenant, owner.partition.ID)
 		if err != nil {
 			return err
 		}
 		if !found {
 			return contract.ErrNotFound
 		}
-		tx.WriteState(query, owner.partition.id, writes, deletes)
+		tx.WriteState(query, owner.partition.ID, writes, deletes)
 		return nil
 	}
 	if err := svc.Run(ctx, bundleSpec{Pushes: pushes, Acks: source, Also: step}); err != nil {

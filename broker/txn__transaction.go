@@ -107,6 +107,6 @@ func (u *bundle) count() {
 	u.svc.activities.CountTransaction()
 	u.Pushes.countPushes()
 	for _, q := range append(u.Pushes.Queues(), u.Acks.Queues()...) {
-		q.activity.CountTransaction()
+		q.Activity.CountTransaction()
 	}
 }

@@ -1,4 +1,4 @@
-package broker
+package catalog
 
 import (
 	"testing"
@@ -15,46 +15,46 @@ import (
 func TestAPartitionMadeAnewKeepsItsName(t *testing.T) {
 	t.Parallel()
 	c := idleCatalog(t)
-	key := partitionKey{1, "u"}
-	old := c.storePartition(0, pg.Partition{ID: 7, Queue: 1, Name: "u"})
-	again := c.storePartition(0, pg.Partition{ID: 9, Queue: 1, Name: "u"})
-	c.dropPartition(old)
-	require.Same(t, again, c.cachedPartition(key))
-	require.Same(t, again, c.storePartition(0, pg.Partition{ID: 9, Queue: 1, Name: "u"}))
+	key := PartitionKey{1, "u"}
+	old := c.StorePartition(0, pg.Partition{ID: 7, Queue: 1, Name: "u"})
+	again := c.StorePartition(0, pg.Partition{ID: 9, Queue: 1, Name: "u"})
+	c.EvictPartition(old)
+	require.Same(t, again, c.CachedPartition(key))
+	require.Same(t, again, c.StorePartition(0, pg.Partition{ID: 9, Queue: 1, Name: "u"}))
 }
 
 // A read that began before an invalidation must not be remembered after it.
 func TestAReadFromBeforeAnInvalidationIsNotKept(t *testing.T) {
 	t.Parallel()
 	c := idleCatalog(t)
-	key := queueKey{contract.DefaultTenant, "q"}
-	row := pg.Queue{ID: 7, Tenant: key.tenant, Name: key.name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
+	key := QueueKey{contract.DefaultTenant, "q"}
+	row := pg.Queue{ID: 7, Tenant: key.Tenant, Name: key.Name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
 	before := c.generation(key)
-	c.invalidate(key)
+	c.Invalidate(key)
 	require.NotNil(t, c.store(0, row, before), "it still serves who read it")
-	require.Nil(t, c.cached(key))
+	require.Nil(t, c.Cached(key))
 	c.store(0, row, c.generation(key))
-	require.NotNil(t, c.cached(key))
+	require.NotNil(t, c.Cached(key))
 	before = c.generation(key)
-	c.invalidate(key)
+	c.Invalidate(key)
 	c.store(0, row, before)
-	require.Nil(t, c.cached(key))
+	require.Nil(t, c.Cached(key))
 	row.Version = 5
 	c.store(0, row, c.generation(key))
 	older := row
 	older.Version = 4
 	c.store(0, older, c.generation(key))
-	require.Equal(t, int64(5), c.cached(key).version)
-	c.outdated(&queue{queueKey: key, id: 7, version: 4})
-	require.NotNil(t, c.cached(key), "what is remembered is newer")
-	c.outdated(c.cached(key))
-	require.Nil(t, c.cached(key))
+	require.Equal(t, int64(5), c.Cached(key).Version)
+	c.Evict(&Queue{QueueKey: key, ID: 7, Version: 4})
+	require.NotNil(t, c.Cached(key), "what is remembered is newer")
+	c.Evict(c.Cached(key))
+	require.Nil(t, c.Cached(key))
 }
 
 func TestAnAlarmRingsOnceAMinuteAndQueue(t *testing.T) {
 	t.Parallel()
-	var a alarms
-	one, other := alarm{queueKey{name: "q"}, contract.CodeNoKey}, alarm{queueKey{name: "r"}, contract.CodeNoKey}
+	var a Alarms
+	one, other := alarm{QueueKey{Name: "q"}, contract.CodeNoKey}, alarm{QueueKey{Name: "r"}, contract.CodeNoKey}
 	now := time.Now()
 	require.True(t, a.due(one, now))
 	require.False(t, a.due(one, now.Add(alarmEvery-1)))
@@ -63,8 +63,8 @@ func TestAnAlarmRingsOnceAMinuteAndQueue(t *testing.T) {
 	require.True(t, a.due(one, now.Add(alarmEvery)))
 }
 
-func idleCatalog(t *testing.T) *catalog {
+func idleCatalog(t *testing.T) *Catalog {
 	ids, err := wireid.NewCodec([]byte("test"))
 	require.NoError(t, err)
-	return newCatalogComponent(catalogConfig{IDs: ids, Activities: process.NewActivities(1)})
+	return New(Config{IDs: ids, Activities: process.NewActivities(1)})
 }

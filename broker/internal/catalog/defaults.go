@@ -1,4 +1,4 @@
-package broker
+package catalog
 
 import (
 	"encoding/json"
@@ -43,18 +43,18 @@ func ParseQueueDefaults(document string) (*QueueDefaults, error) {
 }
 
 // TiersNewQueues reports whether the operator's defaults include storage=tiered.
-func (c *catalog) TiersNewQueues() bool { return c.queueDefaults != nil && c.queueDefaults.tiered }
+func (c *Catalog) TiersNewQueues() bool { return c.queueDefaults != nil && c.queueDefaults.tiered }
 
 // DefaultsFor returns the defaults, storage included, of a queue that is created with the sent options.
-func (c *catalog) DefaultsFor(sent map[string]any) options.Defaults {
+func (c *Catalog) DefaultsFor(sent map[string]any) options.Defaults {
 	if !c.TiersNewQueues() || sent["compaction"] == true {
 		return c.Defaults()
 	}
 	return c.Defaults().Under(map[string]any{"storage": objectref.StorageTiered})
 }
 
-// Defaults returns the operator's defaults for new queues, without storage=tiered, which settleStorage adds.
-func (c *catalog) Defaults() options.Defaults {
+// Defaults returns the operator's defaults for new queues, without storage=tiered, which ApplyStorage adds.
+func (c *Catalog) Defaults() options.Defaults {
 	if c.queueDefaults == nil {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (c *catalog) Defaults() options.Defaults {
 }
 
 // defaultDocument is the stored options of a queue created by a push or pop.
-func (c *catalog) defaultDocument() ([]byte, error) {
+func (c *Catalog) defaultDocument() ([]byte, error) {
 	document, _, err := contract.MergeOptions([]byte("{}"), false, false, c.Defaults())
 	return document, err
 }

@@ -1,4 +1,4 @@
-package broker
+package catalog
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 	"waggle/pg"
 )
 
-// catalogConfig has the dependencies of a Catalog. All are required unless their comment says otherwise.
-type catalogConfig struct {
+// Config has the dependencies of a Catalog. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// IDs converts row IDs to and from the IDs that clients see.
@@ -39,12 +39,8 @@ type catalogConfig struct {
 	Metrics process.Metrics
 }
 
-// catalog remembers queues and partitions. It never answers that something does not exist: that takes a look at the
-// database.
-//
-// It holds rows of the database's current history only, because another one may have given their IDs to others. Methods
-// that take a context return rows of the history that it is bound to, or pg.ErrHistoryChanged (see pg.Rely).
-type catalog struct {
+// Catalog caches queues and partitions. It is safe for concurrent use.
+type Catalog struct {
 	db            *pg.DB
 	ids           *wireid.Codec
 	log           *zap.Logger
@@ -55,18 +51,18 @@ type catalog struct {
 	queueDefaults *QueueDefaults
 
 	mu         sync.RWMutex // guards everything below
-	queues     map[queueKey]*queueSlot
-	byName     map[string]map[queueKey]struct{} // for hints without a tenant
-	byID       map[int64]*queue
-	partitions map[partitionKey]*partition
-	partByID   map[int64]*partition
+	queues     map[QueueKey]*queueSlot
+	byName     map[string]map[QueueKey]struct{} // for hints without a tenant
+	byID       map[int64]*Queue
+	partitions map[PartitionKey]*Partition
+	partByID   map[int64]*Partition
 	// unknown is the generation of queues that have no slot.
 	unknown uint64
 }
 
-// newCatalogComponent returns an empty catalog.
-func newCatalogComponent(config catalogConfig) *catalog {
-	c := &catalog{
+// New returns an empty catalog.
+func New(config Config) *Catalog {
+	c := &Catalog{
 		db:            config.DB,
 		ids:           config.IDs,
 		log:           config.Logger,
@@ -76,7 +72,7 @@ func newCatalogComponent(config catalogConfig) *catalog {
 		tail:          config.Segments,
 		queueDefaults: config.QueueDefaults,
 	}
-	c.forget()
+	c.Reset()
 
 	config.Metrics.Gauge("cached_queues", "Queues in the catalog cache.", func() int {
 		queues, _ := c.counts()
@@ -92,29 +88,31 @@ func newCatalogComponent(config catalogConfig) *catalog {
 // queueSlot outlives its queue: a read that began before the last invalidation must not be stored.
 type queueSlot struct {
 	generation uint64
-	queue      *queue
+	queue      *Queue
 }
 
 // maxCatalog bounds the queues and the partitions that are remembered.
 const maxCatalog = 1 << 20
 
-func (c *catalog) forget() {
+// Reset empties the cache.
+func (c *Catalog) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.forgetQueues()
 	c.forgetPartitions()
 }
 
-func (c *catalog) forgetQueues() {
-	c.queues, c.byID, c.byName = map[queueKey]*queueSlot{}, map[int64]*queue{}, map[string]map[queueKey]struct{}{}
+func (c *Catalog) forgetQueues() {
+	c.queues, c.byID, c.byName = map[QueueKey]*queueSlot{}, map[int64]*Queue{}, map[string]map[QueueKey]struct{}{}
 	c.unknown++
 }
 
-func (c *catalog) forgetPartitions() {
-	c.partitions, c.partByID = map[partitionKey]*partition{}, map[int64]*partition{}
+func (c *Catalog) forgetPartitions() {
+	c.partitions, c.partByID = map[PartitionKey]*Partition{}, map[int64]*Partition{}
 }
 
-func (c *catalog) cached(key queueKey) *queue {
+// Cached returns the cached queue, or nil.
+func (c *Catalog) Cached(key QueueKey) *Queue {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if slot := c.queues[key]; slot != nil {
@@ -124,7 +122,7 @@ func (c *catalog) cached(key queueKey) *queue {
 }
 
 // generation is to be read before the row that store will keep.
-func (c *catalog) generation(key queueKey) uint64 {
+func (c *Catalog) generation(key QueueKey) uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if slot := c.queues[key]; slot != nil {
@@ -133,15 +131,15 @@ func (c *catalog) generation(key queueKey) uint64 {
 	return c.unknown
 }
 
-// invalidate makes the next use of the queue read its row.
-func (c *catalog) invalidate(key queueKey) {
+// Invalidate evicts the queue, and keeps reads that are in progress from caching it.
+func (c *Catalog) Invalidate(key QueueKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.drop(key)
 }
 
 // drop is called with mu held.
-func (c *catalog) drop(key queueKey) {
+func (c *Catalog) drop(key QueueKey) {
 	c.unknown++
 	slot := c.queues[key]
 	if slot == nil {
@@ -149,32 +147,32 @@ func (c *catalog) drop(key queueKey) {
 	}
 	slot.generation = c.unknown
 	if slot.queue != nil {
-		delete(c.byID, slot.queue.id)
+		delete(c.byID, slot.queue.ID)
 		slot.queue = nil
 	}
 }
 
-// outdated invalidates the queue unless something else is remembered by now.
-func (c *catalog) outdated(q *queue) {
+// Evict is Invalidate for a version that has proved outdated. It keeps a newer one.
+func (c *Catalog) Evict(q *Queue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if known := c.byID[q.id]; q.sameRow(known) && known.version <= q.version {
-		c.drop(q.queueKey)
+	if known := c.byID[q.ID]; q.SameRow(known) && known.Version <= q.Version {
+		c.drop(q.QueueKey)
 	}
 }
 
-// newest is what is remembered of the queue now, at least what the caller knows of it.
-func (c *catalog) newest(q *queue) *queue {
+// Newest returns the cached version of the queue if that is newer, and otherwise q.
+func (c *Catalog) Newest(q *Queue) *Queue {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if known := c.byID[q.id]; q.sameRow(known) && known.version > q.version {
+	if known := c.byID[q.ID]; q.SameRow(known) && known.Version > q.Version {
 		return known
 	}
 	return q
 }
 
-// invalidateName drops every tenant's queue of that name, for hints that name no tenant.
-func (c *catalog) invalidateName(name string) {
+// InvalidateName is Invalidate for every tenant's queue of that name. Older peers send no tenant.
+func (c *Catalog) InvalidateName(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unknown++
@@ -185,15 +183,15 @@ func (c *catalog) invalidateName(name string) {
 
 // store keeps a row unless its slot was invalidated after the given generation was read, or holds something newer.
 // history is the one in which the row was read.
-func (c *catalog) store(history pg.History, row pg.Queue, generation uint64) *queue {
+func (c *Catalog) store(history pg.History, row pg.Queue, generation uint64) *Queue {
 	options, err := options.Parse(row.Options)
 	if err != nil {
 		c.log.Warn("queue options unreadable, defaults used", zap.String("code", "WG0410"), zap.String("queue", row.Name), zap.Error(err))
 	}
-	q := &queue{
-		queueKey: queueKey{row.Tenant, row.Name}, id: row.ID, wire: c.ids.Queue(row.ID), namespace: row.Namespace,
-		task: row.Task, options: options, version: row.Version, format: row.WriteFormat, made: row.Made, activity: c.activities.Of(row.ID),
-		groupLimits: parseGroupLimits(row.Options), history: history, readAt: time.Now(),
+	q := &Queue{
+		QueueKey: QueueKey{row.Tenant, row.Name}, ID: row.ID, WireID: c.ids.Queue(row.ID), Namespace: row.Namespace,
+		Task: row.Task, Options: options, Version: row.Version, Format: row.WriteFormat, CreatedAt: row.Made, Activity: c.activities.Of(row.ID),
+		groupLimits: parseGroupLimits(row.Options), History: history, ReadAt: time.Now(),
 	}
 	if options.EverCompacted() {
 		c.tail.MarkCompacted(row.ID)
@@ -203,7 +201,7 @@ func (c *catalog) store(history pg.History, row pg.Queue, generation uint64) *qu
 	if !c.db.IsCurrent(history) {
 		return q
 	}
-	slot := c.queues[q.queueKey]
+	slot := c.queues[q.QueueKey]
 	if slot == nil {
 		if len(c.queues) >= maxCatalog {
 			c.forgetQueues()
@@ -212,56 +210,55 @@ func (c *catalog) store(history pg.History, row pg.Queue, generation uint64) *qu
 			return q
 		}
 		slot = &queueSlot{generation: generation}
-		c.queues[q.queueKey] = slot
-		if c.byName[q.name] == nil {
-			c.byName[q.name] = map[queueKey]struct{}{}
+		c.queues[q.QueueKey] = slot
+		if c.byName[q.Name] == nil {
+			c.byName[q.Name] = map[QueueKey]struct{}{}
 		}
-		c.byName[q.name][q.queueKey] = struct{}{}
+		c.byName[q.Name][q.QueueKey] = struct{}{}
 	}
 	if slot.generation != generation {
 		return q
 	}
 	if old := slot.queue; old != nil {
-		if old.id > q.id || old.id == q.id && old.version > q.version {
+		if old.ID > q.ID || old.ID == q.ID && old.Version > q.Version {
 			return q
 		}
-		delete(c.byID, old.id)
+		delete(c.byID, old.ID)
 	}
 	slot.queue = q
-	c.byID[q.id] = q
+	c.byID[q.ID] = q
 	return q
 }
 
-// find reads the queue's row unless it is remembered; nil when there is none.
-func (c *catalog) find(ctx context.Context, key queueKey) (*queue, error) {
-	if q := c.cached(key); q != nil {
-		return q, pg.Rely(ctx, q.history)
+// Find returns the queue from the cache or the database, or nil if it does not exist.
+func (c *Catalog) Find(ctx context.Context, key QueueKey) (*Queue, error) {
+	if q := c.Cached(key); q != nil {
+		return q, pg.Rely(ctx, q.History)
 	}
 	ctx = pg.OneHistory(ctx)
 	generation := c.generation(key)
-	rows, err := c.db.FindQueues(ctx, []pg.QueueName{{Tenant: key.tenant, Name: key.name}})
+	rows, err := c.db.FindQueues(ctx, []pg.QueueName{{Tenant: key.Tenant, Name: key.Name}})
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
 	return c.store(pg.HistoryOf(ctx), rows[0], generation), nil
 }
 
-// ensure returns the queues of the keys, which are of one tenant, making those that are missing. With ErrLimit it
-// returns those that there are.
-func (c *catalog) ensure(ctx context.Context, keys []queueKey) (map[queueKey]*queue, error) {
+// Ensure returns one tenant's queues, and creates the missing ones. With ErrLimit it also returns those that exist.
+func (c *Catalog) Ensure(ctx context.Context, keys []QueueKey) (map[QueueKey]*Queue, error) {
 	ctx = pg.OneHistory(ctx)
-	out := make(map[queueKey]*queue, len(keys))
-	generations := map[queueKey]uint64{}
+	out := make(map[QueueKey]*Queue, len(keys))
+	generations := map[QueueKey]uint64{}
 	var names []pg.QueueName
 	for _, key := range keys {
-		if q := c.cached(key); q != nil {
-			if err := pg.Rely(ctx, q.history); err != nil {
+		if q := c.Cached(key); q != nil {
+			if err := pg.Rely(ctx, q.History); err != nil {
 				return nil, err
 			}
 			out[key] = q
 		} else if _, asked := generations[key]; !asked {
 			generations[key] = c.generation(key)
-			names = append(names, pg.QueueName{Tenant: key.tenant, Name: key.name})
+			names = append(names, pg.QueueName{Tenant: key.Tenant, Name: key.Name})
 		}
 	}
 	if len(names) == 0 {
@@ -269,7 +266,7 @@ func (c *catalog) ensure(ctx context.Context, keys []queueKey) (map[queueKey]*qu
 	}
 	keep := func(rows []pg.Queue) {
 		for _, row := range rows {
-			key := queueKey{row.Tenant, row.Name}
+			key := QueueKey{row.Tenant, row.Name}
 			out[key] = c.store(pg.HistoryOf(ctx), row, generations[key])
 		}
 	}
@@ -280,8 +277,8 @@ func (c *catalog) ensure(ctx context.Context, keys []queueKey) (map[queueKey]*qu
 	keep(found)
 	var missing []pg.NewQueue
 	for _, n := range names {
-		if key := (queueKey{n.Tenant, n.Name}); out[key] == nil {
-			missing = append(missing, newQueue(key))
+		if key := (QueueKey{n.Tenant, n.Name}); out[key] == nil {
+			missing = append(missing, NewRow(key))
 		}
 	}
 	if len(missing) == 0 {
@@ -305,9 +302,9 @@ func (c *catalog) ensure(ctx context.Context, keys []queueKey) (map[queueKey]*qu
 	return out, nil
 }
 
-// queuesByID returns those of the queues that are remembered or exist.
-func (c *catalog) queuesByID(ctx context.Context, ids []int64) (map[int64]*queue, error) {
-	out := make(map[int64]*queue, len(ids))
+// QueuesByID returns the queues with those row IDs that are cached or exist. It checks no tenant.
+func (c *Catalog) QueuesByID(ctx context.Context, ids []int64) (map[int64]*Queue, error) {
+	out := make(map[int64]*Queue, len(ids))
 	var missing []int64
 	c.mu.RLock()
 	for _, id := range ids {
@@ -319,7 +316,7 @@ func (c *catalog) queuesByID(ctx context.Context, ids []int64) (map[int64]*queue
 	}
 	c.mu.RUnlock()
 	for _, q := range out {
-		if err := pg.Rely(ctx, q.history); err != nil {
+		if err := pg.Rely(ctx, q.History); err != nil {
 			return nil, err
 		}
 	}
@@ -331,56 +328,57 @@ func (c *catalog) queuesByID(ctx context.Context, ids []int64) (map[int64]*queue
 	return out, err
 }
 
-// reload reads the row again, whatever is remembered; nil when the queue is gone.
-func (c *catalog) reload(ctx context.Context, id int64) (*queue, error) {
+// Reload evicts the queue with the row ID and reads it again. It returns nil if the queue is gone.
+func (c *Catalog) Reload(ctx context.Context, id int64) (*Queue, error) {
 	c.mu.Lock()
 	if known := c.byID[id]; known != nil {
-		c.drop(known.queueKey)
+		c.drop(known.QueueKey)
 	}
 	c.mu.Unlock()
 	queues, err := c.readByID(ctx, []int64{id})
 	return queues[id], err
 }
 
-func (c *catalog) readByID(ctx context.Context, ids []int64) (map[int64]*queue, error) {
+func (c *Catalog) readByID(ctx context.Context, ids []int64) (map[int64]*Queue, error) {
 	ctx = pg.OneHistory(ctx)
-	before := c.lastGeneration()
+	before := c.Generation()
 	rows, err := c.db.QueuesByID(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
-	out := make(map[int64]*queue, len(rows))
+	out := make(map[int64]*Queue, len(rows))
 	for _, row := range rows {
-		out[row.ID] = c.storeFound(pg.HistoryOf(ctx), row, before)
+		out[row.ID] = c.Store(pg.HistoryOf(ctx), row, before)
 	}
 	return out, nil
 }
 
-// lastGeneration is to be read before rows that storeFound will keep.
-func (c *catalog) lastGeneration() uint64 {
+// Generation rises with each invalidation. Call it before reading rows for Store.
+func (c *Catalog) Generation() uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.unknown
 }
 
-// storeFound is store for a row whose name was not known before the read: it is kept if its slot was not invalidated since.
-func (c *catalog) storeFound(history pg.History, row pg.Queue, before uint64) *queue {
-	generation := c.generation(queueKey{row.Tenant, row.Name})
+// Store returns the queue for a row that the caller has read. It caches the queue unless it has been invalidated since
+// the given Generation.
+func (c *Catalog) Store(history pg.History, row pg.Queue, before uint64) *Queue {
+	generation := c.generation(QueueKey{row.Tenant, row.Name})
 	if generation > before {
 		generation = 0
 	}
 	return c.store(history, row, generation)
 }
 
-func (c *catalog) counts() (queues, partitions int) {
+func (c *Catalog) counts() (queues, partitions int) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return len(c.byID), len(c.partByID)
 }
 
-// storedVersions reads the versions of the queues' options, whatever is remembered, before a producer is told that records are stored
-// already. Those that are gone are missing.
-func (c *catalog) storedVersions(ctx context.Context, ids []int64) (map[int64]int64, error) {
+// StoredVersions reads the versions of the queues that still exist, and waits for the synchronous standbys. It must
+// precede telling a producer that its messages are duplicates, because no append checks either of these then.
+func (c *Catalog) StoredVersions(ctx context.Context, ids []int64) (map[int64]int64, error) {
 	rows, err := c.db.QueuesByID(ctx, ids)
 	if err != nil {
 		return nil, err
@@ -392,14 +390,14 @@ func (c *catalog) storedVersions(ctx context.Context, ids []int64) (map[int64]in
 	return versions, c.db.Settle(ctx) // the records may be of a commit that failed to reach a standby
 }
 
-// refresh reads the queue's row, whatever is cached. It returns nil if there is none.
+// Refresh reads the queue's row, whatever is cached. It returns nil if there is none.
 //
 // It does not go through the cache, where a concurrent reader could put an older row, and evicts only a deleted queue.
-func (c *catalog) refresh(ctx context.Context, key queueKey) (*queue, error) {
+func (c *Catalog) Refresh(ctx context.Context, key QueueKey) (*Queue, error) {
 	ctx = pg.OneHistory(ctx)
-	before := c.cached(key)
+	before := c.Cached(key)
 	generation := c.generation(key)
-	rows, err := c.db.FindQueues(ctx, []pg.QueueName{{Tenant: key.tenant, Name: key.name}})
+	rows, err := c.db.FindQueues(ctx, []pg.QueueName{{Tenant: key.Tenant, Name: key.Name}})
 	if err != nil {
 		return nil, err
 	}
@@ -408,33 +406,33 @@ func (c *catalog) refresh(ctx context.Context, key queueKey) (*queue, error) {
 	}
 
 	if before != nil {
-		c.outdated(before)
+		c.Evict(before)
 	}
 	return nil, nil
 }
 
-// stillCurrent returns ErrQueueChanged if this broker knows that q is outdated.
-func (c *catalog) stillCurrent(ctx context.Context, q *queue) error {
-	known, err := c.find(ctx, q.queueKey)
+// CheckCurrent returns ErrQueueChanged if this broker knows that q is outdated.
+func (c *Catalog) CheckCurrent(ctx context.Context, q *Queue) error {
+	known, err := c.Find(ctx, q.QueueKey)
 	if err != nil {
 		return err
 	}
-	if !q.sameRow(known) || known.version != q.version {
+	if !q.SameRow(known) || known.Version != q.Version {
 		return contract.ErrQueueChanged
 	}
 	return nil
 }
 
 // CachedByID returns the cached queue with the row ID, or nil.
-func (c *catalog) CachedByID(id int64) *queue {
+func (c *Catalog) CachedByID(id int64) *Queue {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.byID[id]
 }
 
 // Replace caches a row that this broker has just written. Reads that began earlier cannot overwrite it.
-func (c *catalog) Replace(history pg.History, row pg.Queue) *queue {
-	key := queueKey{row.Tenant, row.Name}
-	c.invalidate(key)
+func (c *Catalog) Replace(history pg.History, row pg.Queue) *Queue {
+	key := QueueKey{row.Tenant, row.Name}
+	c.Invalidate(key)
 	return c.store(history, row, c.generation(key))
 }

@@ -1,18 +1,18 @@
-package broker
+package catalog
 
 import (
 	"sync"
 	"time"
 )
 
-// alarms keeps what goes wrong with every message of a queue from filling the log.
-type alarms struct {
+// Alarms keeps a problem that affects every message of a queue from filling the log. The zero value is ready for use.
+type Alarms struct {
 	mu   sync.Mutex // guards last
 	last map[alarm]time.Time
 }
 
 type alarm struct {
-	queue queueKey
+	queue QueueKey
 	code  string
 }
 
@@ -22,10 +22,10 @@ const (
 )
 
 // Due reports whether a problem of the queue should be logged now. If so, it is not due for another minute.
-func (a *alarms) Due(key queueKey, code string) bool { return a.due(alarm{key, code}, time.Now()) }
+func (a *Alarms) Due(key QueueKey, code string) bool { return a.due(alarm{key, code}, time.Now()) }
 
 // due tells whether the alarm may ring again, and takes it that it does.
-func (a *alarms) due(at alarm, now time.Time) bool {
+func (a *Alarms) due(at alarm, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if last, rung := a.last[at]; rung && now.Sub(last) < alarmEvery {

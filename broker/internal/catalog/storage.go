@@ -1,4 +1,4 @@
-package broker
+package catalog
 
 import (
 	"context"
@@ -34,7 +34,8 @@ func (e *StorageConflictError) Unwrap() error {
 	return &contract.InvalidOptionError{Invalid: []string{e.option}, Reason: e.reason}
 }
 
-const errStorageNotFinalized = contract.NotFinalizedError("storage=tiered")
+// ErrStorageNotFinalized refuses storage=tiered before its migration.
+const ErrStorageNotFinalized = contract.NotFinalizedError("storage=tiered")
 
 var (
 	errCompactedAndTiered = &StorageConflictError{
@@ -48,12 +49,12 @@ var (
 	}
 )
 
-// settleStorage is the last step of every change of options, and returns the row to store. A new queue gets the
+// ApplyStorage is the last step of every change of options, and returns the row to store. A new queue gets the
 // operator's default of storage=tiered unless that would be refused: a default must not make pushes fail.
-func (c *catalog) settleStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue, created bool,
+func (c *Catalog) ApplyStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue, created bool,
 ) (pg.Queue, error) {
 	if !created || !c.TiersNewQueues() {
-		return changeStorage(ctx, tx, before, row)
+		return ChangeStorage(ctx, tx, before, row)
 	}
 
 	var chosen options.Options // without defaults
@@ -61,7 +62,7 @@ func (c *catalog) settleStorage(ctx context.Context, tx pg.ConfigureTx, before [
 		return row, fmt.Errorf("read queue options: %w", err)
 	}
 	if chosen.Storage != "" || chosen.Compaction {
-		return changeStorage(ctx, tx, before, row)
+		return ChangeStorage(ctx, tx, before, row)
 	}
 
 	document, _, err := contract.MergeOptions(row.Options, false, false, map[string]any{"storage": objectref.StorageTiered})
@@ -70,7 +71,7 @@ func (c *catalog) settleStorage(ctx context.Context, tx pg.ConfigureTx, before [
 	}
 	tiered := row
 	tiered.Options = document
-	tiered, err = changeStorage(ctx, tx, before, tiered)
+	tiered, err = ChangeStorage(ctx, tx, before, tiered)
 	if errors.Is(err, contract.ErrNotFinalized) || errors.As(err, new(*StorageConflictError)) {
 		c.log.Warn("new queue is not tiered", zap.String("code", "WG0977"),
 			zap.Stringer("tenant", row.Tenant), zap.String("queue", row.Name), zap.Error(err))
@@ -79,8 +80,8 @@ func (c *catalog) settleStorage(ctx context.Context, tx pg.ConfigureTx, before [
 	return tiered, err
 }
 
-// changeStorage checks the row's options against those before, and prepares a queue that becomes tiered.
-func changeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue) (pg.Queue, error) {
+// ChangeStorage checks the row's options against those before, and prepares a queue that becomes tiered.
+func ChangeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue) (pg.Queue, error) {
 	old, _ := options.Parse(before) // unreadable options count as defaults, as in the catalog
 	changed, _ := options.Parse(row.Options)
 	isTiered := changed.Storage == objectref.StorageTiered
@@ -107,7 +108,7 @@ func changeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg
 func enableReferences(ctx context.Context, tx pg.ConfigureTx) error {
 	unfit, err := tx.EnableReferences(ctx)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return errStorageNotFinalized
+		return ErrStorageNotFinalized
 	}
 	if err != nil || len(unfit) == 0 {
 		return err
@@ -127,7 +128,7 @@ func enableReferences(ctx context.Context, tx pg.ConfigureTx) error {
 }
 
 // createTiered creates the queues of a push or pop if new queues are tiered, which a plain insert cannot do.
-func (c *catalog) createTiered(ctx context.Context, queues []pg.NewQueue, document []byte) error {
+func (c *Catalog) createTiered(ctx context.Context, queues []pg.NewQueue, document []byte) error {
 	if !c.TiersNewQueues() {
 		return nil
 	}
@@ -137,7 +138,7 @@ func (c *catalog) createTiered(ctx context.Context, queues []pg.NewQueue, docume
 			return row, contract.ErrQueueExists
 		}
 		row.Options = document
-		return c.settleStorage(ctx, tx, document, row, created)
+		return c.ApplyStorage(ctx, tx, document, row, created)
 	}
 	for _, queue := range queues {
 		if _, err := c.db.ConfigureWith(ctx, queue, create); err != nil && !errors.Is(err, contract.ErrQueueExists) {
