@@ -527,7 +527,7 @@ func (svc *ackService) letterOf(
 ) (*pg.DeadLetter, error) {
 	decoded, index, err := svc.openLetterRecord(s, *stored, d.Bury)
 	if err != nil {
-		return nil, svc.codec.unreadable(s.queue, err)
+		return nil, svc.codec.Report(s.queue, err)
 	}
 	if decoded.Removed(index) {
 		return nil, errRecordRemoved
@@ -541,7 +541,7 @@ func (svc *ackService) letterOf(
 		TransactionID: contract.CleanText(m.TransactionID), ProducerSub: contract.CleanText(m.ProducerSub), Payload: m.Payload,
 		Error: d.Cause, RetryCount: retry, PushedAt: stored.CreatedAt,
 	}
-	if err := svc.codec.letterPayload(s.queue, letter, m.Metadata, segment.IsSealed(stored.Body)); err != nil {
+	if err := svc.codec.EncodeLetterOf(s.queue, letter, m.Metadata, segment.IsSealed(stored.Body)); err != nil {
 		return nil, err
 	}
 	return letter, nil

@@ -186,7 +186,7 @@ func (svc *ackService) findOffsets(ctx context.Context, s *ackSet, group string,
 
 func (svc *ackService) failMessageAcks(acks []messageAck, results []AckResult, err error) {
 	result := AckResult{Error: errAckFlush, Cause: contract.CauseOf(err)}
-	sealed, isSealed := errors.AsType[*contract.SealedError](svc.codec.unreadable(acks[0].set.queue, err))
+	sealed, isSealed := errors.AsType[*contract.SealedError](svc.codec.Report(acks[0].set.queue, err))
 	switch {
 	case errors.Is(err, pg.ErrNoGroup):
 		result = AckResult{Error: errLease}
@@ -253,7 +253,7 @@ func (svc *ackService) messageAckResult(q *catalog.Queue, ack *delivery.Ack, ack
 	case delivery.RoundFailed:
 		return AckResult{Error: errAckFlush, Cause: contract.CauseOf(acked.Err)}
 	case delivery.Unreadable:
-		err := svc.codec.unreadable(q, acked.Err)
+		err := svc.codec.Report(q, acked.Err)
 		if failure, isTiered := errors.AsType[*objectread.Error](err); isTiered {
 			err = failure.Cause() // the full text may name the store's host
 		}

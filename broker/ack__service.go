@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
@@ -43,7 +44,7 @@ type ackConfig struct {
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// Leases caches the leases that this broker has granted.
 	Leases *leaseMemory
 	// Delivery serves key and message delivery.
@@ -72,7 +73,7 @@ type ackService struct {
 	spans      *process.Spans
 	catalog    *catalog.Catalog
 	tail       *tail.Cache
-	codec      *codecService
+	codec      *codec.Codec
 	leases     *leaseMemory
 	delivery   *delivery.Engine
 	commits    *commitService

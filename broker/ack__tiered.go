@@ -56,7 +56,7 @@ func (svc *ackService) openLetterRecord(s *ackSet, stored pg.Segment, offset int
 		}
 	}
 
-	decoded, err := svc.codec.openOne(s.queue.ID, s.partition.ID, &stored, index)
+	decoded, err := svc.codec.DecodeRecord(s.queue.ID, s.partition.ID, &stored, index)
 	return decoded, 0, err
 }
 
@@ -84,7 +84,7 @@ func (svc *ackService) downloadLetters(ctx context.Context, sets []*ackSet) []er
 	for i, err := range svc.objects.Resolve(ctx, bodies, objectread.Random) {
 		if err != nil {
 			sets[i].source = nil
-			failures[i] = svc.codec.unreadable(sets[i].queue, err)
+			failures[i] = svc.codec.Report(sets[i].queue, err)
 		}
 	}
 	return failures

@@ -55,7 +55,7 @@ func (groups bundleGroups) decide(ctx context.Context, u *txAcks, tx *pg.BundleT
 			return err
 		}
 		if err != nil {
-			return u.svc.codec.unreadable(g.sets[0].queue, err)
+			return u.svc.codec.Report(g.sets[0].queue, err)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
@@ -35,7 +36,7 @@ type Broker struct {
 
 	// Each component uses only those before it.
 	catalog      *catalog.Catalog
-	codec        *codecService
+	codec        *codec.Codec
 	leases       *leaseMemory
 	delivery     *delivery.Engine
 	commits      *commitService

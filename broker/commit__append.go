@@ -139,7 +139,7 @@ func (svc *commitService) Precheck(tenant uuid.UUID, item *PushItem) error {
 	if format := item.Metadata.Format(); svc.db.LacksFormat(format) {
 		return notFinalized(format)
 	}
-	if q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: item.Queue}); q != nil && svc.codec.refusesClearText(q) {
+	if q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: item.Queue}); q != nil && svc.codec.LacksKey(q) {
 		return errPushNoKey
 	}
 	return nil

@@ -72,7 +72,7 @@ func (svc *commitService) pinnedQueues(ctx context.Context, messages []Accepted)
 // queue has the given ID. The cache can confirm the ID, which the append checks again, but cannot refute it.
 func (svc *commitService) pinnedQueue(ctx context.Context, key catalog.QueueKey, id int64, format int16, byKey bool) (*catalog.Queue, error) {
 	q := svc.catalog.Cached(key)
-	if q != nil && q.ID == id && q.TakesMetadata(format, byKey) && !svc.codec.refusesClearText(q) {
+	if q != nil && q.ID == id && q.TakesMetadata(format, byKey) && !svc.codec.LacksKey(q) {
 		return q, nil
 	}
 
@@ -100,7 +100,7 @@ func (svc *commitService) resolvePinned(
 		switch {
 		case q == nil:
 			others = append(others, g)
-		case svc.codec.refusesClearText(q):
+		case svc.codec.LacksKey(q):
 			return nil, nil, errPushNoKey
 		default:
 			ready = append(ready, &g.pushGroup)

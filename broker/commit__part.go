@@ -387,7 +387,7 @@ func (svc *commitService) placeAgain(ctx context.Context, g *pushGroup, name str
 	case g.partition == nil:
 		svc.catalog.Evict(g.queue)
 		svc.placeAgain(ctx, g, name)
-	case svc.codec.refusesClearText(g.queue):
+	case svc.codec.LacksKey(g.queue):
 		g.fail(errPushNoKey)
 	default:
 		svc.laneOf(g.partition).push(g)
@@ -402,7 +402,7 @@ func (p *part) seal(l *lane) bool {
 		body, err := commitStateOf(p.partition).packer.Sealed(b, l.svc.keys.Segment(p.queue.ID, p.partition.ID))
 		if err != nil {
 			cause := errPushNoKey
-			if !l.svc.codec.refusesClearText(p.queue) {
+			if !l.svc.codec.LacksKey(p.queue) {
 				cause = contract.CauseOf(err)
 				l.svc.log.Error("push failed: not encrypted", zap.String("code", "WG0035"), zap.String("queue", p.queue.Name), zap.Error(err))
 			}

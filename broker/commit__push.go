@@ -343,7 +343,7 @@ func (svc *commitService) resolveGroups(ctx context.Context, tenant uuid.UUID, g
 	}
 	groups = svc.failUnstorable(groups)
 	for _, g := range groups {
-		if q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: g.queue}); q != nil && svc.codec.refusesClearText(q) {
+		if q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: g.queue}); q != nil && svc.codec.LacksKey(q) {
 			svc.catalog.Evict(q) // another broker may have switched it off; no flush would tell, as none is sent
 		}
 	}
@@ -363,7 +363,7 @@ func (svc *commitService) resolveGroups(ctx context.Context, tenant uuid.UUID, g
 		switch {
 		case g.pushGroup.queue == nil || g.pushGroup.partition == nil:
 			return false
-		case svc.codec.refusesClearText(g.pushGroup.queue):
+		case svc.codec.LacksKey(g.pushGroup.queue):
 			g.done = func() {}
 			g.fail(errPushNoKey)
 		default:
@@ -458,7 +458,7 @@ func (svc *commitService) resolveCached(tenant uuid.UUID, groups []*namedGroup) 
 	ready := make([]*pushGroup, len(groups))
 	for i, g := range groups {
 		q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: g.queue})
-		if q == nil || svc.codec.refusesClearText(q) {
+		if q == nil || svc.codec.LacksKey(q) {
 			return nil
 		}
 		p := svc.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: g.partition})

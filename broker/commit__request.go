@@ -69,7 +69,7 @@ func (r *PushResult) setCause(cause fault.Cause) {
 	}
 }
 
-// refusedClearText is what the producer is told of a queue that refusesClearText.
+// refusedClearText is what the producer is told of a queue that LacksKey.
 const refusedClearText = contract.CodeNoKey + " the queue requires encryption and this broker has no key"
 
 var errPushLimit = fault.Cause{Reason: fault.TenantLimit, Detail: "WG0404 the tenant has reached its queue or partition limit"}

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
@@ -40,7 +41,7 @@ type commitConfig struct {
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// Dispatcher supplies claims, and hears of appends.
 	Dispatcher flushDispatcher
 	// PushesFailFast ends pushes as soon as the database is known to be down.
@@ -75,7 +76,7 @@ type commitService struct {
 	spans          *process.Spans
 	catalog        *catalog.Catalog
 	tail           *tail.Cache
-	codec          *codecService
+	codec          *codec.Codec
 	dispatcher     flushDispatcher
 	pushesFailFast bool
 	floorRaised    func()

@@ -91,7 +91,7 @@ func (svc *commitService) placeWithin(ctx context.Context, q *catalog.Queue, gro
 	if err := svc.catalog.CheckCurrent(ctx, q); err != nil {
 		return nil, err
 	}
-	if svc.codec.refusesClearText(q) {
+	if svc.codec.LacksKey(q) {
 		svc.catalog.Evict(q) // no flush would notice that encryption has been switched off
 		return nil, errPushNoKey
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
@@ -78,7 +79,7 @@ func (b *Broker) createCaches() {
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Slots: b.slots, Activities: b.activities,
 		Limits: b.limits, Segments: b.tail, QueueDefaults: config.QueueDefaults, Metrics: b.metrics,
 	})
-	b.codec = newCodecComponent(codecConfig{
+	b.codec = codec.New(codec.Config{
 		Logger: config.Logger, Keys: config.Keys, Alarms: b.alarms, Segments: b.tail, Metrics: b.metrics,
 	})
 }

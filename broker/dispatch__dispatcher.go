@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/logread"
@@ -48,7 +49,7 @@ type dispatchConfig struct {
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// Leases caches the leases that this broker has granted.
 	Leases *leaseMemory
 	// Delivery serves key and message delivery.
@@ -87,7 +88,7 @@ type watch struct {
 	spans       *process.Spans
 	catalog     *catalog.Catalog
 	tail        *tail.Cache
-	codec       *codecService
+	codec       *codec.Codec
 	leases      *leaseMemory
 	delivery    *delivery.Engine
 	onInterest  func(tenant uuid.UUID, queue string)

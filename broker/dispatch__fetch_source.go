@@ -27,7 +27,7 @@ func newLogReader(w *watch) *logread.Reader {
 type logSource struct{ w *watch }
 
 func (s logSource) Decode(history pg.History, queue, partition int64, stored *pg.Segment) (*tail.Entry, error) {
-	return s.w.codec.decode(history, queue, partition, stored)
+	return s.w.codec.DecodeByID(history, queue, partition, stored)
 }
 
 func (s logSource) PartitionID(name pg.LogName) int64 {

@@ -389,7 +389,7 @@ func (w *watch) messageClaimFailed(j *claimJob, err error) {
 		w.finish(c, popOutcome{err: contract.ErrQueueChanged})
 		return
 	case unreadable:
-		w.finish(c, popOutcome{err: w.codec.unreadable(j.queue, err)})
+		w.finish(c, popOutcome{err: w.codec.Report(j.queue, err)})
 		return
 	case errors.Is(err, contract.ErrClosed), !c.req.Wait, c.concluding, !j.leased && errors.Is(err, pg.ErrUnknownOutcome):
 		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})

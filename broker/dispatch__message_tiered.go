@@ -37,7 +37,7 @@ func (w *watch) deferUnreadable(j *claimJob, err error) bool {
 	if c.unreadableClaims == nil {
 		c.unreadableClaims = map[*messageSet]unreadableClaim{}
 	}
-	c.unreadableClaims[j.set.messages] = unreadableClaim{seq: j.messages.seq, err: w.codec.unreadable(j.queue, err)}
+	c.unreadableClaims[j.set.messages] = unreadableClaim{seq: j.messages.seq, err: w.codec.Report(j.queue, err)}
 	return true
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/internal/storage/objectread"
 )
 
@@ -22,7 +23,7 @@ func (w *watch) stallOf(c *popCall, sets []*readySet) (failure *objectread.Error
 			if s.paused() || !c.takes(e) {
 				continue
 			}
-			if isDownloading(stall.failure) && time.Since(c.arrived) < w.timing.DownloadWait {
+			if codec.IsDownloading(stall.failure) && time.Since(c.arrived) < w.timing.DownloadWait {
 				return nil, true
 			}
 			if failure == nil || stall.failure.Damaged {
@@ -45,12 +46,12 @@ func (w *watch) stall(j *claimJob, index int, reference []byte, failure *objectr
 	if s.gone || e.state == claiming || j.generation < s.group.Generation {
 		return
 	}
-	if !isDownloading(failure) {
+	if !codec.IsDownloading(failure) {
 		w.pauseStalled(e, failure)
 		return
 	}
 
-	pending := &stall{failure: errDownloading}
+	pending := &stall{failure: codec.ErrDownloading}
 	e.become(stalled)
 	s.stalls[e] = pending
 	reference = slices.Clone(reference)
@@ -71,7 +72,7 @@ func (w *watch) downloadStalled(q *catalog.Queue, e *readyEntry, pending *stall,
 	err := w.delivery.Downloads().Fetch(reference)
 	failure, failed := errors.AsType[*objectread.Error](err)
 	if failed {
-		w.codec.logUnreadable(q, failure)
+		w.codec.ReportObject(q, failure)
 	} else {
 		e.set.storeIsFailing.Store(false)
 	}

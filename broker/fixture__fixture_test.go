@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
@@ -34,7 +35,7 @@ type baseFixture struct {
 	// Segments is empty.
 	Segments *tail.Cache
 	// Codec has no keys.
-	Codec *codecService
+	Codec *codec.Codec
 }
 
 // fixtureQueueSlots is how many statements may wait for the locks of one queue.
@@ -68,7 +69,7 @@ func assembleFixture(t testing.TB, db *pg.DB) *baseFixture {
 	}
 	b.Clock = process.NewClock(db, b.Tasks, log, timing)
 	b.Segments = tail.New(16<<20, db.IsCurrent)
-	b.Codec = newCodecComponent(codecConfig{Logger: log, Alarms: &catalog.Alarms{}, Segments: b.Segments})
+	b.Codec = codec.New(codec.Config{Logger: log, Alarms: &catalog.Alarms{}, Segments: b.Segments})
 	b.Catalog = catalog.New(catalog.Config{
 		DB: db, IDs: ids, Logger: log, Slots: b.Slots, Activities: b.Activities, Segments: b.Segments,
 		Limits: quota.New(pg.TenantCounts{Queues: 1000, Partitions: 1000, Groups: 1000}, db.CountTenant, time.Minute),

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/wireid"
@@ -65,8 +66,8 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 		return svc.replayForGroup(ctx, r.Tenant, letter)
 	}
 
-	place := letterPlace{letter.QueueID, letter.PartitionID, letter.Offset, letter.Group}
-	metadata, payload, err := svc.codec.openLetter(place, letter.Payload, letter.Sealed)
+	place := codec.LetterPlace{Queue: letter.QueueID, Partition: letter.PartitionID, Offset: letter.Offset, Group: letter.Group}
+	metadata, payload, err := svc.codec.DecodeLetter(place, letter.Payload, letter.Sealed)
 	if err != nil {
 		return Replayed{}, contract.AsSealedError(letter.Queue, err)
 	}

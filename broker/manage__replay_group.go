@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/domain/audit"
@@ -235,8 +236,8 @@ func (svc *manageService) makeReplays(ctx context.Context, key catalog.QueueKey,
 		if l.Payload == nil {
 			continue
 		}
-		place := letterPlace{queue: queue, partition: l.Partition, offset: l.Offset, group: l.Group}
-		metadata, _, err := svc.codec.openLetter(place, l.Payload, l.Sealed)
+		place := codec.LetterPlace{Queue: queue, Partition: l.Partition, Offset: l.Offset, Group: l.Group}
+		metadata, _, err := svc.codec.DecodeLetter(place, l.Payload, l.Sealed)
 		if err != nil {
 			return 0, fmt.Errorf("dead letter %d: %w", l.ID, contract.AsSealedError(key.Name, err))
 		}

@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
@@ -34,7 +35,7 @@ type manageConfig struct {
 	// Catalog finds queues and partitions.
 	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Commits runs the flushes.
@@ -59,7 +60,7 @@ type manageService struct {
 	activities   *process.Activities
 	limits       *quota.Limiter
 	catalog      *catalog.Catalog
-	codec        *codecService
+	codec        *codec.Codec
 	delivery     *delivery.Engine
 	commits      *commitService
 	watch        *watch

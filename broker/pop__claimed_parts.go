@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/tail"
 	"waggle/internal/storage/objectread"
@@ -67,7 +68,7 @@ func (svc *popService) claimedParts(ctx context.Context, outcome popOutcome) ([]
 
 // refusePart marks a leased part that cannot be decrypted. It returns any other error, which fails the pop.
 func (svc *popService) refusePart(job *claimJob, part *claimedPart, err error) error {
-	err = svc.codec.unreadable(job.queue, err)
+	err = svc.codec.Report(job.queue, err)
 	if !job.leased || !errors.As(err, &part.unreadable) {
 		return err
 	}
@@ -108,7 +109,7 @@ func (svc *popService) segmentsOf(ctx context.Context, p *catalog.Partition, c *
 		if s.Body == nil || objectref.Is(s.Body) {
 			continue
 		}
-		decoded, err := svc.codec.keep(p, s)
+		decoded, err := svc.codec.Decode(p, s)
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +132,7 @@ func (svc *popService) addTiered(ctx context.Context, outcome popOutcome, parts 
 			part.segments = part.segments[:s.position]
 			stops = append(stops, s)
 		default:
-			decoded, err := svc.codec.keep(job.Partition(s.claim), s.stored)
+			decoded, err := svc.codec.Decode(job.Partition(s.claim), s.stored)
 			if err == nil {
 				part.segments[s.position] = decoded
 			} else if err := svc.refusePart(job, part, err); err != nil {
@@ -153,7 +154,7 @@ func (svc *popService) downloadClaimed(ctx context.Context, job *claimJob, tiere
 	for i, s := range tiered {
 		bodies[i] = &s.stored.Body
 		if !svc.delivery.Downloads().Resolve(bodies[i], objectread.Sequential) && leavesDownloads {
-			tiered[i].failure = errDownloading
+			tiered[i].failure = codec.ErrDownloading
 		}
 	}
 	if leavesDownloads {
@@ -176,7 +177,7 @@ func (svc *popService) downloadClaimed(ctx context.Context, job *claimJob, tiere
 	for i, err := range svc.objects.Resolve(ctx, bodies, objectread.Sequential) {
 		failure, failed := errors.AsType[*objectread.Error](err)
 		if failed && !failure.Damaged && ctx.Err() != nil {
-			failure = errDownloading
+			failure = codec.ErrDownloading
 		}
 		tiered[i].failure = failure
 	}

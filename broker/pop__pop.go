@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/domain/tally"
@@ -62,7 +63,7 @@ func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnsw
 		stall, hasStalled := errors.AsType[*stalledError](err)
 		switch {
 		case hasStalled && svc.keepsSkipping(&req, arrived):
-			if !req.Wait && !isDownloading(stall.failure) {
+			if !req.Wait && !codec.IsDownloading(stall.failure) {
 				unreadable = stall.failure
 			}
 			beginnings--

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
@@ -192,10 +193,10 @@ func undoClaim(tx *pg.AckTx, a *replayClaim) error {
 }
 
 func (svc *popService) replayMessage(q *catalog.Queue, p *catalog.Partition, group string, replay *pg.Replay) (contract.Message, error) {
-	place := letterPlace{queue: q.ID, partition: p.ID, offset: replay.Offset, group: group}
-	metadata, payload, err := svc.codec.openLetter(place, replay.Payload, replay.Sealed)
+	place := codec.LetterPlace{Queue: q.ID, Partition: p.ID, Offset: replay.Offset, Group: group}
+	metadata, payload, err := svc.codec.DecodeLetter(place, replay.Payload, replay.Sealed)
 	if err != nil {
-		return contract.Message{}, svc.codec.unreadable(q, err)
+		return contract.Message{}, svc.codec.Report(q, err)
 	}
 
 	return contract.Message{

@@ -5,6 +5,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
@@ -46,7 +47,7 @@ type popConfig struct {
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// Leases caches the leases that this broker has granted.
 	Leases *leaseMemory
 	// Delivery serves key and message delivery.
@@ -78,7 +79,7 @@ type popService struct {
 	alarms           *catalog.Alarms
 	catalog          *catalog.Catalog
 	tail             *tail.Cache
-	codec            *codecService
+	codec            *codec.Codec
 	leases           *leaseMemory
 	delivery         *delivery.Engine
 	watch            *watch

@@ -32,14 +32,14 @@ func (svc *popService) stopClaims(ctx context.Context, j *claimJob, claims []pg.
 	// A claim checks the queue's version, so one without a lease saw no reference. Since its commit, the body has left
 	// the tail cache and has been moved. The client is told the same as if the database had failed that second read.
 	if !j.leased {
-		svc.codec.logUnreadable(j.queue, stops[0].failure)
+		svc.codec.ReportObject(j.queue, stops[0].failure)
 		return contract.ErrResponseLost
 	}
 
 	narrowings := make([]pg.Narrowing, len(stops))
 	for k, s := range stops {
 		narrowings[k] = narrowingBefore(&claims[s.claim], s.stored.Base)
-		svc.codec.logUnreadable(j.queue, s.failure)
+		svc.codec.ReportObject(j.queue, s.failure)
 	}
 	applied, err := svc.applyNarrowings(ctx, j, narrowings)
 	if err != nil {

@@ -142,7 +142,7 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if c.svc.codec.refusesClearText(c.queue) {
+	if c.svc.codec.LacksKey(c.queue) {
 		c.svc.catalog.Evict(c.queue) // no flush would notice that encryption has been switched off
 		return errPushNoKey
 	}

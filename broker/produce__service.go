@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/producer"
 	"waggle/pg"
@@ -18,7 +19,7 @@ type produceConfig struct {
 	// Catalog finds queues and partitions.
 	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// Commits runs the flushes.
 	Commits *commitService
 	// Timing is usually defaultProduceTiming().
@@ -31,7 +32,7 @@ type produceService struct {
 	db      *pg.DB
 	slots   *process.Slots
 	catalog *catalog.Catalog
-	codec   *codecService
+	codec   *codec.Codec
 	commits *commitService
 	timing  *produceTiming
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/download"
@@ -30,7 +31,7 @@ type roundsConfig struct {
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// FloorRaised is nil, or is called when the database refuses this build as too old.
 	FloorRaised func()
 	// Metrics registers the package's metrics.
@@ -50,7 +51,7 @@ const defaultTrimInterval = time.Second
 func newRoundsComponent(c roundsConfig) *delivery.Engine {
 	engine := delivery.New(delivery.Config{
 		DB: c.DB, Segments: c.Segments, Run: c.runRound, Spawn: c.Tasks.Go, ErrClosed: contract.ErrClosed,
-		Policy: c.deliveryPolicy, Decode: c.Codec.decode, Content: contentAt, Replay: c.replayContent,
+		Policy: c.deliveryPolicy, Decode: c.Codec.DecodeByID, Content: contentAt, Replay: c.replayContent,
 		Letter: c.messageLetter, Notify: c.RoundEnded, Holdback: c.Clock.Holdback(), Tick: c.Clock.Observe,
 		Keys: c.Keys, CacheBytes: c.CacheBytes,
 		Downloads: download.NewPool(c.Tasks.Context(), c.Objects, c.Tasks.Go),

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
@@ -58,8 +59,8 @@ func contentAt(entry *tail.Entry, partition, offset int64) (delivery.Content, er
 
 func (c *roundsConfig) replayContent(group delivery.GroupRef, partition int64, stored *store.Replay,
 ) (delivery.Content, error) {
-	place := letterPlace{queue: group.Queue, partition: partition, offset: stored.Offset, group: group.Name}
-	metadata, payload, err := c.Codec.openLetter(place, stored.Payload, stored.Sealed)
+	place := codec.LetterPlace{Queue: group.Queue, Partition: partition, Offset: stored.Offset, Group: group.Name}
+	metadata, payload, err := c.Codec.DecodeLetter(place, stored.Payload, stored.Sealed)
 	return delivery.Content{
 		ID: stored.MessageID, TransactionID: stored.TransactionID, ProducerSub: stored.ProducerSub,
 		CreatedAt: stored.PushedAt.UTC(), Payload: payload, Metadata: metadata,
@@ -72,6 +73,6 @@ func (c *roundsConfig) messageLetter(group delivery.GroupRef, l delivery.Letter)
 		TransactionID: contract.CleanText(l.TransactionID), ProducerSub: contract.CleanText(l.ProducerSub), Payload: l.Payload,
 		Error: l.Cause, RetryCount: l.Failures, PushedAt: l.CreatedAt,
 	}
-	err := c.Codec.encodeLetter(&letter, l.Metadata, l.Sealed)
+	err := c.Codec.EncodeLetter(&letter, l.Metadata, l.Sealed)
 	return letter, err
 }

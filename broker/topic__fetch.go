@@ -125,7 +125,7 @@ func (svc *topicService) Fetch(ctx context.Context, req FetchRequest) (answers [
 			continue
 		}
 
-		err := svc.codec.unreadable(&catalog.Queue{QueueKey: catalog.QueueKey{Tenant: req.Tenant, Name: req.Entries[i].Queue}}, log.Unreadable)
+		err := svc.codec.Report(&catalog.Queue{QueueKey: catalog.QueueKey{Tenant: req.Tenant, Name: req.Entries[i].Queue}}, log.Unreadable)
 		if failure := log.StoreFailure(); failure != nil {
 			if len(answer.Records) == 0 {
 				answer.Problem, answer.Cause = StorageError, failure.Cause()

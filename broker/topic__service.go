@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/process"
@@ -35,7 +36,7 @@ type topicConfig struct {
 	// Catalog finds queues and partitions.
 	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// Logs reads by offset.
 	Logs *logread.Reader
 	// Commits runs the flushes.
@@ -62,7 +63,7 @@ type topicService struct {
 	limits     *quota.Limiter
 	alarms     *catalog.Alarms
 	catalog    *catalog.Catalog
-	codec      *codecService
+	codec      *codec.Codec
 	logs       *logread.Reader
 	commits    *commitService
 	produces   *produceService

@@ -142,7 +142,7 @@ func (f *TopicFetch) read(known knownPartitions, maxWait time.Duration) logread.
 
 // topicUnreadable logs a segment that cannot be decoded. The records before it are delivered first.
 func (svc *topicService) topicUnreadable(key catalog.QueueKey, log *TopicLog, err error) {
-	err = svc.codec.unreadable(&catalog.Queue{QueueKey: key}, err)
+	err = svc.codec.Report(&catalog.Queue{QueueKey: key}, err)
 	_, logged := errors.AsType[*contract.SealedError](err)
 	if _, isTiered := errors.AsType[*objectread.Error](err); isTiered {
 		logged = true

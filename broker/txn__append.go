@@ -85,7 +85,7 @@ func (svc *txnService) reject(ctx context.Context, tenant uuid.UUID, item PushIt
 		Payload: item.Payload, Error: cause, PushedAt: time.Now(),
 		Offset: -1 - int64(binary.BigEndian.Uint64(hash[:])>>12), // no record has a negative offset
 	}
-	if err := svc.codec.letterPayload(q, &letter, item.Metadata, false); err != nil {
+	if err := svc.codec.EncodeLetterOf(q, &letter, item.Metadata, false); err != nil {
 		return err
 	}
 	return svc.Append(ctx, AppendRequest{Claim: func(_ context.Context, tx *pg.BundleTx) error { tx.Bury(letter); return nil }})

@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/pg"
@@ -26,7 +27,7 @@ type txnConfig struct {
 	// Catalog finds queues and partitions.
 	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
-	Codec *codecService
+	Codec *codec.Codec
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Commits runs the flushes.
@@ -49,7 +50,7 @@ type txnService struct {
 	activities  *process.Activities
 	spans       *process.Spans
 	catalog     *catalog.Catalog
-	codec       *codecService
+	codec       *codec.Codec
 	delivery    *delivery.Engine
 	commits     *commitService
 	acks        *ackService

@@ -1,4 +1,4 @@
-package broker
+package codec
 
 import (
 	"go.uber.org/zap"
@@ -9,8 +9,8 @@ import (
 	"waggle/broker/seal"
 )
 
-// codecConfig has the dependencies of a Codec. All are required unless their comment says otherwise.
-type codecConfig struct {
+// Config has the dependencies of a Codec. All are required unless their comment says otherwise.
+type Config struct {
 	// Logger receives warnings and errors.
 	Logger *zap.Logger
 	// Keys may be nil.
@@ -23,16 +23,17 @@ type codecConfig struct {
 	Metrics process.Metrics
 }
 
-type codecService struct {
+// Codec converts between stored bytes and records, with the broker's keys. It is safe for concurrent use.
+type Codec struct {
 	log    *zap.Logger
 	keys   *seal.Keyring
 	alarms *catalog.Alarms
 	tail   *tail.Cache
 }
 
-// newCodecComponent returns a codec, and registers the metrics of the segment cache.
-func newCodecComponent(config codecConfig) *codecService {
-	c := &codecService{
+// New returns a codec, and registers the metrics of the segment cache.
+func New(config Config) *Codec {
+	c := &Codec{
 		log:    config.Logger,
 		keys:   config.Keys,
 		alarms: config.Alarms,
