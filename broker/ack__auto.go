@@ -6,14 +6,15 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/leasecache"
 	"waggle/pg"
 )
 
 // ackRead completes all that is held and returns the parts whose lease did not hold so long. inDoubt says that
 // the database failed, so that some of those may be acked.
-func (svc *ackService) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPart, inDoubt bool) {
+func (svc *ackService) ackRead(lease uuid.UUID, held []leasecache.Part) (lost []leasecache.Part, inDoubt bool) {
 	type answer struct {
-		part   *heldPart
+		part   *leasecache.Part
 		acking *pg.Acking
 		err    error
 	}
@@ -21,8 +22,8 @@ func (svc *ackService) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPar
 	for i := range held {
 		h := &held[i]
 		svc.commits.SubmitAck(&ackJob{
-			partition: h.partition,
-			ack:       pg.Ack{Cursor: h.cursor, Lease: lease, Upto: h.last},
+			partition: h.Partition,
+			ack:       pg.Ack{Cursor: h.Cursor, Lease: lease, Upto: h.Last},
 			done: func(a *pg.Acking, err error) {
 				if err != nil {
 					svc.log.Warn("what an autoAck pop read was not acked", zap.String("code", "WG0426"), zap.Error(err))
@@ -39,17 +40,17 @@ func (svc *ackService) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPar
 			inDoubt = inDoubt || a.err != nil
 			continue
 		}
-		if svc.watch.released(h.queue, h.partition, h.group, h.generation, h.last, false) {
-			svc.hints.Wake(h.queue.Tenant, h.queue.Name, h.partition.Name)
+		if svc.watch.released(h.Queue, h.Partition, h.GroupID, h.Generation, h.Last, false) {
+			svc.hints.Wake(h.Queue.Tenant, h.Queue.Name, h.Partition.Name)
 		}
 	}
 	return lost, inDoubt
 }
 
 // hasPassed looks whether an ack whose answer was lost has moved the cursor: then nobody else gets what is held.
-func (svc *ackService) hasPassed(h *heldPart) bool {
+func (svc *ackService) hasPassed(h *leasecache.Part) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(svc.crew.Context()), svc.timing.Database)
 	defer cancel()
-	found, err := svc.db.PeekCursors(ctx, []int64{h.queue.ID}, []int64{h.partition.ID}, h.groupName)
-	return err == nil && found[0].ID == h.cursor && found[0].Committed >= h.last
+	found, err := svc.db.PeekCursors(ctx, []int64{h.Queue.ID}, []int64{h.Partition.ID}, h.GroupName)
+	return err == nil && found[0].ID == h.Cursor && found[0].Committed >= h.Last
 }

@@ -19,16 +19,16 @@ func (svc *ackService) ackFromMemory(ctx context.Context, group string, sets []*
 	var jobs []*fastAck
 	var rest []*ackSet
 	for _, s := range sets {
-		held, ok := svc.leases.find(s.lease, s.partition.ID, group)
+		held, ok := svc.leases.Find(s.lease, s.partition.ID, group)
 		if s.lease == uuid.Nil || !ok || !s.completedOnly(items) {
 			rest = append(rest, s)
 			continue
 		}
-		ids := idLog{{base: held.first, ids: held.ids}}
-		cursor := pg.Cursor{ID: held.cursor, Group: held.group, Generation: held.generation, Conflation: held.conflates}
-		if job := newFastAck(s, cursor, ids.resolve(s, items, held.low, held.last)); job != nil {
-			job.job.ends = job.job.ack.Upto == held.last
-			job.job.group = held.group
+		ids := idLog{{base: held.First, ids: held.IDs}}
+		cursor := pg.Cursor{ID: held.Cursor, Group: held.GroupID, Generation: held.Generation, Conflation: held.Conflates}
+		if job := newFastAck(s, cursor, ids.resolve(s, items, held.Acked, held.Last)); job != nil {
+			job.job.ends = job.job.ack.Upto == held.Last
+			job.job.group = held.GroupID
 			jobs = append(jobs, job)
 		} else {
 			rest = append(rest, s)
@@ -223,10 +223,10 @@ func (svc *ackService) finishFast(j *fastAck, items []AckItem, results []AckResu
 	svc.tallyDecision(j.set, j.cursor.Group, j.set.lease, d.Ended)
 	svc.conflated(j.set.queue, state, d)
 	if !d.Release {
-		svc.leases.advance(j.set.lease, j.cursor.ID, d.Committed)
+		svc.leases.Advance(j.set.lease, j.cursor.ID, d.Committed)
 		return
 	}
-	svc.leases.end(j.set.lease, j.cursor.ID)
+	svc.leases.End(j.set.lease, j.cursor.ID)
 	if j.job.passed {
 		return // somebody here has the partition again
 	}

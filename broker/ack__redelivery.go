@@ -8,6 +8,7 @@ import (
 
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
@@ -42,16 +43,16 @@ func judgeRedelivery(state pg.Isolation, c *pg.Claiming, limit int) (verdict, pg
 
 // reviewRedelivery decides and stores the verdict under the cursor's lock, then applies it to the claim.
 func (svc *ackService) reviewRedelivery(
-	ctx context.Context, lease uuid.UUID, held heldPart, c *pg.Claiming, segments []*tail.Entry,
+	ctx context.Context, lease uuid.UUID, held leasecache.Part, c *pg.Claiming, segments []*tail.Entry,
 ) (v verdict, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
-	q, p := held.queue, held.partition
-	set := &ackSet{group: held.groupName, queue: q, partition: p, source: &letterSource{claimed: segments}}
+	q, p := held.Queue, held.Partition
+	set := &ackSet{group: held.GroupName, queue: q, partition: p, source: &letterSource{claimed: segments}}
 	var cursor pg.Cursor
 	var attempt int
 	var d ackrule.Decision
-	err = svc.lockCursor(ctx, q, p, held.groupName, func(tx *pg.AckTx) error {
+	err = svc.lockCursor(ctx, q, p, held.GroupName, func(tx *pg.AckTx) error {
 		if cursor = tx.Cursor; cursor.Lease != lease {
 			return errStaleLease
 		}
@@ -69,7 +70,7 @@ func (svc *ackService) reviewRedelivery(
 			Committed: c.First, Bury: c.First, Release: true, Signalled: true,
 			Cause: fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", attempt),
 		}
-		if err := svc.bury(ctx, tx, set, held.groupName, &d); err != nil {
+		if err := svc.bury(ctx, tx, set, held.GroupName, &d); err != nil {
 			return err
 		}
 		return tx.Write(d.Committed, true, 0)
@@ -81,7 +82,7 @@ func (svc *ackService) reviewRedelivery(
 	case v == deadLetter:
 		c.Outcome = pg.Empty
 		svc.watch.Count(q.Activity, delivery.Counts{Poisoned: 1})
-		svc.tally.Add(q.TallyGroup(held.groupName), tally.Counts{Failed: 1})
+		svc.tally.Add(q.TallyGroup(held.GroupName), tally.Counts{Failed: 1})
 		svc.touched.Add(p.ID)
 		svc.finishSlow(set, cursor, d, nil)
 	}

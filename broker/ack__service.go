@@ -7,6 +7,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
@@ -46,7 +47,7 @@ type ackConfig struct {
 	// Codec decodes and decrypts stored data.
 	Codec *codec.Codec
 	// Leases caches the leases that this broker has granted.
-	Leases *leaseMemory
+	Leases *leasecache.Cache
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Commits runs the flushes.
@@ -74,7 +75,7 @@ type ackService struct {
 	catalog    *catalog.Catalog
 	tail       *tail.Cache
 	codec      *codec.Codec
-	leases     *leaseMemory
+	leases     *leasecache.Cache
 	delivery   *delivery.Engine
 	commits    *commitService
 	watch      *watch

@@ -14,6 +14,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/download"
+	"waggle/broker/internal/leasecache"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
@@ -28,7 +29,7 @@ type txAcks struct {
 	sets   []*bundleSet
 	// required are the leases that the transaction names. holding has the cached ones, by the cursors that they hold.
 	required requiredLeases
-	holding  map[leasedPlace][]uuid.UUID
+	holding  map[leasecache.Place][]uuid.UUID
 
 	// groups and downloads serve key and message delivery in the current attempt.
 	groups    bundleGroups
@@ -194,7 +195,7 @@ func (u *txAcks) refresh(ctx context.Context) error {
 
 // peek finds offsets without a lock, in the memory of leases or else in the log.
 func (u *txAcks) peek(ctx context.Context) error {
-	u.holding = u.svc.leases.holding(maps.Keys(u.required.byID))
+	u.holding = u.svc.leases.Holding(maps.Keys(u.required.byID))
 	byGroup := map[string][]*bundleSet{}
 	for _, s := range u.sets {
 		s.messages = nil
@@ -233,7 +234,7 @@ func (u *txAcks) peek(ctx context.Context) error {
 
 // remember takes the offsets from the memory of the lease that the acks, or the required leases, name.
 func (s *bundleSet) remember(u *txAcks) bool {
-	leases := u.holding[leasedPlace{s.partition.ID, s.group}]
+	leases := u.holding[leasecache.Place{Partition: s.partition.ID, Group: s.group}]
 	tried := map[string]bool{}
 	for _, i := range s.indexes {
 		if text := u.acks[i].Lease; text != "" && !tried[text] {
@@ -244,11 +245,11 @@ func (s *bundleSet) remember(u *txAcks) bool {
 		}
 	}
 	for _, lease := range leases {
-		held, ok := u.svc.leases.find(lease, s.partition.ID, s.group)
+		held, ok := u.svc.leases.Find(lease, s.partition.ID, s.group)
 		if !ok {
 			continue
 		}
-		offsets := idLog{{base: held.first, ids: held.ids}}.resolve(&s.ackSet, u.acks, held.low, held.last)
+		offsets := idLog{{base: held.First, ids: held.IDs}}.resolve(&s.ackSet, u.acks, held.Acked, held.Last)
 		if slices.Contains(offsets, -1) {
 			continue
 		}
@@ -350,10 +351,10 @@ func (s *bundleSet) publish(svc *ackService) {
 	svc.countDecision(s.queue, d)
 	svc.conflated(s.queue, stateOf(s.cursor), *d)
 	if !d.Release {
-		svc.leases.advance(s.cursor.Lease, s.cursor.ID, d.Committed)
+		svc.leases.Advance(s.cursor.Lease, s.cursor.ID, d.Committed)
 		return
 	}
-	svc.leases.end(s.cursor.Lease, s.cursor.ID)
+	svc.leases.End(s.cursor.Lease, s.cursor.ID)
 	svc.watch.released(s.queue, s.partition, s.cursor.Group, s.cursor.Generation, d.Committed, d.Signalled)
 	// Others may have pops parked that know this lease only as one to wait for.
 	svc.hints.Wake(s.queue.Tenant, s.queue.Name, s.partition.Name)

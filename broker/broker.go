@@ -8,6 +8,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
@@ -37,7 +38,7 @@ type Broker struct {
 	// Each component uses only those before it.
 	catalog      *catalog.Catalog
 	codec        *codec.Codec
-	leases       *leaseMemory
+	leases       *leasecache.Cache
 	delivery     *delivery.Engine
 	commits      *commitService
 	produces     *produceService
@@ -68,7 +69,7 @@ func (b *Broker) forget() {
 	b.catalog.Reset()
 	b.tail.Clear()
 	b.clock.Reset()
-	b.leases.forget()
+	b.leases.Reset()
 	b.commits.Reset()
 	b.activities.Reset()
 	b.tally.Reset()

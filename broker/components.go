@@ -4,6 +4,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
@@ -74,7 +75,7 @@ func (b *Broker) startProcess() {
 func (b *Broker) createCaches() {
 	config := &b.config
 	b.tail = tail.New(config.TailBytes, b.db.IsCurrent)
-	b.leases = newLeaseMemory(config.LeaseBytes, b.metrics)
+	b.leases = leasecache.New(config.LeaseBytes, b.metrics)
 	b.catalog = catalog.New(catalog.Config{
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Slots: b.slots, Activities: b.activities,
 		Limits: b.limits, Segments: b.tail, QueueDefaults: config.QueueDefaults, Metrics: b.metrics,

@@ -10,6 +10,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
 )
@@ -71,11 +72,11 @@ func (j *claimJob) Messages() *delivery.Claimed {
 }
 
 // holds is what the job's lease holds of its i-th entry.
-func (j *claimJob) holds(i int, c *pg.Claiming) heldPart {
-	return heldPart{
-		partition: j.entries[i].partition, queue: j.queue, group: j.set.key.group, generation: j.generation, groupName: j.set.name,
-		conflates: j.newestOnly, cursor: c.Cursor, first: c.First, last: c.Last, low: c.First - 1,
-		widened: j.skips, repeated: c.Repeated,
+func (j *claimJob) holds(i int, c *pg.Claiming) leasecache.Part {
+	return leasecache.Part{
+		Partition: j.entries[i].partition, Queue: j.queue, GroupID: j.set.key.group, Generation: j.generation, GroupName: j.set.name,
+		Conflates: j.newestOnly, Cursor: c.Cursor, First: c.First, Last: c.Last, Acked: c.First - 1,
+		Widened: j.skips, Repeated: c.Repeated,
 	}
 }
 

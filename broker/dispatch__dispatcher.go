@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
@@ -51,7 +52,7 @@ type dispatchConfig struct {
 	// Codec decodes and decrypts stored data.
 	Codec *codec.Codec
 	// Leases caches the leases that this broker has granted.
-	Leases *leaseMemory
+	Leases *leasecache.Cache
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Interested is nil, or is called when a queue's wakes begin to matter here.
@@ -89,7 +90,7 @@ type watch struct {
 	catalog     *catalog.Catalog
 	tail        *tail.Cache
 	codec       *codec.Codec
-	leases      *leaseMemory
+	leases      *leasecache.Cache
 	delivery    *delivery.Engine
 	onInterest  func(tenant uuid.UUID, queue string)
 	hasMesh     bool

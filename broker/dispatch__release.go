@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/pg"
 )
 
@@ -21,7 +22,7 @@ func (w *watch) giveBackClaims(j *claimJob, claims []pg.Claiming) {
 		w.releaseLease(j.messages.group.GroupRef, j.messages.claim.Lease)
 		return
 	}
-	var parts []heldPart
+	var parts []leasecache.Part
 	for i := range claims {
 		if c := &claims[i]; c.Outcome == pg.Claimed {
 			parts = append(parts, j.holds(i, c))
@@ -32,22 +33,22 @@ func (w *watch) giveBackClaims(j *claimJob, claims []pg.Claiming) {
 	}
 }
 
-func (w *watch) giveBack(lease uuid.UUID, parts []heldPart) {
+func (w *watch) giveBack(lease uuid.UUID, parts []leasecache.Part) {
 	w.metrics.givenBack.Inc()
 	cursors := make([]int64, len(parts))
 	claims := make([]pg.Claiming, len(parts))
 	for i, p := range parts {
-		cursors[i] = p.cursor
-		claims[i] = pg.Claiming{Cursor: p.cursor, Repeated: p.repeated}
+		cursors[i] = p.Cursor
+		claims[i] = pg.Claiming{Cursor: p.Cursor, Repeated: p.Repeated}
 	}
 	end := func(ctx context.Context) error {
-		if parts[0].widened { // or many later batches would count as redeliveries
+		if parts[0].Widened { // or many later batches would count as redeliveries
 			return w.db.UndoClaims(ctx, lease, claims)
 		}
 		return w.db.GiveBack(ctx, lease, cursors)
 	}
 	w.crew.Go(func() { // all are of the queue that the claim was for
-		if err := w.slots.RetryRelease(parts[0].queue.Activity, end); err != nil {
+		if err := w.slots.RetryRelease(parts[0].Queue.Activity, end); err != nil {
 			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
 			return
 		}
@@ -58,10 +59,10 @@ func (w *watch) giveBack(lease uuid.UUID, parts []heldPart) {
 }
 
 // returned offers a partition to other pops after its claim was undone.
-func (w *watch) returned(lease uuid.UUID, p heldPart) {
-	w.leases.end(lease, p.cursor)
-	w.released(p.queue, p.partition, p.group, p.generation, p.low, true)
-	w.hints.Wake(p.queue.Tenant, p.queue.Name, p.partition.Name)
+func (w *watch) returned(lease uuid.UUID, p leasecache.Part) {
+	w.leases.End(lease, p.Cursor)
+	w.released(p.Queue, p.Partition, p.GroupID, p.Generation, p.Acked, true)
+	w.hints.Wake(p.Queue.Tenant, p.Queue.Name, p.Partition.Name)
 }
 
 // releaseLease gives back, in the background, a lease that did not reach its consumer.
@@ -88,9 +89,9 @@ func (w *watch) releaseLease(group delivery.GroupRef, lease uuid.UUID) {
 }
 
 // giveBackReplay ends, in the background, the lease of a replay that did not reach its consumer.
-func (w *watch) giveBackReplay(lease uuid.UUID, held heldPart) {
+func (w *watch) giveBackReplay(lease uuid.UUID, held leasecache.Part) {
 	undo := func(tx *pg.AckTx) error {
-		replay, err := tx.LeasedReplay(held.partition.ID, held.groupName)
+		replay, err := tx.LeasedReplay(held.Partition.ID, held.GroupName)
 		if replay == nil || replay.Lease != lease {
 			return err
 		}
@@ -100,8 +101,8 @@ func (w *watch) giveBackReplay(lease uuid.UUID, held heldPart) {
 
 	w.metrics.givenBack.Inc()
 	w.crew.Go(func() {
-		err := w.slots.RetryRelease(held.queue.Activity, func(ctx context.Context) error {
-			err := w.db.AckSet(ctx, held.queue.ID, held.partition.ID, held.groupName, undo)
+		err := w.slots.RetryRelease(held.Queue.Activity, func(ctx context.Context) error {
+			err := w.db.AckSet(ctx, held.Queue.ID, held.Partition.ID, held.GroupName, undo)
 			if errors.Is(err, pg.ErrNoCursor) {
 				return nil
 			}

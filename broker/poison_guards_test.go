@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/leasecache"
 	"waggle/pg"
 )
 
@@ -25,7 +26,7 @@ func TestRedeliveryReviewNeedsTheCurrentLease(t *testing.T) {
 
 	// review returns the end of the batch after a pop with the lease has tried to isolate the first message.
 	review := func(lease uuid.UUID) (int, error) {
-		held := heldPart{queue: q, partition: p, groupName: QueueMode}
+		held := leasecache.Part{Queue: q, Partition: p, GroupName: QueueMode}
 		claim := &pg.Claiming{Last: 2, Repeated: 2, Attempt: 2, AfterExpiry: true}
 		_, err := b.acks.reviewRedelivery(t.Context(), lease, held, claim, nil)
 		return tb.number("select batch_end from waggle.cursor"), err

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
 	"waggle/internal/domain/tally"
@@ -20,7 +21,7 @@ import (
 type handedOut struct {
 	watch *watch
 	bytes int64
-	parts []heldPart
+	parts []leasecache.Part
 	// group and claimed are set instead of parts with key or message delivery.
 	group   delivery.GroupRef
 	claimed *delivery.Claimed
@@ -64,7 +65,7 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 	if job.leased {
 		out.Lease = job.Lease()
 	}
-	var held, closed []heldPart
+	var held, closed []leasecache.Part
 	var refusal *contract.SealedError
 	size := int64(0)
 	for i := range outcome.claims {
@@ -114,7 +115,7 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 			return nil, svc.notCommitted(ctx, outcome, inDoubt)
 		}
 	case !req.AutoAck:
-		svc.leases.add(out.Lease, req.Consumer, held)
+		svc.leases.Add(out.Lease, req.Consumer, held)
 	}
 	svc.countDelivered(job.queue, job.call.Request(), out.Parts)
 	out.handed = &handedOut{watch: svc.watch, bytes: size, parts: held}
@@ -131,7 +132,7 @@ func (part *PopPart) size() int64 {
 }
 
 // fill adds the records to deliver.
-func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *heldPart) error {
+func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *leasecache.Part) error {
 	count := c.Last - c.First + 1
 	if from.selected != nil {
 		count = int64(len(from.selected))
@@ -139,7 +140,7 @@ func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *heldPart) err
 	part.Messages = make([]contract.Message, 0, count)
 
 	for _, s := range from.segments {
-		if err := part.take(s, from.selected, c, hold, hold.partition.ID); err != nil {
+		if err := part.take(s, from.selected, c, hold, hold.Partition.ID); err != nil {
 			return err
 		}
 	}
@@ -147,7 +148,7 @@ func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *heldPart) err
 }
 
 // take adds the claimed records of one segment: those in selected, or all if that is nil.
-func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold *heldPart, partition int64) error {
+func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold *leasecache.Part, partition int64) error {
 	for at := max(s.Base, c.First); at < s.End() && at <= c.Last; at++ {
 		i := int(at - s.Base)
 		next := len(part.Messages)
@@ -163,10 +164,10 @@ func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold 
 			part.Repeated++
 		}
 		// Skipped records between two that are delivered have nothing to resolve.
-		if gap := int(at-c.First)*segment.HashSize - len(hold.ids); gap > 0 {
-			hold.ids = append(hold.ids, make([]byte, gap)...)
+		if gap := int(at-c.First)*segment.HashSize - len(hold.IDs); gap > 0 {
+			hold.IDs = append(hold.IDs, make([]byte, gap)...)
 		}
-		hold.ids = append(hold.ids, s.IDs[i*segment.HashSize:(i+1)*segment.HashSize]...)
+		hold.IDs = append(hold.IDs, s.IDs[i*segment.HashSize:(i+1)*segment.HashSize]...)
 	}
 	return nil
 }
@@ -189,12 +190,12 @@ func giveBackAnswer(answer *PopAnswer) {
 // commit acks what an autoAck pop has read under a lease, drops the parts for which that failed, and returns the size of
 // the rest. A queue with sealed segments is read so: a claim that moved its cursor at once would skip what then does not
 // open.
-func (a *PopAnswer) commit(svc *popService, held []heldPart) (size int64, inDoubt bool) {
+func (a *PopAnswer) commit(svc *popService, held []leasecache.Part) (size int64, inDoubt bool) {
 	lost, inDoubt := svc.acks.ackRead(a.Lease, held)
 	if len(lost) > 0 {
 		svc.watch.giveBack(a.Lease, lost)
 		a.Parts = slices.DeleteFunc(a.Parts, func(part PopPart) bool {
-			return slices.ContainsFunc(lost, func(h heldPart) bool { return h.partition.WireID == part.PartitionID })
+			return slices.ContainsFunc(lost, func(h leasecache.Part) bool { return h.Partition.WireID == part.PartitionID })
 		})
 	}
 	a.Lease = uuid.Nil

@@ -14,6 +14,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -221,11 +222,11 @@ func (svc *popService) replayAnswer(attempt *replayClaim, p *catalog.Partition, 
 		out.Lease = taken.replay.Lease
 	}
 
-	held := heldPart{
-		partition: p, queue: q, group: s.GroupID(), groupName: s.Name(), generation: taken.cursor.Generation,
-		cursor: taken.cursor.ID, low: taken.cursor.Committed,
+	held := leasecache.Part{
+		Partition: p, Queue: q, GroupID: s.GroupID(), GroupName: s.Name(), Generation: taken.cursor.Generation,
+		Cursor: taken.cursor.ID, Acked: taken.cursor.Committed,
 	}
-	out.handed = &handedOut{watch: svc.watch, bytes: part.size(), parts: []heldPart{held}, replay: true}
+	out.handed = &handedOut{watch: svc.watch, bytes: part.size(), parts: []leasecache.Part{held}, replay: true}
 	svc.countDelivered(q, req, out.Parts)
 	svc.watch.took(part.size())
 

@@ -8,6 +8,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
@@ -49,7 +50,7 @@ type popConfig struct {
 	// Codec decodes and decrypts stored data.
 	Codec *codec.Codec
 	// Leases caches the leases that this broker has granted.
-	Leases *leaseMemory
+	Leases *leasecache.Cache
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Dispatcher has the ready sets and the waiting pops.
@@ -80,7 +81,7 @@ type popService struct {
 	catalog          *catalog.Catalog
 	tail             *tail.Cache
 	codec            *codec.Codec
-	leases           *leaseMemory
+	leases           *leasecache.Cache
 	delivery         *delivery.Engine
 	watch            *watch
 	acks             *ackService

@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/filter"
+	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
 )
@@ -197,19 +198,19 @@ func (svc *popService) narrowClaims(ctx context.Context, j *claimJob, claims []p
 		c := &claims[i]
 		n := narrowings[k]
 		held := j.holds(i, c)
-		svc.touched.Add(held.partition.ID)
+		svc.touched.Add(held.Partition.ID)
 
 		_, done := slices.BinarySearch(applied, n.Cursor)
 		switch {
 		case !done: // a seek or an ack without a lease came between
 			c.Outcome = pg.Beyond
-			svc.watch.giveBack(lease, []heldPart{held})
+			svc.watch.giveBack(lease, []leasecache.Part{held})
 		case n.BatchEnd >= 0:
 			c.First, c.Last, c.Attempt = n.Committed+1, n.BatchEnd, n.Attempt
 		default:
 			c.Outcome = pg.Empty
-			if svc.watch.released(j.queue, held.partition, held.group, held.generation, n.Committed, false) {
-				svc.hints.Wake(j.queue.Tenant, j.queue.Name, held.partition.Name)
+			if svc.watch.released(j.queue, held.Partition, held.GroupID, held.Generation, n.Committed, false) {
+				svc.hints.Wake(j.queue.Tenant, j.queue.Name, held.Partition.Name)
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/leasecache"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
@@ -52,7 +53,7 @@ func (svc *popService) stopClaims(ctx context.Context, j *claimJob, claims []pg.
 		switch {
 		case !done: // a seek or an ack without a lease came between
 			c.Outcome = pg.Beyond
-			svc.watch.giveBack(j.Lease(), []heldPart{j.holds(s.claim, c)})
+			svc.watch.giveBack(j.Lease(), []leasecache.Part{j.holds(s.claim, c)})
 		case narrowings[k].BatchEnd >= 0:
 			c.Last = narrowings[k].BatchEnd
 			c.Segments = c.Segments[:s.position]

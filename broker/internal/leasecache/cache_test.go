@@ -1,4 +1,4 @@
-package broker
+package leasecache
 
 import (
 	"strings"
@@ -16,26 +16,26 @@ func TestLeaseMemory(t *testing.T) {
 	t.Parallel()
 	id := uuid.New()
 	p := &catalog.Partition{ID: 3}
-	m := newLeaseMemory(10_000, process.Metrics{})
-	m.add(id, contract.Consumer{}, []heldPart{{partition: p, groupName: "g", cursor: 1, low: -1}, {partition: &catalog.Partition{ID: 4}, groupName: "g", cursor: 2}})
-	held, ok := m.find(id, 3, "g")
+	m := New(10_000, process.Metrics{})
+	m.Add(id, contract.Consumer{}, []Part{{Partition: p, GroupName: "g", Cursor: 1, Acked: -1}, {Partition: &catalog.Partition{ID: 4}, GroupName: "g", Cursor: 2}})
+	held, ok := m.Find(id, 3, "g")
 	require.True(t, ok)
-	require.Equal(t, int64(-1), held.low)
-	m.advance(id, 1, 5)
-	held, _ = m.find(id, 3, "g")
-	require.Equal(t, int64(5), held.low)
-	_, ok = m.find(id, 3, "other")
+	require.Equal(t, int64(-1), held.Acked)
+	m.Advance(id, 1, 5)
+	held, _ = m.Find(id, 3, "g")
+	require.Equal(t, int64(5), held.Acked)
+	_, ok = m.Find(id, 3, "other")
 	require.False(t, ok)
-	m.end(id, 1)
-	_, ok = m.find(id, 3, "g")
+	m.End(id, 1)
+	_, ok = m.Find(id, 3, "g")
 	require.False(t, ok)
-	_, ok = m.find(id, 4, "g")
+	_, ok = m.Find(id, 4, "g")
 	require.True(t, ok)
-	m.end(id, 2)
+	m.End(id, 2)
 	bytes, leases := m.stats()
 	require.Equal(t, []int{0, 0}, []int{bytes, leases})
 	for range 1000 {
-		m.add(uuid.New(), contract.Consumer{UserAgent: strings.Repeat("x", 900)}, []heldPart{{partition: p, ids: make([]byte, 100)}})
+		m.Add(uuid.New(), contract.Consumer{UserAgent: strings.Repeat("x", 900)}, []Part{{Partition: p, IDs: make([]byte, 100)}})
 	}
 	bytes, leases = m.stats()
 	require.LessOrEqual(t, bytes, 10_000)
