@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/fixture"
 	"waggle/broker/internal/process"
 	"waggle/broker/segment"
 	"waggle/pg"
@@ -34,7 +35,7 @@ func newWriters(t *testing.T, count int, change ...func(*commitConfig)) *writers
 }
 
 func (tb *writers) addAt(url string, change ...func(*commitConfig)) *commitService {
-	base := newBaseFixture(tb.t, url)
+	base := fixture.New(tb.t, url)
 	config := commitConfig{
 		DB: base.DB, Logger: zap.NewNop(), Hints: contract.NoHints{}, Tasks: base.Tasks, Slots: base.Slots, Clock: base.Clock,
 		Activities: base.Activities, Catalog: base.Catalog, Segments: base.Segments, Codec: base.Codec,

@@ -10,13 +10,14 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/fixture"
 )
 
 // idleDispatcher has no database, and does nothing by itself.
-func idleDispatcher(t testing.TB) *watch { return dispatcherOn(newIdleFixture(t)) }
+func idleDispatcher(t testing.TB) *watch { return dispatcherOn(fixture.NewIdle(t)) }
 
 // dispatcherOn returns a dispatcher that is not started, so it neither polls nor submits claims.
-func dispatcherOn(base *baseFixture) *watch {
+func dispatcherOn(base *fixture.Base) *watch {
 	return newDispatchComponent(dispatchConfig{
 		DB: base.DB, Logger: zap.NewNop(), Hints: contract.NoHints{}, Tasks: base.Tasks, Clock: base.Clock,
 		Catalog: base.Catalog, Segments: base.Segments, AnswerBytes: 1, Timing: defaultDispatchTiming(),

@@ -14,6 +14,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/fixture"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -185,7 +186,7 @@ func TestAHintEndsTheWaitForAQueueOfItsName(t *testing.T) {
 func TestAHintWithoutATenantAsksTheDatabaseOnce(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	peer, b := newBaseFixture(t, database.URL), dispatcherOn(newBaseFixture(t, database.URL))
+	peer, b := fixture.New(t, database.URL), dispatcherOn(fixture.New(t, database.URL))
 	const tenants = 2 * maxUnknown
 	var keys []catalog.PartitionKey
 	for i := range tenants {

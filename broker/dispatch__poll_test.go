@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/fixture"
 	"waggle/pg/pgtest"
 )
 
@@ -33,7 +34,7 @@ func TestOnlyPeriodicPollsCanBeStopped(t *testing.T) {
 // What is stamped right after the server's clock was set back lies before every look.
 func TestAClockThatIsSetBackIsNoticed(t *testing.T) {
 	t.Parallel()
-	db := newBaseFixture(t, pgtest.New(t).URL).DB
+	db := fixture.New(t, pgtest.New(t).URL).DB
 	timing := defaultDispatchTiming()
 	var r safeRead
 	read := func() bool {

@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/fixture"
 	"waggle/broker/segment"
 	"waggle/pg/pgtest"
 )
@@ -16,7 +17,7 @@ import (
 // A producer's first request uses all partitions at once, and each marking is a commit on the version gate's row.
 func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 	t.Parallel()
-	base := newBaseFixture(t, pgtest.New(t, pgtest.Finalized()).URL)
+	base := fixture.New(t, pgtest.New(t, pgtest.Finalized()).URL)
 	b := &produceService{db: base.DB, catalog: base.Catalog, slots: base.Slots}
 	key := catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "t"}
 	base.CreatePartition(t, key, "0")
@@ -44,5 +45,5 @@ func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 	var markings int
 	require.NoError(t, b.db.Pool().QueryRow(t.Context(), `select count(*) from public.markings`).Scan(&markings))
 	require.Positive(t, markings)
-	require.LessOrEqual(t, markings, fixtureQueueSlots)
+	require.LessOrEqual(t, markings, fixture.QueueSlots)
 }
