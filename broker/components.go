@@ -6,6 +6,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
+	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
 )
@@ -88,10 +89,10 @@ func (b *Broker) createCaches() {
 // startDelivery starts the components that call each other: the dispatcher submits claims to rounds and flushes, and takes their results.
 func (b *Broker) startDelivery(hasMesh bool) {
 	config := &b.config
-	b.delivery = newRoundsComponent(roundsConfig{
+	b.delivery = rounds.New(rounds.Config{
 		DB: b.db, Keys: config.Keys, Objects: config.Objects, Tasks: b.crew, Slots: b.slots, Clock: b.clock,
 		Segments: b.tail, Codec: b.codec, FloorRaised: config.FloorRaised, Metrics: b.metrics,
-		CacheBytes: config.OpenMessageBytes, TrimInterval: defaultTrimInterval,
+		CacheBytes: config.OpenMessageBytes, TrimInterval: rounds.DefaultTrimInterval,
 		RoundEnded: func(event *delivery.Event) { b.watch.roundEnded(event) },
 	})
 	b.watch = newDispatchComponent(dispatchConfig{

@@ -1,4 +1,4 @@
-package broker
+package rounds
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 )
 
 // runRound shares the connections of bundles. A round that waits for a long-held lock leaves one to the others.
-func (c *roundsConfig) runRound(ctx context.Context, work *pg.Bundle, lockWasHeld bool) (err error) {
+func (c *Config) runRound(ctx context.Context, work *pg.Bundle, lockWasHeld bool) (err error) {
 	work.Hasty = !lockWasHeld
 	run := func() error { return c.DB.Bundle(ctx, work) }
 	if lockWasHeld {
@@ -31,7 +31,7 @@ func (c *roundsConfig) runRound(ctx context.Context, work *pg.Bundle, lockWasHel
 	return err
 }
 
-func (c *roundsConfig) deliveryPolicy(group delivery.GroupRef, document []byte) delivery.Policy {
+func (c *Config) deliveryPolicy(group delivery.GroupRef, document []byte) delivery.Policy {
 	options, _ := options.Parse(document) // unreadable options count as defaults, as in the catalog
 	if group.Name == contract.SQSGroup {
 		options.DeliveryLimit = 0 // its consumers retry by letting leases expire
@@ -57,7 +57,7 @@ func contentAt(entry *tail.Entry, partition, offset int64) (delivery.Content, er
 	return delivery.Content(m), err
 }
 
-func (c *roundsConfig) replayContent(group delivery.GroupRef, partition int64, stored *store.Replay,
+func (c *Config) replayContent(group delivery.GroupRef, partition int64, stored *store.Replay,
 ) (delivery.Content, error) {
 	place := codec.LetterPlace{Queue: group.Queue, Partition: partition, Offset: stored.Offset, Group: group.Name}
 	metadata, payload, err := c.Codec.DecodeLetter(place, stored.Payload, stored.Sealed)
@@ -67,7 +67,7 @@ func (c *roundsConfig) replayContent(group delivery.GroupRef, partition int64, s
 	}, err
 }
 
-func (c *roundsConfig) messageLetter(group delivery.GroupRef, l delivery.Letter) (pg.DeadLetter, error) {
+func (c *Config) messageLetter(group delivery.GroupRef, l delivery.Letter) (pg.DeadLetter, error) {
 	letter := pg.DeadLetter{
 		Queue: group.Queue, Partition: l.Partition, Group: group.Name, Offset: l.Offset, MessageID: l.ID,
 		TransactionID: contract.CleanText(l.TransactionID), ProducerSub: contract.CleanText(l.ProducerSub), Payload: l.Payload,

@@ -1,4 +1,4 @@
-package broker
+package rounds
 
 import (
 	"time"
@@ -14,8 +14,8 @@ import (
 	"waggle/pg"
 )
 
-// roundsConfig has the dependencies of the engine. All are required unless their comment says otherwise.
-type roundsConfig struct {
+// Config has the dependencies of the engine. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// Keys may be nil.
@@ -40,15 +40,15 @@ type roundsConfig struct {
 	RoundEnded func(*delivery.Event)
 	// CacheBytes bounds the cache of open messages.
 	CacheBytes int
-	// TrimInterval is how often the engine's Trim runs, usually defaultTrimInterval.
+	// TrimInterval is how often the engine's Trim runs, usually DefaultTrimInterval.
 	TrimInterval time.Duration
 }
 
-// defaultTrimInterval is Config.TrimInterval in production.
-const defaultTrimInterval = time.Second
+// DefaultTrimInterval is Config.TrimInterval in production.
+const DefaultTrimInterval = time.Second
 
-// newRoundsComponent returns the engine for key and message delivery. It stops with Config.Tasks.
-func newRoundsComponent(c roundsConfig) *delivery.Engine {
+// New returns the engine for key and message delivery. It stops with Config.Tasks.
+func New(c Config) *delivery.Engine {
 	engine := delivery.New(delivery.Config{
 		DB: c.DB, Segments: c.Segments, Run: c.runRound, Spawn: c.Tasks.Go, ErrClosed: contract.ErrClosed,
 		Policy: c.deliveryPolicy, Decode: c.Codec.DecodeByID, Content: contentAt, Replay: c.replayContent,
