@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/leasecache"
 	"waggle/pg"
 )
@@ -21,10 +22,10 @@ func (svc *ackService) ackRead(lease uuid.UUID, held []leasecache.Part) (lost []
 	answered := make(chan answer, len(held))
 	for i := range held {
 		h := &held[i]
-		svc.commits.SubmitAck(&ackJob{
-			partition: h.Partition,
-			ack:       pg.Ack{Cursor: h.Cursor, Lease: lease, Upto: h.Last},
-			done: func(a *pg.Acking, err error) {
+		svc.commits.SubmitAck(&commit.Ack{
+			Partition: h.Partition,
+			Row:       pg.Ack{Cursor: h.Cursor, Lease: lease, Upto: h.Last},
+			Done: func(a *pg.Acking, err error) {
 				if err != nil {
 					svc.log.Warn("what an autoAck pop read was not acked", zap.String("code", "WG0426"), zap.Error(err))
 				}

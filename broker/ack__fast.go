@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
@@ -27,8 +28,8 @@ func (svc *ackService) ackFromMemory(ctx context.Context, group string, sets []*
 		ids := idLog{{base: held.First, ids: held.IDs}}
 		cursor := pg.Cursor{ID: held.Cursor, Group: held.GroupID, Generation: held.Generation, Conflation: held.Conflates}
 		if job := newFastAck(s, cursor, ids.resolve(s, items, held.Acked, held.Last)); job != nil {
-			job.job.ends = job.job.ack.Upto == held.Last
-			job.job.group = held.GroupID
+			job.job.EndsLease = job.job.Row.Upto == held.Last
+			job.job.GroupID = held.GroupID
 			jobs = append(jobs, job)
 		} else {
 			rest = append(rest, s)
@@ -119,7 +120,7 @@ type fastAck struct {
 	set     *ackSet
 	cursor  pg.Cursor // only what stays the same while its lease is live
 	offsets []int64
-	job     ackJob
+	job     commit.Ack
 	acking  *pg.Acking
 	err     error
 }
@@ -135,7 +136,7 @@ func newFastAck(s *ackSet, cursor pg.Cursor, offsets []int64) *fastAck {
 	}
 	return &fastAck{
 		set: s, cursor: cursor, offsets: offsets,
-		job: ackJob{ack: pg.Ack{Cursor: cursor.ID, Lease: s.lease, Upto: upto, ResetRetry: s.queue.Options.RetryBackoffMs > 0}},
+		job: commit.Ack{Row: pg.Ack{Cursor: cursor.ID, Lease: s.lease, Upto: upto, ResetRetry: s.queue.Options.RetryBackoffMs > 0}},
 	}
 }
 
@@ -147,12 +148,12 @@ func (svc *ackService) runFast(ctx context.Context, group string, jobs []*fastAc
 	answered := make(chan *fastAck, len(jobs))
 	span := svc.spans.Of(ctx)
 	for _, j := range jobs {
-		j.job.span = span
-		j.job.done = func(a *pg.Acking, err error) {
+		j.job.Span = span
+		j.job.Done = func(a *pg.Acking, err error) {
 			j.acking, j.err = a, err
 			answered <- j
 		}
-		j.job.partition = j.set.partition
+		j.job.Partition = j.set.partition
 		svc.commits.SubmitAck(&j.job)
 	}
 	var rest []*ackSet
@@ -195,10 +196,10 @@ func (svc *ackService) findOut(ctx context.Context, group string, lost []*fastAc
 		switch {
 		case err != nil:
 			svc.refuseFast(j, results)
-		case found[i].ID != j.cursor.ID || found[i].Committed < j.job.ack.Upto:
+		case found[i].ID != j.cursor.ID || found[i].Committed < j.job.Row.Upto:
 			rest = append(rest, j.set)
 		default:
-			j.acking = &pg.Acking{Cursor: j.cursor.ID, Committed: slices.Min(j.offsets) - 1, BatchEnd: j.job.ack.Upto, Leased: true, Moved: true}
+			j.acking = &pg.Acking{Cursor: j.cursor.ID, Committed: slices.Min(j.offsets) - 1, BatchEnd: j.job.Row.Upto, Leased: true, Moved: true}
 			if found[i].Live && found[i].Lease == j.set.lease {
 				j.acking.BatchEnd = found[i].BatchEnd
 			}
@@ -227,7 +228,7 @@ func (svc *ackService) finishFast(j *fastAck, items []AckItem, results []AckResu
 		return
 	}
 	svc.leases.End(j.set.lease, j.cursor.ID)
-	if j.job.passed {
+	if j.job.PassedOn {
 		return // somebody here has the partition again
 	}
 	if svc.watch.released(j.set.queue, j.set.partition, j.cursor.Group, j.cursor.Generation, d.Committed, false) {

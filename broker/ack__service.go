@@ -5,6 +5,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
@@ -51,7 +52,7 @@ type ackConfig struct {
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Commits runs the flushes.
-	Commits *commitService
+	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *watch
 	// Timing is usually defaultAckTiming().
@@ -77,7 +78,7 @@ type ackService struct {
 	codec      *codec.Codec
 	leases     *leasecache.Cache
 	delivery   *delivery.Engine
-	commits    *commitService
+	commits    *commit.Service
 	watch      *watch
 	timing     *ackTiming
 

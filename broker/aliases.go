@@ -2,6 +2,7 @@ package broker
 
 import (
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 )
@@ -59,3 +60,32 @@ type QueueDefaults = catalog.QueueDefaults
 
 // StorageConflictError refuses options that conflict with tiered storage.
 type StorageConflictError = catalog.StorageConflictError
+
+// Accepted is a message that got its ID before it was stored, such as a spooled push.
+type Accepted = commit.Accepted
+
+// QueuesGoneError means that Append stored nothing, because the queues of pinned messages have been deleted.
+type QueuesGoneError = commit.QueuesGoneError
+
+// Batching describes how requests have shared flushes (group commits) since the start.
+type Batching = commit.Batching
+
+// BatchedOp counts, for "push", "pop" or "ack", the flushes that carried any, and the items that they carried.
+type BatchedOp = commit.BatchedOp
+
+// IDLookup finds out which items a push would drop as duplicates, without storing any. StartLookup checks the cached
+// deduplication windows, and FinishLookups checks what has been appended beyond them.
+type IDLookup = commit.IDLookup
+
+// Original is the stored message that an item repeats. The zero value means that there is none.
+type Original = commit.Original
+
+// PushItem is one message of a push. Payload is copied before Push returns. It is validated JSON, unless Metadata has
+// an encoding.
+type PushItem = commit.PushItem
+
+// PushStatus is the outcome of one item.
+type PushStatus = commit.PushStatus
+
+// PushResult is the result of the item at the same index. Without a transaction ID of its own, a message has its MessageID as that.
+type PushResult = commit.PushResult

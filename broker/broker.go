@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
@@ -40,7 +41,7 @@ type Broker struct {
 	codec        *codec.Codec
 	leases       *leasecache.Cache
 	delivery     *delivery.Engine
-	commits      *commitService
+	commits      *commit.Service
 	produces     *produceService
 	watch        *watch
 	acks         *ackService

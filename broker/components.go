@@ -3,6 +3,7 @@ package broker
 import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
@@ -14,7 +15,7 @@ import (
 // timings has the intervals and timeouts of each component.
 type timings struct {
 	process  *process.Timing
-	commit   *commitTiming
+	commit   *commit.Timing
 	produce  *produceTiming
 	dispatch *dispatchTiming
 	ack      *ackTiming
@@ -28,7 +29,7 @@ type timings struct {
 func defaultTimings() timings {
 	return timings{
 		process:  process.DefaultTiming(),
-		commit:   defaultCommitTiming(),
+		commit:   commit.DefaultTiming(),
 		produce:  defaultProduceTiming(),
 		dispatch: defaultDispatchTiming(),
 		ack:      defaultAckTiming(),
@@ -103,7 +104,7 @@ func (b *Broker) startDelivery(hasMesh bool) {
 		Reserves: config.WakePushed != nil, Autopilot: config.Autopilot, AnswerBytes: config.AnswerBytes,
 		FetchBytes: config.FetchBytes, Timing: b.timing.dispatch, Metrics: b.metrics,
 	})
-	b.commits = newCommitComponent(commitConfig{
+	b.commits = commit.New(commit.Config{
 		DB: b.db, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints, Tasks: b.crew, Slots: b.slots,
 		Clock: b.clock, Activities: b.activities, Spans: b.spans, Catalog: b.catalog, Segments: b.tail,
 		Codec: b.codec, Dispatcher: b.watch, PushesFailFast: config.PushesFailFast,

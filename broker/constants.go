@@ -1,6 +1,9 @@
 package broker
 
-import "waggle/broker/internal/contract"
+import (
+	"waggle/broker/internal/commit"
+	"waggle/broker/internal/contract"
+)
 
 // MaxRetryDelay is the longest time a failed message can be withheld.
 const MaxRetryDelay = contract.MaxRetryDelay
@@ -38,3 +41,11 @@ const SQSGroup = contract.SQSGroup
 
 // DestinationGroup begins the name of a destination's consumer group.
 const DestinationGroup = contract.DestinationGroup
+
+// Outcomes of a pushed item.
+const (
+	Queued    PushStatus = commit.Queued
+	Duplicate PushStatus = commit.Duplicate
+	Buffered  PushStatus = commit.Buffered
+	Failed    PushStatus = commit.Failed
+)

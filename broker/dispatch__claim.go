@@ -38,13 +38,13 @@ type claimJob struct {
 	messages *messageClaim
 }
 
-// Rows implements flushClaim.
+// Rows implements commit.Claim.
 func (j *claimJob) Rows() []pg.Claim { return j.claims }
 
-// Span implements flushClaim.
+// Span implements commit.Claim.
 func (j *claimJob) Span() trace.Span { return j.call.span }
 
-// Abandoned implements flushClaim.
+// Abandoned implements commit.Claim.
 func (j *claimJob) Abandoned() bool { return j.call.gone.Load() }
 
 // Lease returns the ID of the lease. It is meaningless unless Leased is set.

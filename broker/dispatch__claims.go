@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -22,7 +23,7 @@ const (
 )
 
 // ClaimAnswered hands the call what it got, or lets it wait on.
-func (w *watch) ClaimAnswered(claim flushClaim, answers []pg.Claiming) {
+func (w *watch) ClaimAnswered(claim commit.Claim, answers []pg.Claiming) {
 	j := claim.(*claimJob)
 	if j.misnamed(answers) && w.crew.Go(func() { w.claimAgain(j, answers[0].Cursor) }) {
 		return
@@ -186,7 +187,7 @@ func (w *watch) retryIn(e *readyEntry, state entryState, wait time.Duration) {
 }
 
 // ClaimFailed lets a claim that nobody decided be tried again; a call that does not wait is told.
-func (w *watch) ClaimFailed(claim flushClaim, err error) {
+func (w *watch) ClaimFailed(claim commit.Claim, err error) {
 	j := claim.(*claimJob)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -292,13 +293,13 @@ func (w *watch) refresh(s *readySet) {
 }
 
 // DropAbandoned leaves out the claims whose set is gone, as all are after a failover, or whose pop has ended.
-func (w *watch) DropAbandoned(claims []flushClaim) []flushClaim {
+func (w *watch) DropAbandoned(claims []commit.Claim) []commit.Claim {
 	if len(claims) == 0 {
 		return claims
 	}
 	var late []*claimJob
 	w.mu.Lock()
-	claims = slices.DeleteFunc(claims, func(claim flushClaim) bool {
+	claims = slices.DeleteFunc(claims, func(claim commit.Claim) bool {
 		j := claim.(*claimJob)
 		switch {
 		case j.set.gone: // only a call that was interrupted during this claim has not ended yet

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
@@ -18,7 +19,7 @@ import (
 
 const (
 	// maxCandidates bounds the partitions that one claim tries.
-	maxCandidates = maxSharedClaim
+	maxCandidates = commit.MaxSharedClaim
 	// mostCandidates bounds them when the call has room for more, or when only empty ones were met before; fewEmpty is how many claims
 	// in a row may do so before more are tried at once.
 	mostCandidates = 1024
@@ -274,13 +275,13 @@ func (w *watch) send(jobs []*claimJob) {
 
 // ClaimsForAppend returns claims that ride in the same commit as an append of so many records to the partition: at most one
 // pop of each group.
-func (w *watch) ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, records int) []flushClaim {
+func (w *watch) ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, records int) []commit.Claim {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.waiting == 0 || w.full() {
 		return nil
 	}
-	var jobs []flushClaim
+	var jobs []commit.Claim
 	for _, s := range w.setsOf(q.History, q.ID) {
 		e := s.entry(p)
 		if e.state != idle && e.state != ready && e.state != suspect {
@@ -307,24 +308,24 @@ func (w *watch) ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, records 
 
 // ClaimsForAcks returns claims that ride in the same commit as the acks which free their partitions. Only calls for one partition get them: others would
 // take more.
-func (w *watch) ClaimsForAcks(acks []*ackJob, limit int) (jobs []flushClaim) {
+func (w *watch) ClaimsForAcks(acks []*commit.Ack, limit int) (jobs []commit.Claim) {
 	if len(acks) == 0 {
 		return nil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range acks {
-		a.passed = false // it may come for the second time
-		s := w.sets[setKey{a.partition.QueueID, a.group}]
-		if !a.ends || s == nil || w.waiting == 0 || w.full() || len(jobs) == limit {
+		a.PassedOn = false // it may come for the second time
+		s := w.sets[setKey{a.Partition.QueueID, a.GroupID}]
+		if !a.EndsLease || s == nil || w.waiting == 0 || w.full() || len(jobs) == limit {
 			continue
 		}
-		e, o := s.entries[a.partition.ID], s.queue.Options
-		if e == nil || e.state != leased || e.holder == nil || e.holder.claims[0].Lease != a.ack.Lease || e.newest < e.next ||
+		e, o := s.entries[a.Partition.ID], s.queue.Options
+		if e == nil || e.state != leased || e.holder == nil || e.holder.claims[0].Lease != a.Row.Lease || e.newest < e.next ||
 			s.group.Conflation || o.DelayedProcessing > 0 || o.WindowBuffer > 0 || s.skipsRecords() {
 			continue
 		}
-		c := w.oldest(s, a.partition, int(e.newest-e.next+1))
+		c := w.oldest(s, a.Partition, int(e.newest-e.next+1))
 		if c == nil || c.asksPilot(w.autopilot) || c.wants(s) != 1 {
 			continue
 		}
@@ -333,7 +334,7 @@ func (w *watch) ClaimsForAcks(acks []*ackJob, limit int) (jobs []flushClaim) {
 			continue // pushes must not wait until it is read
 		}
 		jobs = append(jobs, w.job(s, c, []*readyEntry{e}, nil))
-		a.passed = true
+		a.PassedOn = true
 	}
 	return jobs
 }

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
@@ -102,7 +103,7 @@ type watch struct {
 
 	metrics *dispatchMetrics
 	// submit sends a claim to a flush.
-	submit func(flushClaim)
+	submit func(commit.Claim)
 	// logs serves the reads by offset.
 	logs *logread.Reader
 	// building bounds the concurrent reads of ready set pages: on a cold disk, one can take a minute.
@@ -202,7 +203,7 @@ func newDispatchComponent(config dispatchConfig) *watch {
 }
 
 // Start begins the polls, which end with Config.Tasks. submit queues a claim for a flush, and must not wait for it.
-func (w *watch) Start(submit func(flushClaim)) {
+func (w *watch) Start(submit func(commit.Claim)) {
 	w.submit = submit
 	w.crew.Go(w.run)
 	w.crew.Go(func() { w.logs.Poll(w.crew.Context()) })

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
 	"waggle/pg"
@@ -116,8 +117,8 @@ func (w *watch) giveBackReplay(lease uuid.UUID, held leasecache.Part) {
 	})
 }
 
-// ReleaseLost implements flushDispatcher.
-func (w *watch) ReleaseLost(claims []flushClaim) {
+// ReleaseLost implements commit.Dispatcher.
+func (w *watch) ReleaseLost(claims []commit.Claim) {
 	leased := map[int64][]pg.Claim{}
 	partitions := map[int64][]*catalog.Partition{}
 	for _, claim := range claims {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
@@ -35,7 +36,7 @@ func (w *watch) riderMissed(j *claimJob) {
 	w.messageClaimEnded(j, nil)
 }
 
-// ExpectsRiders implements flushDispatcher.
+// ExpectsRiders implements commit.Dispatcher.
 func (w *watch) ExpectsRiders(q *catalog.Queue) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,9 +44,9 @@ func (w *watch) ExpectsRiders(q *catalog.Queue) bool {
 	return slices.ContainsFunc(w.setsOf(q.History, q.ID), keepsUp)
 }
 
-// Riders implements flushDispatcher.
-func (w *watch) Riders(q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int) []flushRider {
-	var riders []flushRider
+// Riders implements commit.Dispatcher.
+func (w *watch) Riders(q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int) []commit.Rider {
+	var riders []commit.Rider
 	for _, j := range w.riderJobs(q, limit) {
 		statement := j.messages.group.Ride(&j.messages.claim, p.ID, appended)
 		if statement == nil {
@@ -64,7 +65,7 @@ type messageRider struct {
 	job        *claimJob
 }
 
-// End implements flushRider.
+// End implements commit.Rider.
 func (r *messageRider) End(result *pg.Flushed, err error) (group int64, leased bool) {
 	w := r.dispatcher
 	group = r.job.set.key.group

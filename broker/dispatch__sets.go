@@ -385,7 +385,7 @@ func (w *watch) expected(q *catalog.Queue, group, partition string) bool {
 	return false
 }
 
-// NewestOffset implements flushDispatcher.
+// NewestOffset implements commit.Dispatcher.
 func (w *watch) NewestOffset(p *catalog.Partition, maxAge time.Duration) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()

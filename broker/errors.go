@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/fault"
 )
@@ -61,3 +62,7 @@ const (
 	// CodeTampered: stored data does not open with the key that it names.
 	CodeTampered = contract.CodeTampered
 )
+
+// ErrLookupOutdated means that a queue or the database server changed after StartLookup. Start the lookup again.
+// CauseOf reports it as contention.
+var ErrLookupOutdated = commit.ErrLookupOutdated

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/wireid"
@@ -38,7 +39,7 @@ type Replayed struct {
 	Group         string
 	TransactionID string
 
-	As        PushResult
+	As        commit.PushResult
 	Offset    int64
 	Duplicate bool
 }
@@ -71,7 +72,7 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 	if err != nil {
 		return Replayed{}, contract.AsSealedError(letter.Queue, err)
 	}
-	item := PushItem{
+	item := commit.PushItem{
 		Queue: letter.Queue, Partition: letter.Partition, Payload: payload, Metadata: metadata,
 		TransactionID: jobinfo.CopyPrefix + strconv.FormatInt(letter.ID, 10), HasTransactionID: true,
 	}
@@ -89,9 +90,9 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 	if r.Partition != nil {
 		item.Partition = *r.Partition
 	}
-	pushed := make([]PushResult, 1)
-	options := txOptions{DropDuplicates: true, AlwaysSealed: letter.Sealed}
-	pushes := svc.commits.ItemPushes(r.Tenant, letter.ProducerSub, []PushItem{item}, pushed, options)
+	pushed := make([]commit.PushResult, 1)
+	options := commit.TxOptions{DropDuplicates: true, AlwaysSealed: letter.Sealed}
+	pushes := svc.commits.ItemPushes(r.Tenant, letter.ProducerSub, []commit.PushItem{item}, pushed, options)
 	takeLetter := func(_ context.Context, tx *pg.BundleTx) error {
 		there, err := tx.TakeDeadLetter(letter.ID)
 		if err == nil && !there {
@@ -107,12 +108,12 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 		return Replayed{}, svc.transactions.failure(err)
 	}
 	audit.CountCommitted(ctx, "deadLetters", 1)
-	pushes.countPushes()
+	pushes.Count()
 	svc.commits.CountResults(pushed)
 	out := Replayed{
 		ID: letter.ID, Queue: item.Queue, Partition: pushes.Partitions()[0].Partition, Group: letter.Group,
 		TransactionID: letter.TransactionID,
-		As:            pushed[0], Offset: -1, Duplicate: pushed[0].Status == Duplicate,
+		As:            pushed[0], Offset: -1, Duplicate: pushed[0].Status == commit.Duplicate,
 	}
 	if at, ok := wireid.ParseMessage(out.As.MessageID); ok {
 		out.Offset = at.Offset
@@ -122,7 +123,7 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 
 // markCopy names the original in the copy of a job, so that a batch counts only one of them. The messages of a queue
 // without jobs keep their headers.
-func (svc *manageService) markCopy(ctx context.Context, letter *pg.ListedDeadLetter, item *PushItem) error {
+func (svc *manageService) markCopy(ctx context.Context, letter *pg.ListedDeadLetter, item *commit.PushItem) error {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	hasJobs, err := store.HasGroups(ctx, svc.db, letter.QueueID)

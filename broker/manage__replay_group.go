@@ -14,6 +14,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/domain/audit"
@@ -113,7 +114,7 @@ func (svc *manageService) replayForGroup(ctx context.Context, tenant uuid.UUID, 
 	return Replayed{
 		ID: letter.ID, Queue: letter.Queue, Partition: letter.Partition, Group: letter.Group,
 		TransactionID: letter.TransactionID, Offset: letter.Offset,
-		As: PushResult{MessageID: letters[0].MessageID, TransactionID: letter.TransactionID, Status: Queued},
+		As: commit.PushResult{MessageID: letters[0].MessageID, TransactionID: letter.TransactionID, Status: commit.Queued},
 	}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
@@ -39,7 +40,7 @@ type manageConfig struct {
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Commits runs the flushes.
-	Commits *commitService
+	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *watch
 	// Pops registers groups and delivers messages.
@@ -62,7 +63,7 @@ type manageService struct {
 	catalog      *catalog.Catalog
 	codec        *codec.Codec
 	delivery     *delivery.Engine
-	commits      *commitService
+	commits      *commit.Service
 	watch        *watch
 	pops         *popService
 	transactions *txnService

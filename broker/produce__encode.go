@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -13,12 +14,12 @@ import (
 // Its errors are those of Produce.
 func (svc *produceService) EncodeProduce(ctx context.Context, request ProduceRequest) ([][]pg.Append, pg.History, error) {
 	call := newProduceCall(svc, request)
-	for range maxPlacings {
+	for range commit.MaxAttempts {
 		err := svc.db.Reloading(ctx, call.resolve)
 		if err == nil {
-			err = svc.commits.checkRoom(call.queue, errReroute)
+			err = svc.commits.CheckRoom(call.queue, commit.ErrReroute)
 		}
-		if errors.Is(err, errReroute) {
+		if errors.Is(err, commit.ErrReroute) {
 			continue
 		}
 		if err != nil {

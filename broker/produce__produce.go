@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
@@ -64,15 +65,15 @@ type Produced struct {
 // the outcome is unknown. ctx bounds the waits before the commit.
 func (svc *produceService) Produce(ctx context.Context, request ProduceRequest) ([]Produced, error) {
 	call := newProduceCall(svc, request)
-	room, admitted := svc.commits.admit(ctx, call.bytes)
+	room, admitted := svc.commits.Admit(ctx, call.bytes)
 	if !admitted {
 		return nil, contract.ErrOverloaded
 	}
 	defer room.Release()
 
-	for range maxPlacings {
+	for range commit.MaxAttempts {
 		results, err := pg.Reloaded(ctx, svc.db, call.attempt)
-		if !errors.Is(err, errReroute) {
+		if !errors.Is(err, commit.ErrReroute) {
 			call.count(err)
 			return results, err
 		}
@@ -116,7 +117,7 @@ func newProduceCall(svc *produceService, request ProduceRequest) *produceCall {
 	return call
 }
 
-// attempt returns errReroute if it has stored nothing because what it knew was out of date.
+// attempt returns commit.ErrReroute if it has stored nothing because what it knew was out of date.
 func (c *produceCall) attempt(ctx context.Context) ([]Produced, error) {
 	c.attempts++
 	if err := c.resolve(ctx); err != nil {
@@ -144,7 +145,7 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 	}
 	if c.svc.codec.LacksKey(c.queue) {
 		c.svc.catalog.Evict(c.queue) // no flush would notice that encryption has been switched off
-		return errPushNoKey
+		return commit.ErrNoKey
 	}
 
 	key := catalog.PartitionKey{QueueID: c.queue.ID, Name: strconv.Itoa(c.Partition)}
@@ -160,7 +161,7 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 	c.partition = partitions[key]
 	if c.partition == nil {
 		c.svc.catalog.Evict(c.queue)
-		return errReroute
+		return commit.ErrReroute
 	}
 	return nil
 }
@@ -168,7 +169,7 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 // store appends the new batches, and returns their offsets in order.
 func (c *produceCall) store() ([]int64, error) {
 	c.pack()
-	batches := recordBatches{Queue: c.queue, Partition: c.partition, Format: c.format, State: c.state}
+	batches := commit.RecordBatches{Queue: c.queue, Partition: c.partition, Format: c.format, State: c.state}
 	for i, verdict := range c.verdicts {
 		if verdict.Outcome == sequence.New {
 			batches.Sequences = append(batches.Sequences, c.sequences[i])
@@ -212,18 +213,18 @@ func (c *produceCall) results(offsets []int64) []Produced {
 	return results
 }
 
-var pushStatuses = map[sequence.Outcome]PushStatus{
-	sequence.New:        Queued,
-	sequence.Stored:     Duplicate,
-	sequence.Repeated:   Duplicate,
-	sequence.OutOfOrder: Failed,
-	sequence.OldEpoch:   Failed,
+var pushStatuses = map[sequence.Outcome]commit.PushStatus{
+	sequence.New:        commit.Queued,
+	sequence.Stored:     commit.Duplicate,
+	sequence.Repeated:   commit.Duplicate,
+	sequence.OutOfOrder: commit.Failed,
+	sequence.OldEpoch:   commit.Failed,
 }
 
 // count adds the records to the metrics of pushes.
 func (c *produceCall) count(err error) {
 	for i, batch := range c.sequences {
-		status := Failed
+		status := commit.Failed
 		if err == nil {
 			status = pushStatuses[c.verdicts[i].Outcome]
 		}

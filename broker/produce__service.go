@@ -5,6 +5,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/producer"
 	"waggle/pg"
@@ -21,7 +22,7 @@ type produceConfig struct {
 	// Codec decodes and decrypts stored data.
 	Codec *codec.Codec
 	// Commits runs the flushes.
-	Commits *commitService
+	Commits *commit.Service
 	// Timing is usually defaultProduceTiming().
 	Timing *produceTiming
 	// Tasks runs EvictIdle.
@@ -33,7 +34,7 @@ type produceService struct {
 	slots   *process.Slots
 	catalog *catalog.Catalog
 	codec   *codec.Codec
-	commits *commitService
+	commits *commit.Service
 	timing  *produceTiming
 
 	// producers caches the last batches of idempotent producers.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/producer"
 	"waggle/internal/domain/sequence"
@@ -35,7 +36,7 @@ func (c *produceCall) decide(ctx context.Context) error {
 	_, current := c.state.Head()
 	if c.attempts == 1 && began.Sub(current) < c.svc.timing.CatchUpAfter && !c.queue.Full() { // a refusal confirms nothing
 		c.verdicts, _ = c.state.Check(c.sequences)
-		if allNew(c.verdicts) {
+		if commit.AllNew(c.verdicts) {
 			return nil
 		}
 	}
@@ -44,7 +45,7 @@ func (c *produceCall) decide(ctx context.Context) error {
 		return err
 	}
 	c.verdicts, _ = c.state.Check(c.sequences)
-	if allNew(c.verdicts) {
+	if commit.AllNew(c.verdicts) {
 		return nil
 	}
 	return c.confirm(ctx)
@@ -61,7 +62,7 @@ func (c *produceCall) confirm(ctx context.Context) error {
 	}
 	if versions[c.queue.ID] != c.queue.Version {
 		c.svc.catalog.Evict(c.queue)
-		return errReroute
+		return commit.ErrReroute
 	}
 	return nil
 }

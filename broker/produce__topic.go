@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
@@ -19,7 +20,7 @@ func (svc *produceService) topicQueue(ctx context.Context, key catalog.QueueKey,
 	}
 
 	var marked int64
-	for range maxPlacings {
+	for range commit.MaxAttempts {
 		if q := svc.catalog.Cached(key); q != nil && usable(q) {
 			return q, pg.Rely(ctx, q.History)
 		}
@@ -33,7 +34,7 @@ func (svc *produceService) topicQueue(ctx context.Context, key catalog.QueueKey,
 		case usable(q):
 			return q, nil
 		case marked == q.ID && q.Format < format:
-			return nil, errDowngrading
+			return nil, commit.ErrDowngrading
 		}
 
 		err = svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.markTopic(ctx, q, format) })

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/commit"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -283,7 +284,7 @@ func TestAReplayCanBeAckedInATransaction(t *testing.T) {
 
 		b := j.brokers[1]
 		work := bundleSpec{
-			Pushes: b.commits.ItemPushes(DefaultTenant, "", nil, nil, txOptions{}),
+			Pushes: b.commits.ItemPushes(DefaultTenant, "", nil, nil, commit.TxOptions{}),
 			Acks:   b.acks.NewTx(DefaultTenant, []AckItem{ack}, []string{"workers"}, nil),
 		}
 		require.NoError(t, work.Acks.own(t.Context()))

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -39,8 +40,8 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 		}
 	}
 
-	results := make([]PushResult, len(move.Messages))
-	place := func(ctx context.Context) ([]*pushGroup, error) {
+	results := make([]commit.PushResult, len(move.Messages))
+	place := func(ctx context.Context) ([]*commit.Batch, error) {
 		placed, err := svc.placeMoved(ctx, &move, results)
 		if errors.Is(err, contract.ErrQueueChanged) {
 			return nil, contract.ErrRetry
@@ -49,7 +50,7 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 	}
 
 	sealed := source.Options.EverEncrypted && svc.keys.CanSeal()
-	pushes := svc.commits.BatchPushes(place, txOptions{KeepDuplicates: true, AlwaysSealed: sealed})
+	pushes := svc.commits.BatchPushes(place, commit.TxOptions{KeepDuplicates: true, AlwaysSealed: sealed})
 	deletions := svc.acks.NewTx(source.Tenant, acks, groups, nil)
 
 	err = deletions.own(ctx)
@@ -63,14 +64,14 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 		return false, contract.MarkUnreachable(err)
 	}
 
-	pushes.countPushes()
+	pushes.Count()
 	source.Activity.CountAcks(int64(len(acks)), 0)
 	svc.commits.CountResults(results)
 	return true, nil
 }
 
 // placeMoved encodes the messages for the target's current version.
-func (svc *sqsService) placeMoved(ctx context.Context, move *SQSMove, results []PushResult) ([]*pushGroup, error) {
+func (svc *sqsService) placeMoved(ctx context.Context, move *SQSMove, results []commit.PushResult) ([]*commit.Batch, error) {
 	target, err := svc.catalog.Find(ctx, catalog.QueueKey{Tenant: move.Source.Tenant(), Name: move.Target})
 	if err != nil {
 		return nil, err
@@ -79,31 +80,31 @@ func (svc *sqsService) placeMoved(ctx context.Context, move *SQSMove, results []
 		return nil, contract.ErrUnknownQueue
 	}
 
-	items := make([]PushItem, len(move.Messages))
+	items := make([]commit.PushItem, len(move.Messages))
 	for i := range move.Messages {
 		items[i] = move.item(&move.Messages[i], target)
 	}
-	items, err = svc.commits.routeWithin(ctx, target, items)
+	items, err = svc.commits.RouteWithin(ctx, target, items)
 	if err != nil {
 		return nil, err
 	}
 
-	messages := make([]Accepted, len(items))
+	messages := make([]commit.Accepted, len(items))
 	for i, item := range items {
-		messages[i] = Accepted{PushItem: item, ID: move.Messages[i].ID, ProducerSub: move.Messages[i].ProducerSub}
+		messages[i] = commit.Accepted{PushItem: item, ID: move.Messages[i].ID, ProducerSub: move.Messages[i].ProducerSub}
 	}
 	return svc.commits.PlaceMovedWithin(ctx, target, messages, results)
 }
 
 // item keeps the messages of one source partition together, unless their key decides.
-func (move *SQSMove) item(m *SQSMessage, target *catalog.Queue) PushItem {
+func (move *SQSMove) item(m *SQSMessage, target *catalog.Queue) commit.PushItem {
 	transactionID := m.TransactionID
 	if move.ByKey {
 		transactionID = m.ID.String()
 	}
 
 	_, hasKey := m.Metadata.RawKey()
-	return PushItem{
+	return commit.PushItem{
 		Queue:     target.Name,
 		Partition: strconv.FormatInt(m.receipt.Partition%int64(target.Options.KeyPartitions), 10),
 		ByKey:     move.ByKey && hasKey,

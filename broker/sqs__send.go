@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -19,7 +20,7 @@ type SQSSend struct {
 	// ProducerSub is stored with each message.
 	ProducerSub string
 	// Items name the queue, and either name a partition or are routed by key.
-	Items []PushItem
+	Items []commit.PushItem
 	// UniqueIDs, if not nil, has an ID for each item. An item is then also a duplicate if any partition has received
 	// its ID within the deduplication window. Such a send has its own transaction.
 	UniqueIDs []string
@@ -36,7 +37,7 @@ type SQSSent struct {
 // SendSQS stores the items, those of one partition all or none. It never uses the spool. ctx bounds only the wait for
 // room.
 func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
-	results := make([]PushResult, len(send.Items))
+	results := make([]commit.PushResult, len(send.Items))
 	ctx = pg.InHistory(ctx, send.Queue.History())
 	err := changedWithHistory(svc.sendSQS(ctx, &send, results))
 
@@ -45,10 +46,10 @@ func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 		switch {
 		case err != nil:
 			sent[i].Err = err
-			results[i].Status = Failed
-		case results[i].Cause == errReroute:
+			results[i].Status = commit.Failed
+		case results[i].Cause == commit.ErrReroute:
 			sent[i].Err = contract.ErrQueueChanged
-		case results[i].Status == Failed:
+		case results[i].Status == commit.Failed:
 			sent[i].Err = results[i].Cause
 		default:
 			sent[i].ID = results[i].MessageID
@@ -56,13 +57,13 @@ func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 	}
 
 	if !errors.Is(err, contract.ErrQueueChanged) { // the caller sends those again
-		svc.commits.CountResults(slices.DeleteFunc(results, func(r PushResult) bool { return r.Cause == errReroute }))
+		svc.commits.CountResults(slices.DeleteFunc(results, func(r commit.PushResult) bool { return r.Cause == commit.ErrReroute }))
 	}
 	return sent
 }
 
-func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []PushResult) error {
-	room, admitted := svc.commits.admit(ctx, bytesOf(send.Items))
+func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []commit.PushResult) error {
+	room, admitted := svc.commits.Admit(ctx, commit.SizeOf(send.Items))
 	if !admitted {
 		return contract.ErrOverloaded
 	}
@@ -71,7 +72,7 @@ func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []Pus
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 	q := send.Queue.queue
-	items, err := svc.commits.routeWithin(ctx, q, send.Items)
+	items, err := svc.commits.RouteWithin(ctx, q, send.Items)
 	if err != nil {
 		return err
 	}
@@ -86,14 +87,14 @@ func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []Pus
 // when it is accepted rather than when it is appended. It may return ErrQueueChanged if the queue has been deleted.
 // It also refuses a full queue.
 func (svc *sqsService) ReservePartitions(ctx context.Context, q SQSQueue, names []string) error {
-	if err := svc.commits.checkRoom(q.queue, contract.ErrQueueChanged); err != nil {
+	if err := svc.commits.CheckRoom(q.queue, contract.ErrQueueChanged); err != nil {
 		return err
 	}
 
 	var keys []catalog.PartitionKey
 	for _, name := range names {
 		if !contract.ValidName(name) {
-			return errPushName
+			return commit.ErrName
 		}
 		if key := (catalog.PartitionKey{QueueID: q.ID(), Name: name}); !slices.Contains(keys, key) {
 			keys = append(keys, key)

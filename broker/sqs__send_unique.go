@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
@@ -19,11 +20,11 @@ var errAllDuplicates = errors.New("all messages are duplicates")
 // uniqueSend deduplicates across the partitions of a queue. It appends the messages, records the digests of their IDs
 // in the same transaction, and starts again without those whose digest an earlier message holds.
 type uniqueSend struct {
-	commits     *commitService
-	pushes      *txPushes
+	commits     *commit.Service
+	pushes      *commit.Tx
 	queue       *catalog.Queue
 	producerSub string
-	items       []PushItem
+	items       []commit.PushItem
 	digests     []uuid.UUID
 	// originals maps the digests that are known to be taken to their messages.
 	originals map[uuid.UUID]uuid.UUID
@@ -32,10 +33,10 @@ type uniqueSend struct {
 
 	// attempted has the digests of the current attempt, and results their results at the same indexes.
 	attempted []uuid.UUID
-	results   []PushResult
+	results   []commit.PushResult
 }
 
-func (svc *sqsService) sendUnique(ctx context.Context, send *SQSSend, items []PushItem, results []PushResult) error {
+func (svc *sqsService) sendUnique(ctx context.Context, send *SQSSend, items []commit.PushItem, results []commit.PushResult) error {
 	q := send.Queue.queue
 	s := &uniqueSend{commits: svc.commits, queue: q, producerSub: send.ProducerSub, items: items, originals: map[uuid.UUID]uuid.UUID{}}
 	for _, id := range send.UniqueIDs {
@@ -43,13 +44,13 @@ func (svc *sqsService) sendUnique(ctx context.Context, send *SQSSend, items []Pu
 		s.digests = append(s.digests, uuid.UUID(sum[:16]))
 	}
 
-	s.pushes = svc.commits.BatchPushes(s.resolve, txOptions{DropDuplicates: true})
+	s.pushes = svc.commits.BatchPushes(s.resolve, commit.TxOptions{DropDuplicates: true})
 	err := svc.transactions.Run(ctx, bundleSpec{Pushes: s.pushes, Also: s.claimDigests, AttemptEnded: s.attemptEnded})
 	if err != nil && !errors.Is(err, errAllDuplicates) {
 		return err
 	}
 
-	s.pushes.countPushes()
+	s.pushes.Count()
 	s.fill(results)
 	return nil
 }
@@ -64,8 +65,8 @@ func (s *uniqueSend) attemptEnded(err error) {
 }
 
 // resolve returns the first item of each digest that is not known to be taken.
-func (s *uniqueSend) resolve(ctx context.Context) ([]*pushGroup, error) {
-	var items []PushItem
+func (s *uniqueSend) resolve(ctx context.Context) ([]*commit.Batch, error) {
+	var items []commit.PushItem
 	s.attempted = nil
 	seen := map[uuid.UUID]bool{}
 	for i, digest := range s.digests {
@@ -80,7 +81,7 @@ func (s *uniqueSend) resolve(ctx context.Context) ([]*pushGroup, error) {
 		return nil, errAllDuplicates
 	}
 
-	s.results = make([]PushResult, len(items))
+	s.results = make([]commit.PushResult, len(items))
 	return s.commits.PlaceItemsWithin(ctx, s.queue, s.producerSub, items, s.results)
 }
 
@@ -106,10 +107,10 @@ func (s *uniqueSend) claimDigests(_ context.Context, tx *pg.BundleTx) error {
 }
 
 // fill sets the results of all items after the commit.
-func (s *uniqueSend) fill(results []PushResult) {
-	first := map[uuid.UUID]PushResult{}
+func (s *uniqueSend) fill(results []commit.PushResult) {
+	first := map[uuid.UUID]commit.PushResult{}
 	for digest, id := range s.originals {
-		first[digest] = PushResult{MessageID: id, Status: Duplicate}
+		first[digest] = commit.PushResult{MessageID: id, Status: commit.Duplicate}
 	}
 	for i, digest := range s.attempted {
 		first[digest] = s.results[i]
@@ -117,6 +118,6 @@ func (s *uniqueSend) fill(results []PushResult) {
 
 	for i, digest := range s.digests {
 		results[i] = first[digest]
-		first[digest] = PushResult{MessageID: results[i].MessageID, Status: Duplicate}
+		first[digest] = commit.PushResult{MessageID: results[i].MessageID, Status: commit.Duplicate}
 	}
 }

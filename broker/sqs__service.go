@@ -2,6 +2,7 @@ package broker
 
 import (
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
@@ -30,7 +31,7 @@ type sqsConfig struct {
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Commits runs the flushes.
-	Commits *commitService
+	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *watch
 	// Acks moves cursors.
@@ -54,7 +55,7 @@ type sqsService struct {
 	limits       *quota.Limiter
 	catalog      *catalog.Catalog
 	delivery     *delivery.Engine
-	commits      *commitService
+	commits      *commit.Service
 	watch        *watch
 	acks         *ackService
 	pops         *popService

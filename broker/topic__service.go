@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/process"
@@ -40,7 +41,7 @@ type topicConfig struct {
 	// Logs reads by offset.
 	Logs *logread.Reader
 	// Commits runs the flushes.
-	Commits *commitService
+	Commits *commit.Service
 	// Produces marks queues as topics.
 	Produces *produceService
 	// Dispatcher has the ready sets and the waiting pops.
@@ -65,7 +66,7 @@ type topicService struct {
 	catalog    *catalog.Catalog
 	codec      *codec.Codec
 	logs       *logread.Reader
-	commits    *commitService
+	commits    *commit.Service
 	produces   *produceService
 	watch      *watch
 	manage     *manageService

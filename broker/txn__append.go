@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/segment"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
@@ -16,7 +17,7 @@ import (
 
 // AppendRequest holds accepted messages of any tenants and queues.
 type AppendRequest struct {
-	Messages []Accepted
+	Messages []commit.Accepted
 	// KeepDuplicates skips deduplication. Later pushes are still checked against these messages.
 	KeepDuplicates bool
 	// NoWait fails with fault.Contention instead of waiting for a lock that is held for long.
@@ -36,11 +37,11 @@ type AppendRequest struct {
 // Append stores the messages in one transaction, in order and under their own IDs. Queues that deduplicate drop the duplicates.
 // CauseOf classifies the error. The caller bounds the size of the request.
 func (svc *txnService) Append(ctx context.Context, request AppendRequest) error {
-	results := make([]PushResult, len(request.Messages))
-	place := func(ctx context.Context) ([]*pushGroup, error) {
-		return svc.commits.resolveAccepted(ctx, request.Messages, results)
+	results := make([]commit.PushResult, len(request.Messages))
+	place := func(ctx context.Context) ([]*commit.Batch, error) {
+		return svc.commits.PlaceAccepted(ctx, request.Messages, results)
 	}
-	pushes := svc.commits.BatchPushes(place, txOptions{DropDuplicates: true, KeepDuplicates: request.KeepDuplicates})
+	pushes := svc.commits.BatchPushes(place, commit.TxOptions{DropDuplicates: true, KeepDuplicates: request.KeepDuplicates})
 
 	u := svc.newBundle(bundleSpec{Pushes: pushes, Also: request.Claim})
 	u.noWait = request.NoWait
@@ -53,7 +54,7 @@ func (svc *txnService) Append(ctx context.Context, request AppendRequest) error 
 					return err
 				}
 			}
-			pushes.recordPlaces(tx, request.Messages, results)
+			pushes.RecordPlaces(tx, request.Messages, results)
 			return nil
 		}
 	}
@@ -61,20 +62,20 @@ func (svc *txnService) Append(ctx context.Context, request AppendRequest) error 
 	if err := svc.db.Reloading(ctx, u.run); err != nil {
 		return err
 	}
-	pushes.countPushes()
+	pushes.Count()
 	svc.commits.CountResults(results)
 	return nil
 }
 
 // Reject stores a dead letter for a message that never entered the log. Repeating it with the same transaction ID stores no second one.
-func (svc *txnService) Reject(ctx context.Context, tenant uuid.UUID, item PushItem, group, cause string) error {
+func (svc *txnService) Reject(ctx context.Context, tenant uuid.UUID, item commit.PushItem, group, cause string) error {
 	return svc.db.Reloading(ctx, func(ctx context.Context) error { return svc.reject(ctx, tenant, item, group, cause) })
 }
 
-func (svc *txnService) reject(ctx context.Context, tenant uuid.UUID, item PushItem, group, cause string) error {
+func (svc *txnService) reject(ctx context.Context, tenant uuid.UUID, item commit.PushItem, group, cause string) error {
 	// No append checks the queue's version here, so the cached options could miss that encryption has been enabled.
 	svc.catalog.Invalidate(catalog.QueueKey{Tenant: tenant, Name: item.Queue})
-	groups, err := svc.commits.resolveAccepted(ctx, []Accepted{{PushItem: item, Tenant: tenant}}, make([]PushResult, 1))
+	groups, err := svc.commits.PlaceAccepted(ctx, []commit.Accepted{{PushItem: item, Tenant: tenant}}, make([]commit.PushResult, 1))
 	if err != nil {
 		return err
 	}

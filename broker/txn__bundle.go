@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/download"
 	"waggle/broker/internal/process"
@@ -24,7 +25,7 @@ import (
 // bundleSpec describes a bundle: pushes, acks and further writes that commit together or not at all.
 type bundleSpec struct {
 	// Pushes is required, but may have no items.
-	Pushes *txPushes
+	Pushes *commit.Tx
 	// Acks may be nil. The caller has authorized them.
 	Acks *txAcks
 	// Also, if set, runs in each attempt under all locks. Its error rolls the attempt back; contract.ErrRetry starts another.
@@ -46,7 +47,7 @@ type bundle struct {
 	noWait, ignoreSizeLimit bool
 	prepare                 func(*pgx.Batch)
 	// delayed has the pushes that riders turn into timers.
-	delayed []*IDLookup
+	delayed []*commit.IDLookup
 	// room, if not nil, is the admission capacity that the pushes hold.
 	room *budget.Hold
 	// downloads brings the tiered bodies that acks with key or message delivery need.
@@ -107,7 +108,7 @@ func (u *bundle) run(ctx context.Context) error {
 		case errors.Is(err, pg.ErrFloor) && u.svc.floorRaised != nil:
 			u.svc.floorRaised()
 			return err
-		case errors.Is(err, errUnchecked) && u.svc.commits.failingFast() && retry.Sleep(ctx, u.svc.timing.OutageRetry) == nil:
+		case errors.Is(err, commit.ErrUnchecked) && u.svc.commits.FailingFast() && retry.Sleep(ctx, u.svc.timing.OutageRetry) == nil:
 			try--
 			continue
 		case download.IsPending(err):
@@ -236,7 +237,7 @@ func (svc *txnService) failure(err error) error {
 		return &contract.Rollback{Reason: contract.ReasonDatabase, Text: err.Error(), Cause: contract.CauseOf(err)}
 	case errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome):
 		return contract.Unavailable(err)
-	case pg.Unreachable(err), errors.Is(err, errUnchecked), errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, pg.ErrUnknownOutcome):
+	case pg.Unreachable(err), errors.Is(err, commit.ErrUnchecked), errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, pg.ErrUnknownOutcome):
 		return contract.Unavailable(err)
 	}
 	svc.log.Error("bundle failed", zap.String("code", "WG0425"), zap.Error(err))

@@ -5,6 +5,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/process"
 	"waggle/pg"
@@ -31,7 +32,7 @@ type txnConfig struct {
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Commits runs the flushes.
-	Commits *commitService
+	Commits *commit.Service
 	// Acks moves cursors.
 	Acks *ackService
 	// FloorRaised is nil, or is called when the database refuses this build as too old.
@@ -52,7 +53,7 @@ type txnService struct {
 	catalog     *catalog.Catalog
 	codec       *codec.Codec
 	delivery    *delivery.Engine
-	commits     *commitService
+	commits     *commit.Service
 	acks        *ackService
 	floorRaised func()
 	timing      *txnTiming

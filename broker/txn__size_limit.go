@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/fault"
 	"waggle/pg"
@@ -31,7 +32,7 @@ func (u *bundle) refuseIfFull() error {
 
 	full := u.Pushes.FullQueues()
 	for _, lookup := range u.delayed {
-		full = append(full, fullQueuesOf(lookup)...)
+		full = append(full, commit.FullQueuesOf(lookup)...)
 	}
 	full = slices.DeleteFunc(full, u.acknowledges)
 	if len(full) == 0 {
@@ -41,7 +42,7 @@ func (u *bundle) refuseIfFull() error {
 	refusal := &QueuesFullError{cause: full[0].FullCause()}
 	expired := false
 	for _, q := range full {
-		expired = u.svc.commits.expireFull(q) || expired
+		expired = u.svc.commits.ExpireFull(q) || expired
 		if name := (pg.QueueName{Tenant: q.Tenant, Name: q.Name}); !slices.Contains(refusal.Queues, name) {
 			refusal.Queues = append(refusal.Queues, name)
 		}
@@ -57,9 +58,9 @@ func (u *bundle) acknowledges(q *catalog.Queue) bool {
 }
 
 // delayedPushes returns the lookups of the riders that schedule pushes.
-func (t *Transaction) delayedPushes() (lookups []*IDLookup) {
+func (t *Transaction) delayedPushes() (lookups []*commit.IDLookup) {
 	for _, rider := range t.Riders {
-		if delayed, ok := rider.(interface{ Lookup() *IDLookup }); ok {
+		if delayed, ok := rider.(interface{ Lookup() *commit.IDLookup }); ok {
 			lookups = append(lookups, delayed.Lookup())
 		}
 	}

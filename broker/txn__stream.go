@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
@@ -136,7 +137,7 @@ type Cycle struct {
 	PartitionID string
 	Group       string
 	State       []StateOp
-	Pushes      []PushItem
+	Pushes      []commit.PushItem
 	Ack         *CycleAck
 	// Release ends the lease after a good ack; without it the cursor moves by Count records and the rest stays leased.
 	Release bool
@@ -167,7 +168,7 @@ type CyclePush struct {
 // Cycle commits all of c or nothing. ErrNotFound when query or partition is not the tenant's; a *Rollback says why nothing
 // was done.
 func (svc *txnService) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
-	room, ok := svc.commits.admit(ctx, bytesOf(c.Pushes))
+	room, ok := svc.commits.Admit(ctx, commit.SizeOf(c.Pushes))
 	if !ok {
 		return CycleAnswer{}, &contract.Rollback{Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded}
 	}
@@ -188,8 +189,8 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 	if err != nil {
 		return CycleAnswer{}, err
 	}
-	pushed := make([]PushResult, len(c.Pushes))
-	pushes := svc.commits.ItemPushes(c.Tenant, c.ProducerSub, c.Pushes, pushed, txOptions{DropDuplicates: true})
+	pushed := make([]commit.PushResult, len(c.Pushes))
+	pushes := svc.commits.ItemPushes(c.Tenant, c.ProducerSub, c.Pushes, pushed, commit.TxOptions{DropDuplicates: true})
 	answer := CycleAnswer{Queue: owner.queue.Name}
 	var source *txAcks
 	if c.Ack != nil {
@@ -219,7 +220,7 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 		}
 		return CycleAnswer{}, svc.failure(err)
 	}
-	pushes.countPushes()
+	pushes.Count()
 	svc.commits.CountResults(pushed)
 	if source != nil {
 		source.countCycle(c.Ack.OK)

@@ -5,12 +5,13 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 )
 
 // Operation is one step of a transaction: a push, or an ack in the name of Group.
 type Operation struct {
-	Push  *PushItem
+	Push  *commit.PushItem
 	Ack   *AckItem
 	Group string
 }
@@ -40,7 +41,7 @@ type OperationResult struct {
 // Transact commits the operations in one transaction of the database and then wakes who waits for what was pushed. An
 // error of type *Rollback says why nothing was done; any other, that the database or a tiered body could not be read.
 func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
-	var items []PushItem
+	var items []commit.PushItem
 	var acks []AckItem
 	var groups []string
 	for i := range t.Operations {
@@ -51,15 +52,15 @@ func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]Operation
 			acks, groups = append(acks, *o.Ack), append(groups, contract.CleanText(o.Group))
 		}
 	}
-	room, ok := svc.commits.admit(ctx, bytesOf(items))
+	room, ok := svc.commits.Admit(ctx, commit.SizeOf(items))
 	if !ok {
 		return nil, &contract.Rollback{Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded}
 	}
 	defer room.Release()
 
-	pushed := make([]PushResult, len(items))
+	pushed := make([]commit.PushResult, len(items))
 	u := svc.newBundle(bundleSpec{
-		Pushes: svc.commits.ItemPushes(t.Tenant, t.ProducerSub, items, pushed, txOptions{}),
+		Pushes: svc.commits.ItemPushes(t.Tenant, t.ProducerSub, items, pushed, commit.TxOptions{}),
 		Acks:   svc.acks.NewTx(t.Tenant, acks, groups, t.RequiredLeases),
 		Also:   t.applyRiders,
 	})
@@ -86,7 +87,7 @@ func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]Operation
 	return operationResults(t.Operations, pushed, u.Acks.Finish()), nil
 }
 
-func operationResults(operations []Operation, pushed []PushResult, acked []AckResult) []OperationResult {
+func operationResults(operations []Operation, pushed []commit.PushResult, acked []AckResult) []OperationResult {
 	results := make([]OperationResult, len(operations))
 	for i, nextPush, nextAck := 0, 0, 0; i < len(operations); i++ {
 		if operations[i].Push == nil {
@@ -96,7 +97,7 @@ func operationResults(operations []Operation, pushed []PushResult, acked []AckRe
 			continue
 		}
 		r := &pushed[nextPush]
-		results[i] = OperationResult{TransactionID: r.TransactionID, MessageID: r.MessageID, Duplicate: r.Status == Duplicate}
+		results[i] = OperationResult{TransactionID: r.TransactionID, MessageID: r.MessageID, Duplicate: r.Status == commit.Duplicate}
 		nextPush++
 	}
 	return results
@@ -105,7 +106,7 @@ func operationResults(operations []Operation, pushed []PushResult, acked []AckRe
 // count notes the transaction with the queues that it touched.
 func (u *bundle) count() {
 	u.svc.activities.CountTransaction()
-	u.Pushes.countPushes()
+	u.Pushes.Count()
 	for _, q := range append(u.Pushes.Queues(), u.Acks.Queues()...) {
 		q.Activity.CountTransaction()
 	}

@@ -1,0 +1,62 @@
+package commit
+
+import (
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/tail"
+	"waggle/pg"
+)
+
+// A small flush also leases its messages to the waiting pops of groups with key or message delivery. Their handlers
+// then start as soon as the push has committed.
+
+// maxRiders bounds those claims, and the partitions of a flush that has any. Pushes wait while the server runs them.
+const maxRiders = 4
+
+// ridingClaim is a Rider and the part whose messages it claims.
+type ridingClaim struct {
+	Rider
+	part *part
+}
+
+func (p *part) isSmall() bool { return len(p.builders) == 1 && p.count() <= delivery.MaxDirectClaim }
+
+// queueRiders is the flush's BeforeCommit.
+func (f *flight) queueRiders(appendings []pg.Appending, batch *pgx.Batch) {
+
+	for i, p := range f.parts {
+		a := &appendings[i]
+		if a.Outcome != pg.Appended || !p.isSmall() {
+			continue
+		}
+
+		appended := &tail.Entry{Base: a.Base, CreatedAt: a.CreatedAt, Segment: p.builders[0].Segment()}
+		for _, rider := range f.l.svc.dispatcher.Riders(p.queue, p.partition, appended, maxRiders-len(f.riders)) {
+			// A lane never waits, and the lock order rules it out once cursors or another group are locked.
+			rider.Queue(batch, f.solo && len(f.claims) == 0 && len(f.riders) == 0)
+			f.riders = append(f.riders, ridingClaim{rider, p})
+		}
+	}
+}
+
+// endRiders answers the claims with the result of their flush. It must precede the answers of the appends.
+func (f *flight) endRiders(result *pg.Flushed, err error) {
+	for _, r := range f.riders {
+		if group, leased := r.End(result, err); leased {
+			r.part.claimed = append(r.part.claimed, group)
+		}
+	}
+}
+
+// expectsRiders reports whether a group may be ready for one of the parts by the time that the flush commits.
+func (f *flight) expectsRiders() bool {
+	if len(f.parts) > maxRiders {
+		return false
+	}
+	return slices.ContainsFunc(f.parts, func(p *part) bool {
+		return p.isSmall() && f.l.svc.dispatcher.ExpectsRiders(p.queue)
+	})
+}
