@@ -5,6 +5,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
+	"waggle/broker/internal/produce"
 )
 
 // OptionNotKnownError refuses options that a running broker would ignore.
@@ -89,3 +90,12 @@ type PushStatus = commit.PushStatus
 
 // PushResult is the result of the item at the same index. Without a transaction ID of its own, a message has its MessageID as that.
 type PushResult = commit.PushResult
+
+// ProduceRequest holds batches for one numbered partition of an existing queue.
+type ProduceRequest = produce.ProduceRequest
+
+// ProduceBatch is some records that get consecutive offsets.
+type ProduceBatch = produce.ProduceBatch
+
+// Produced is the result of one batch.
+type Produced = produce.Produced

@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
+	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
@@ -42,7 +43,7 @@ type Broker struct {
 	leases       *leasecache.Cache
 	delivery     *delivery.Engine
 	commits      *commit.Service
-	produces     *produceService
+	produces     *produce.Service
 	watch        *watch
 	acks         *ackService
 	pops         *popService

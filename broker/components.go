@@ -7,6 +7,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
+	"waggle/broker/internal/produce"
 	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
@@ -16,7 +17,7 @@ import (
 type timings struct {
 	process  *process.Timing
 	commit   *commit.Timing
-	produce  *produceTiming
+	produce  *produce.Timing
 	dispatch *dispatchTiming
 	ack      *ackTiming
 	pop      *popTiming
@@ -30,7 +31,7 @@ func defaultTimings() timings {
 	return timings{
 		process:  process.DefaultTiming(),
 		commit:   commit.DefaultTiming(),
-		produce:  defaultProduceTiming(),
+		produce:  produce.DefaultTiming(),
 		dispatch: defaultDispatchTiming(),
 		ack:      defaultAckTiming(),
 		pop:      defaultPopTiming(),
@@ -117,7 +118,7 @@ func (b *Broker) startDelivery(hasMesh bool) {
 
 func (b *Broker) createServices() {
 	config := &b.config
-	b.produces = newProduceComponent(produceConfig{
+	b.produces = produce.New(produce.Config{
 		DB: b.db, Slots: b.slots, Catalog: b.catalog, Codec: b.codec, Commits: b.commits,
 		Timing: b.timing.produce, Tasks: b.crew,
 	})

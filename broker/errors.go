@@ -3,6 +3,7 @@ package broker
 import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/produce"
 	"waggle/fault"
 )
 
@@ -66,3 +67,11 @@ const (
 // ErrLookupOutdated means that a queue or the database server changed after StartLookup. Start the lookup again.
 // CauseOf reports it as contention.
 var ErrLookupOutdated = commit.ErrLookupOutdated
+
+// The refusals of a single batch.
+var (
+	// ErrOutOfOrder means that a batch does not continue its producer's sequence.
+	ErrOutOfOrder = produce.ErrOutOfOrder
+	// ErrProducerEpoch means that a batch's producer has already written with a higher epoch.
+	ErrProducerEpoch = produce.ErrProducerEpoch
+)

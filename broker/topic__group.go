@@ -32,7 +32,7 @@ func (svc *topicService) AddTopicGroup(ctx context.Context, tenant uuid.UUID, na
 	if cached := svc.catalog.Cached(key); cached != nil {
 		svc.catalog.Evict(cached)
 	}
-	q, err := svc.produces.topicQueue(ctx, key, 0, segment.Format)
+	q, err := svc.produces.TopicQueue(ctx, key, 0, segment.Format)
 	if err != nil {
 		return Topic{}, err
 	}

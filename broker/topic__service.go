@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/process"
+	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -43,7 +44,7 @@ type topicConfig struct {
 	// Commits runs the flushes.
 	Commits *commit.Service
 	// Produces marks queues as topics.
-	Produces *produceService
+	Produces *produce.Service
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *watch
 	// Manager changes queues.
@@ -67,7 +68,7 @@ type topicService struct {
 	codec      *codec.Codec
 	logs       *logread.Reader
 	commits    *commit.Service
-	produces   *produceService
+	produces   *produce.Service
 	watch      *watch
 	manage     *manageService
 	safeFloor  time.Duration

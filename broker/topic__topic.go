@@ -26,7 +26,7 @@ func (svc *topicService) UseTopic(ctx context.Context, tenant uuid.UUID, name st
 				return nil, err
 			}
 		}
-		return svc.produces.topicQueue(ctx, key, partition, segment.Format)
+		return svc.produces.TopicQueue(ctx, key, partition, segment.Format)
 	})
 	if err != nil {
 		return Topic{}, err

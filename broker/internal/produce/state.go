@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"context"
@@ -68,7 +68,7 @@ func (c *produceCall) confirm(ctx context.Context) error {
 }
 
 // readProducers adds everything to the state that was committed before the given time.
-func (svc *produceService) readProducers(ctx context.Context, partition int64, state *producer.State, before time.Time) error {
+func (svc *Service) readProducers(ctx context.Context, partition int64, state *producer.State, before time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.StateLoad)
 	defer cancel()
 	unlock, err := state.LockReading(ctx)
@@ -102,7 +102,7 @@ func (svc *produceService) readProducers(ctx context.Context, partition int64, s
 }
 
 // beginProducers makes a new state start at the first segment within its window, or else at the end of the log.
-func (svc *produceService) beginProducers(ctx context.Context, partition int64, state *producer.State) error {
+func (svc *Service) beginProducers(ctx context.Context, partition int64, state *producer.State) error {
 	if head, _ := state.Head(); head >= 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 // EncodeProduce returns the segments of each batch as Produce would store them, and the history of their row IDs.
 // The transaction that stores them must check the queue's version; after a mismatch, call HandleInvalidation.
 // Its errors are those of Produce.
-func (svc *produceService) EncodeProduce(ctx context.Context, request ProduceRequest) ([][]pg.Append, pg.History, error) {
+func (svc *Service) EncodeProduce(ctx context.Context, request ProduceRequest) ([][]pg.Append, pg.History, error) {
 	call := newProduceCall(svc, request)
 	for range commit.MaxAttempts {
 		err := svc.db.Reloading(ctx, call.resolve)

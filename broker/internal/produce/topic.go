@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"waggle/pg"
 )
 
-// topicQueue returns a marked queue that has the partition and writes at least the given record format.
-func (svc *produceService) topicQueue(ctx context.Context, key catalog.QueueKey, partition int, format int16) (*catalog.Queue, error) {
+// TopicQueue returns a marked queue that has the partition and writes at least the given record format.
+func (svc *Service) TopicQueue(ctx context.Context, key catalog.QueueKey, partition int, format int16) (*catalog.Queue, error) {
 	if partition < 0 || !contract.ValidName(key.Name) {
 		return nil, contract.ErrUnknownTopic
 	}
@@ -47,7 +47,7 @@ func (svc *produceService) topicQueue(ctx context.Context, key catalog.QueueKey,
 }
 
 // markTopic runs in the queue's turn. It caches the marked queue, so that the callers behind it need not write again.
-func (svc *produceService) markTopic(ctx context.Context, q *catalog.Queue, format int16) error {
+func (svc *Service) markTopic(ctx context.Context, q *catalog.Queue, format int16) error {
 	if known := svc.catalog.Newest(q); known.Options.Topic() && known.Format >= format {
 		return nil
 	}

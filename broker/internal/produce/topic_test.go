@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"sync"
@@ -18,7 +18,7 @@ import (
 func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 	t.Parallel()
 	base := fixture.New(t, pgtest.New(t, pgtest.Finalized()).URL)
-	b := &produceService{db: base.DB, catalog: base.Catalog, slots: base.Slots}
+	b := &Service{db: base.DB, catalog: base.Catalog, slots: base.Slots}
 	key := catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "t"}
 	base.CreatePartition(t, key, "0")
 	_, err := b.db.Pool().Exec(t.Context(), `create table public.markings ();
@@ -31,7 +31,7 @@ func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 	var using sync.WaitGroup
 	for range 100 {
 		using.Go(func() {
-			_, err := b.topicQueue(t.Context(), key, 0, segment.WithBinary)
+			_, err := b.TopicQueue(t.Context(), key, 0, segment.WithBinary)
 			assert.NoError(t, err)
 		})
 	}

@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"time"
@@ -6,8 +6,8 @@ import (
 	"waggle/broker/internal/process"
 )
 
-// produceTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
-type produceTiming struct {
+// Timing has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type Timing struct {
 	// Database bounds ordinary database work.
 	Database time.Duration
 	// StateLoad bounds loading the producers of a partition.
@@ -18,9 +18,9 @@ type produceTiming struct {
 	EvictInterval time.Duration
 }
 
-// defaultProduceTiming returns the values for production.
-func defaultProduceTiming() *produceTiming {
-	return &produceTiming{
+// DefaultTiming returns the values for production.
+func DefaultTiming() *Timing {
+	return &Timing{
 		Database:      process.DatabaseTimeout,
 		StateLoad:     time.Minute,
 		CatchUpAfter:  10 * time.Second,

@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"time"
@@ -11,8 +11,8 @@ import (
 	"waggle/pg"
 )
 
-// produceConfig has the dependencies of a Service. All are required unless their comment says otherwise.
-type produceConfig struct {
+// Config has the dependencies of a Service. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// Slots bounds the use of connections.
@@ -23,27 +23,28 @@ type produceConfig struct {
 	Codec *codec.Codec
 	// Commits runs the flushes.
 	Commits *commit.Service
-	// Timing is usually defaultProduceTiming().
-	Timing *produceTiming
+	// Timing is usually DefaultTiming().
+	Timing *Timing
 	// Tasks runs EvictIdle.
 	Tasks *process.Tasks
 }
 
-type produceService struct {
+// Service appends the record batches of Kafka producers. It is safe for concurrent use.
+type Service struct {
 	db      *pg.DB
 	slots   *process.Slots
 	catalog *catalog.Catalog
 	codec   *codec.Codec
 	commits *commit.Service
-	timing  *produceTiming
+	timing  *Timing
 
 	// producers caches the last batches of idempotent producers.
 	producers *producer.Cache
 }
 
-// newProduceComponent returns a service with an empty cache of producers.
-func newProduceComponent(config produceConfig) *produceService {
-	svc := &produceService{
+// New returns a service with an empty cache of producers.
+func New(config Config) *Service {
+	svc := &Service{
 		db:      config.DB,
 		slots:   config.Slots,
 		catalog: config.Catalog,
@@ -58,7 +59,7 @@ func newProduceComponent(config produceConfig) *produceService {
 }
 
 // EvictIdle runs one round of evicting unused producer states.
-func (svc *produceService) EvictIdle(now time.Time) {
+func (svc *Service) EvictIdle(now time.Time) {
 	const statesPerRound = 1024
 	svc.producers.Trim(now, statesPerRound)
 }

@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"context"
@@ -63,7 +63,7 @@ type Produced struct {
 //
 // An error applies to all batches. It is ErrUnknownTopic, or is classified by CauseOf. Nothing has been stored unless
 // the outcome is unknown. ctx bounds the waits before the commit.
-func (svc *produceService) Produce(ctx context.Context, request ProduceRequest) ([]Produced, error) {
+func (svc *Service) Produce(ctx context.Context, request ProduceRequest) ([]Produced, error) {
 	call := newProduceCall(svc, request)
 	room, admitted := svc.commits.Admit(ctx, call.bytes)
 	if !admitted {
@@ -87,7 +87,7 @@ func (svc *produceService) Produce(ctx context.Context, request ProduceRequest) 
 
 // produceCall is one call of Produce. Each attempt decides about the batches again.
 type produceCall struct {
-	svc *produceService
+	svc *Service
 	ProduceRequest
 	// sequences and verdicts have the indexes of Batches.
 	sequences []sequence.Batch
@@ -104,7 +104,7 @@ type produceCall struct {
 	state     *producer.State
 }
 
-func newProduceCall(svc *produceService, request ProduceRequest) *produceCall {
+func newProduceCall(svc *Service, request ProduceRequest) *produceCall {
 	call := &produceCall{svc: svc, ProduceRequest: request, sequences: make([]sequence.Batch, len(request.Batches))}
 	for i, batch := range request.Batches {
 		call.sequences[i] = sequence.Batch{Producer: batch.Producer, Epoch: batch.Epoch, Sequence: batch.Sequence}
@@ -139,7 +139,7 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.svc.timing.Database)
 	defer cancel()
 
-	c.queue, err = c.svc.topicQueue(ctx, catalog.QueueKey{Tenant: c.Tenant, Name: c.Queue}, c.Partition, c.format)
+	c.queue, err = c.svc.TopicQueue(ctx, catalog.QueueKey{Tenant: c.Tenant, Name: c.Queue}, c.Partition, c.format)
 	if err != nil {
 		return err
 	}
