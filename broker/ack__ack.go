@@ -368,7 +368,7 @@ func (svc *ackService) finishSlow(s *ackSet, cursor pg.Cursor, d ackrule.Decisio
 	svc.conflated(s.queue, stateOf(cursor), d)
 	if d.Release {
 		svc.leases.End(cursor.Lease, cursor.ID)
-		svc.watch.released(s.queue, s.partition, cursor.Group, cursor.Generation, d.Committed, d.Signalled)
+		svc.watch.Released(s.queue, s.partition, cursor.Group, cursor.Generation, d.Committed, d.Signalled)
 		// Others may have pops parked that know this lease only as one to wait for.
 		svc.hints.Wake(s.queue.Tenant, s.queue.Name, s.partition.Name)
 	}

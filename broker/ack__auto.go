@@ -41,7 +41,7 @@ func (svc *ackService) ackRead(lease uuid.UUID, held []leasecache.Part) (lost []
 			inDoubt = inDoubt || a.err != nil
 			continue
 		}
-		if svc.watch.released(h.Queue, h.Partition, h.GroupID, h.Generation, h.Last, false) {
+		if svc.watch.Released(h.Queue, h.Partition, h.GroupID, h.Generation, h.Last, false) {
 			svc.hints.Wake(h.Queue.Tenant, h.Queue.Name, h.Partition.Name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
@@ -54,7 +55,7 @@ type ackConfig struct {
 	// Commits runs the flushes.
 	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
-	Dispatcher *watch
+	Dispatcher *dispatch.Dispatcher
 	// Timing is usually defaultAckTiming().
 	Timing *ackTiming
 	// Metrics registers the package's metrics.
@@ -79,7 +80,7 @@ type ackService struct {
 	leases     *leasecache.Cache
 	delivery   *delivery.Engine
 	commits    *commit.Service
-	watch      *watch
+	watch      *dispatch.Dispatcher
 	timing     *ackTiming
 
 	metrics *ackMetrics

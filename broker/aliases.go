@@ -4,6 +4,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 )
@@ -99,3 +100,9 @@ type ProduceBatch = produce.ProduceBatch
 
 // Produced is the result of one batch.
 type Produced = produce.Produced
+
+// AutopilotMode says what becomes of the autopilot's choices.
+type AutopilotMode = dispatch.AutopilotMode
+
+// Piloted has the limits that the autopilot chose for a pop. FillWait is how long the pop could wait for a full batch.
+type Piloted = dispatch.Piloted

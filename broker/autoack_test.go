@@ -158,14 +158,14 @@ func TestALateAutoAckPopWithoutAClaimIsATimeout(t *testing.T) {
 
 	// No claim is made while unwritten responses fill their memory.
 	limit := int64(f.broker.config.AnswerBytes)
-	f.broker.watch.took(limit)
+	f.broker.watch.ReserveResponse(limit)
 	late := req
 	late.Wait, late.Timeout = true, time.Millisecond
 	_, err := f.broker.Pop(t.Context(), late)
 	require.True(t, contract.IsUnavailable(err), "%v", err)
 	require.Equal(t, fault.DatabaseTimeout, CauseOf(err).Reason)
 
-	f.broker.watch.answered(limit)
+	f.broker.watch.ReleaseResponse(limit)
 	require.Equal(t, numbers(1, 2), payloads(f.pop(f.broker, req)))
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/dispatch"
 )
 
 // stopPeriodicPolls makes brokers poll the database only when a pop or a hint asks for it, and waits for polls in
@@ -52,16 +53,16 @@ func (tb *testBundle) holdSlot(acquire func(context.Context, func() error) error
 }
 
 // claim does the first half of a pop whose group has popped from this broker before: it reads no message.
-func (tb *testBundle) claim(b *Broker, req PopRequest) popOutcome {
+func (tb *testBundle) claim(b *Broker, req PopRequest) dispatch.Outcome {
 	tb.t.Helper()
 	req.Group = cmp.Or(req.Group, QueueMode)
 	q, err := b.catalog.Find(tb.t.Context(), catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	require.NoError(tb.t, err)
-	sets := []*readySet{b.watch.findRegistered(q, req.Group)}
+	sets := []*dispatch.ReadySet{b.watch.FindRegistered(q, req.Group)}
 
-	call := newPopCall(popRequest{PopRequest: req}, time.Now(), nil)
-	outcome, err := b.watch.serve(tb.t.Context(), call, sets, time.Now())
+	call := dispatch.NewCall(dispatch.Request{PopRequest: req}, time.Now(), nil)
+	outcome, err := b.watch.Serve(tb.t.Context(), call, sets, time.Now())
 	require.NoError(tb.t, err)
-	require.NotNil(tb.t, outcome.job)
+	require.NotNil(tb.t, outcome.Claim)
 	return outcome
 }

@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
@@ -44,7 +45,7 @@ type Broker struct {
 	delivery     *delivery.Engine
 	commits      *commit.Service
 	produces     *produce.Service
-	watch        *watch
+	watch        *dispatch.Dispatcher
 	acks         *ackService
 	pops         *popService
 	transactions *txnService
@@ -59,7 +60,7 @@ func New(config Config) *Broker { return newWithTiming(config, defaultTimings())
 // Close ends waiting pops, waits for the flushes in flight, and stops. Later requests fail.
 func (b *Broker) Close() {
 	b.db.OnMoved(func() {})
-	b.watch.drain(0)
+	b.watch.Drain(0)
 	b.crew.Cancel()
 	b.commits.Stop()
 	b.crew.Wait()
@@ -79,4 +80,4 @@ func (b *Broker) forget() {
 }
 
 // Drain lets parked pops go, spread over the given time, and makes new ones park for a second at most.
-func (b *Broker) Drain(spread time.Duration) { b.watch.drain(spread) }
+func (b *Broker) Drain(spread time.Duration) { b.watch.Drain(spread) }

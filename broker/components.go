@@ -5,6 +5,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
@@ -18,7 +19,7 @@ type timings struct {
 	process  *process.Timing
 	commit   *commit.Timing
 	produce  *produce.Timing
-	dispatch *dispatchTiming
+	dispatch *dispatch.Timing
 	ack      *ackTiming
 	pop      *popTiming
 	txn      *txnTiming
@@ -32,7 +33,7 @@ func defaultTimings() timings {
 		process:  process.DefaultTiming(),
 		commit:   commit.DefaultTiming(),
 		produce:  produce.DefaultTiming(),
-		dispatch: defaultDispatchTiming(),
+		dispatch: dispatch.DefaultTiming(),
 		ack:      defaultAckTiming(),
 		pop:      defaultPopTiming(),
 		txn:      defaultTxnTiming(),
@@ -95,9 +96,9 @@ func (b *Broker) startDelivery(hasMesh bool) {
 		DB: b.db, Keys: config.Keys, Objects: config.Objects, Tasks: b.crew, Slots: b.slots, Clock: b.clock,
 		Segments: b.tail, Codec: b.codec, FloorRaised: config.FloorRaised, Metrics: b.metrics,
 		CacheBytes: config.OpenMessageBytes, TrimInterval: rounds.DefaultTrimInterval,
-		RoundEnded: func(event *delivery.Event) { b.watch.roundEnded(event) },
+		RoundEnded: func(event *delivery.Event) { b.watch.RoundEnded(event) },
 	})
-	b.watch = newDispatchComponent(dispatchConfig{
+	b.watch = dispatch.New(dispatch.Config{
 		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.crew,
 		Slots: b.slots, Clock: b.clock, Activities: b.activities, Touched: b.touched, Tally: b.tally,
 		Spans: b.spans, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,

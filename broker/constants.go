@@ -3,6 +3,7 @@ package broker
 import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 )
 
 // MaxRetryDelay is the longest time a failed message can be withheld.
@@ -48,4 +49,11 @@ const (
 	Duplicate PushStatus = commit.Duplicate
 	Buffered  PushStatus = commit.Buffered
 	Failed    PushStatus = commit.Failed
+)
+
+// The modes: choices are applied, only counted and logged, or not made.
+const (
+	AutopilotOn     AutopilotMode = dispatch.AutopilotOn
+	AutopilotShadow AutopilotMode = dispatch.AutopilotShadow
+	AutopilotOff    AutopilotMode = dispatch.AutopilotOff
 )

@@ -48,7 +48,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 // PausePops lets no pop have anything, or ends that. Parked pops stay with their clients: an answer at once would only
 // make these ask again at once.
 func (b *Broker) PausePops(on bool) {
-	b.watch.pause(on)
+	b.watch.Pause(on)
 }
 
 // PopsPaused tells whether pops are kept empty.

@@ -107,7 +107,7 @@ func (svc *manageService) deleteQueue(ctx context.Context, tenant uuid.UUID, nam
 	if id == 0 {
 		return false, nil
 	}
-	svc.watch.queueGone(id)
+	svc.watch.QueueDeleted(id)
 	svc.hints.Invalidate(tenant, name, 0)
 	svc.cancelHeldTimers(ctx, pg.QueueName{Tenant: tenant, Name: name}, id)
 	return true, nil

@@ -46,7 +46,7 @@ func (svc *manageService) PurgeQueue(ctx context.Context, tenant uuid.UUID, name
 		err = errors.Join(err, svc.forgetSQSSends(ctx, key, q.ID, nil))
 	}
 	if err == nil {
-		err = svc.watch.dropRemoved(ctx, q.ID)
+		err = svc.watch.DropRemoved(ctx, q.ID)
 	}
 	if err == nil {
 		err = svc.db.ReturnReplays(ctx, q.ID)

@@ -289,5 +289,5 @@ func (svc *manageService) announceReplays(ctx context.Context, key catalog.Queue
 			svc.log.Debug("replays not opened", zap.String("queue", key.Name), zap.String("group", name), zap.Error(err))
 		}
 	}
-	svc.watch.groupLimitsChanged(ctx, key, queue)
+	svc.watch.GroupLimitsChanged(ctx, key, queue)
 }

@@ -8,6 +8,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
@@ -42,7 +43,7 @@ type manageConfig struct {
 	// Commits runs the flushes.
 	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
-	Dispatcher *watch
+	Dispatcher *dispatch.Dispatcher
 	// Pops registers groups and delivers messages.
 	Pops *popService
 	// Transactions commits bundles.
@@ -64,7 +65,7 @@ type manageService struct {
 	codec        *codec.Codec
 	delivery     *delivery.Engine
 	commits      *commit.Service
-	watch        *watch
+	watch        *dispatch.Dispatcher
 	pops         *popService
 	transactions *txnService
 	timing       *manageTiming

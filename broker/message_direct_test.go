@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/dispatch"
 	"waggle/pg/pgtest"
 )
 
@@ -356,12 +357,12 @@ func TestReservationsAreBounded(t *testing.T) {
 	j.awaitLockWaiters(j.connect(), 1)
 	j.wakes.take()
 
-	for i := range maxReserved + 1 {
+	for i := range dispatch.MaxReserved + 1 {
 		j.sendTo(strconv.Itoa(i), "-")
 	}
 	plain := func(wake PushWake) bool { return len(wake.Claimed) == 0 }
 	reserved := slices.DeleteFunc(j.wakes.take(), plain)
 	release()
 	<-answer
-	require.LessOrEqual(t, len(reserved), maxReserved)
+	require.LessOrEqual(t, len(reserved), dispatch.MaxReserved)
 }

@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/grant"
 )
@@ -20,7 +21,7 @@ import (
 // message delivery, both usually share one transaction.
 func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckItem, next contract.PopRequest,
 ) ([]AckResult, *PopAnswer, error) {
-	req := popRequest{PopRequest: next}
+	req := dispatch.Request{PopRequest: next}
 	popping, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -56,13 +57,13 @@ func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckI
 }
 
 // sharesRound reports whether all acks are for the pop's group, and that uses key or message delivery.
-func (svc *popService) sharesRound(items []AckItem, req *popRequest) bool {
+func (svc *popService) sharesRound(items []AckItem, req *dispatch.Request) bool {
 	q := svc.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
-	if q == nil || req.mode() == contract.PerPartition || req.Discovery || req.AutoAck || svc.watch.PopsPaused() {
+	if q == nil || req.Mode() == contract.PerPartition || req.Discovery || req.AutoAck || svc.watch.PopsPaused() {
 		return false
 	}
-	s := svc.watch.findRegistered(q, cmp.Or(req.Group, contract.QueueMode))
-	if !s.serves(req.mode()) {
+	s := svc.watch.FindRegistered(q, cmp.Or(req.Group, contract.QueueMode))
+	if !s.Serves(req.Mode()) {
 		return false
 	}
 
@@ -89,8 +90,8 @@ type earlyPop struct {
 }
 
 // start returns once the pop has submitted its claim, or has none to submit.
-func (p *earlyPop) start(ctx context.Context, svc *popService, req popRequest) {
-	req.parked = make(chan struct{}, 1)
+func (p *earlyPop) start(ctx context.Context, svc *popService, req dispatch.Request) {
+	req.Submitted = make(chan struct{}, 1)
 	p.done = make(chan struct{})
 	go func() {
 		defer close(p.done)
@@ -99,7 +100,7 @@ func (p *earlyPop) start(ctx context.Context, svc *popService, req popRequest) {
 	}()
 
 	select {
-	case <-req.parked:
+	case <-req.Submitted:
 	case <-p.done:
 	case <-time.After(svc.timing.ClaimWait):
 	}

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
@@ -19,7 +20,7 @@ import (
 
 // handedOut is what an answer holds of the broker until its client has taken it.
 type handedOut struct {
-	watch *watch
+	watch *dispatch.Dispatcher
 	bytes int64
 	parts []leasecache.Part
 	// group and claimed are set instead of parts with key or message delivery.
@@ -34,53 +35,53 @@ type handedOut struct {
 // more than once.
 func (a *PopAnswer) Release() {
 	if h := a.handed; h != nil && h.taken.CompareAndSwap(false, true) {
-		h.watch.answered(h.bytes)
+		h.watch.ReleaseResponse(h.bytes)
 	}
 }
 
 // answer turns what was claimed into messages: from memory where it is there, else from the claim's own rows. It
 // returns errOnlySkipped when all of it was filtered or has been removed.
-func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
-	job := outcome.job
+func (svc *popService) answer(ctx context.Context, outcome dispatch.Outcome) (*PopAnswer, error) {
+	job := outcome.Claim
 	if job.Messages() != nil {
 		return svc.answerMessages(ctx, job)
 	}
-	if replay, err := svc.replayInstead(ctx, job, outcome.claims); replay != nil || err != nil {
+	if replay, err := svc.replayInstead(ctx, job, outcome.Results); replay != nil || err != nil {
 		return replay, err
 	}
 	parts, err := svc.claimedParts(ctx, outcome)
 	if err != nil {
 		return nil, err
 	}
-	if err := svc.skipRecords(ctx, job, outcome.claims, parts); err != nil {
+	if err := svc.skipRecords(ctx, job, outcome.Results, parts); err != nil {
 		return nil, err
 	}
-	if err := svc.limitDeliveries(ctx, job, outcome.claims, parts); err != nil {
+	if err := svc.limitDeliveries(ctx, job, outcome.Results, parts); err != nil {
 		return nil, err
 	}
-	req := job.call.Request()
+	req := job.Call.Request()
 	out := &PopAnswer{
-		Group: req.Group, Conflation: job.newestOnly, ConflationConflict: req.conflicts(job.newestOnly), Autopilot: job.piloted,
+		Group: req.Group, Conflation: job.NewestOnly, ConflationConflict: req.Conflicts(job.NewestOnly), Autopilot: job.Piloted,
 	}
-	if job.leased {
+	if job.Leased {
 		out.Lease = job.Lease()
 	}
 	var held, closed []leasecache.Part
 	var refusal *contract.SealedError
 	size := int64(0)
-	for i := range outcome.claims {
-		c := &outcome.claims[i]
+	for i := range outcome.Results {
+		c := &outcome.Results[i]
 		if c.Outcome != pg.Claimed {
 			continue
 		}
 		p := job.Partition(i)
 		if parts[i].unreadable != nil {
 			refusal = parts[i].unreadable
-			closed = append(closed, job.holds(i, c))
+			closed = append(closed, job.Held(i, c))
 			continue
 		}
-		part := PopPart{Queue: job.queue.Name, Partition: p.Name, PartitionID: p.WireID, Attempt: c.Attempt}
-		hold := job.holds(i, c)
+		part := PopPart{Queue: job.Queue.Name, Partition: p.Name, PartitionID: p.WireID, Attempt: c.Attempt}
+		hold := job.Held(i, c)
 		if err := part.fill(&parts[i], c, &hold); err != nil {
 			return nil, err
 		}
@@ -89,7 +90,7 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 			continue
 		}
 		if c.AfterExpiry {
-			svc.tally.Add(job.queue.TallyGroup(req.Group), tally.Counts{Failed: int64(part.Repeated)})
+			svc.tally.Add(job.Queue.TallyGroup(req.Group), tally.Counts{Failed: int64(part.Repeated)})
 		}
 		held = append(held, hold)
 		out.Parts = append(out.Parts, part)
@@ -102,13 +103,13 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 		return nil, err
 	}
 	if len(closed) > 0 { // what can be read does not wait for what cannot
-		svc.watch.giveBack(out.Lease, closed)
+		svc.watch.GiveBack(out.Lease, closed)
 	}
 	if len(out.Parts) == 0 {
 		return nil, nil
 	}
 	switch {
-	case req.AutoAck && job.leased:
+	case req.AutoAck && job.Leased:
 		var inDoubt bool
 		size, inDoubt = out.commit(svc, held)
 		if len(out.Parts) == 0 {
@@ -117,9 +118,9 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 	case !req.AutoAck:
 		svc.leases.Add(out.Lease, req.Consumer, held)
 	}
-	svc.countDelivered(job.queue, job.call.Request(), out.Parts)
+	svc.countDelivered(job.Queue, job.Call.Request(), out.Parts)
 	out.handed = &handedOut{watch: svc.watch, bytes: size, parts: held}
-	svc.watch.took(size)
+	svc.watch.ReserveResponse(size)
 	return out, nil
 }
 
@@ -179,11 +180,11 @@ func giveBackAnswer(answer *PopAnswer) {
 	switch {
 	case h == nil || answer.Lease == uuid.Nil:
 	case answer.Delivery != "":
-		h.watch.releaseLease(h.group, answer.Lease)
+		h.watch.GiveBackMessages(h.group, answer.Lease)
 	case h.replay:
-		h.watch.giveBackReplay(answer.Lease, h.parts[0])
+		h.watch.GiveBackReplay(answer.Lease, h.parts[0])
 	default:
-		h.watch.giveBack(answer.Lease, h.parts) // what it holds means something to the broker that gave it
+		h.watch.GiveBack(answer.Lease, h.parts) // what it holds means something to the broker that gave it
 	}
 }
 
@@ -193,7 +194,7 @@ func giveBackAnswer(answer *PopAnswer) {
 func (a *PopAnswer) commit(svc *popService, held []leasecache.Part) (size int64, inDoubt bool) {
 	lost, inDoubt := svc.acks.ackRead(a.Lease, held)
 	if len(lost) > 0 {
-		svc.watch.giveBack(a.Lease, lost)
+		svc.watch.GiveBack(a.Lease, lost)
 		a.Parts = slices.DeleteFunc(a.Parts, func(part PopPart) bool {
 			return slices.ContainsFunc(lost, func(h leasecache.Part) bool { return h.Partition.WireID == part.PartitionID })
 		})
@@ -206,11 +207,11 @@ func (a *PopAnswer) commit(svc *popService, held []leasecache.Part) (size int64,
 }
 
 // notCommitted returns the error of an autoAck pop that has committed nothing. If that is certain, the pop restarts.
-func (svc *popService) notCommitted(ctx context.Context, outcome popOutcome, inDoubt bool) error {
+func (svc *popService) notCommitted(ctx context.Context, outcome dispatch.Outcome, inDoubt bool) error {
 	if inDoubt {
 		return contract.ErrAckUnconfirmed
 	}
-	if err := svc.keepOnly(ctx, outcome.job, outcome.claims, -1); err != nil {
+	if err := svc.keepOnly(ctx, outcome.Claim, outcome.Results, -1); err != nil {
 		return err
 	}
 	return contract.ErrRetry
@@ -220,9 +221,9 @@ func (svc *popService) notCommitted(ctx context.Context, outcome popOutcome, inD
 var errOverRate = errors.New("the claim exceeded the group's rate limit")
 
 // chargeRate charges a claim to its group's rate limit, if there is one.
-func (svc *popService) chargeRate(ctx context.Context, job *claimJob, answer *PopAnswer) error {
-	group := job.set.GroupID()
-	if job.queue.GroupLimit(group).RatePerSecond == 0 || answer.empty() {
+func (svc *popService) chargeRate(ctx context.Context, job *dispatch.Claim, answer *PopAnswer) error {
+	group := job.Set.GroupID()
+	if job.Queue.GroupLimit(group).RatePerSecond == 0 || answer.empty() {
 		return nil
 	}
 
@@ -234,7 +235,7 @@ func (svc *popService) chargeRate(ctx context.Context, job *claimJob, answer *Po
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	var allowed bool
-	err := svc.slots.ForQueue(ctx, job.queue.Activity, func() (err error) {
+	err := svc.slots.ForQueue(ctx, job.Queue.Activity, func() (err error) {
 		allowed, err = delivery.TakeRate(ctx, svc.db, group, messages)
 		return err
 	})
@@ -247,6 +248,6 @@ func (svc *popService) chargeRate(ctx context.Context, job *claimJob, answer *Po
 		return nil
 	}
 
-	svc.watch.overRate(job.set)
+	svc.watch.OverRate(job.Set)
 	return errOverRate
 }

@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/tail"
 	"waggle/internal/storage/objectread"
 	"waggle/internal/storage/objectref"
@@ -25,12 +26,12 @@ type tieredSegment struct {
 
 // claimedParts reads the segments of each claim, without those that retention has emptied. It cuts a claim off at its
 // first unreadable tiered body, and returns that body's error if no claim is left.
-func (svc *popService) claimedParts(ctx context.Context, outcome popOutcome) ([]claimedPart, error) {
-	job := outcome.job
-	parts := make([]claimedPart, len(outcome.claims))
+func (svc *popService) claimedParts(ctx context.Context, outcome dispatch.Outcome) ([]claimedPart, error) {
+	job := outcome.Claim
+	parts := make([]claimedPart, len(outcome.Results))
 	var tiered []tieredSegment
-	for i := range outcome.claims {
-		c := &outcome.claims[i]
+	for i := range outcome.Results {
+		c := &outcome.Results[i]
 		if c.Outcome != pg.Claimed {
 			continue
 		}
@@ -67,9 +68,9 @@ func (svc *popService) claimedParts(ctx context.Context, outcome popOutcome) ([]
 }
 
 // refusePart marks a leased part that cannot be decrypted. It returns any other error, which fails the pop.
-func (svc *popService) refusePart(job *claimJob, part *claimedPart, err error) error {
-	err = svc.codec.Report(job.queue, err)
-	if !job.leased || !errors.As(err, &part.unreadable) {
+func (svc *popService) refusePart(job *dispatch.Claim, part *claimedPart, err error) error {
+	err = svc.codec.Report(job.Queue, err)
+	if !job.Leased || !errors.As(err, &part.unreadable) {
 		return err
 	}
 	part.segments = nil
@@ -119,8 +120,8 @@ func (svc *popService) segmentsOf(ctx context.Context, p *catalog.Partition, c *
 }
 
 // addTiered downloads the segments and decodes them into their parts.
-func (svc *popService) addTiered(ctx context.Context, outcome popOutcome, parts []claimedPart, tiered []tieredSegment) error {
-	job := outcome.job
+func (svc *popService) addTiered(ctx context.Context, outcome dispatch.Outcome, parts []claimedPart, tiered []tieredSegment) error {
+	job := outcome.Claim
 	svc.downloadClaimed(ctx, job, tiered)
 
 	var stops []tieredSegment
@@ -141,15 +142,15 @@ func (svc *popService) addTiered(ctx context.Context, outcome popOutcome, parts 
 		}
 	}
 
-	if err := svc.stopClaims(ctx, job, outcome.claims, stops); err != nil {
+	if err := svc.stopClaims(ctx, job, outcome.Results, stops); err != nil {
 		return err
 	}
 	return ctx.Err() // autoAck must not commit for a client that left during the download
 }
 
 // downloadClaimed gives each segment its body or a failure.
-func (svc *popService) downloadClaimed(ctx context.Context, job *claimJob, tiered []tieredSegment) {
-	leavesDownloads := job.leased && svc.objects != nil && job.set.StoreIsFailing()
+func (svc *popService) downloadClaimed(ctx context.Context, job *dispatch.Claim, tiered []tieredSegment) {
+	leavesDownloads := job.Leased && svc.objects != nil && job.Set.StoreIsFailing()
 	bodies := make([]*[]byte, len(tiered))
 	for i, s := range tiered {
 		bodies[i] = &s.stored.Body
@@ -165,11 +166,11 @@ func (svc *popService) downloadClaimed(ctx context.Context, job *claimJob, tiere
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timeout := svc.timing.Database
-	if job.leased {
+	if job.Leased {
 		timeout = readTimeout(job.LeaseTime(), svc.timing.LeasedRead)
 	}
 	timer := time.AfterFunc(timeout, func() {
-		job.set.MarkStoreFailing()
+		job.Set.MarkStoreFailing()
 		cancel()
 	})
 	defer timer.Stop()

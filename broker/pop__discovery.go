@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
 
 // discover opens the sets of all queues of the namespace and task. There may be none: then the call waits for one.
-func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet, error) {
+func (svc *popService) discover(ctx context.Context, call *dispatch.Call) ([]*dispatch.ReadySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	req := call.Request()
@@ -28,8 +29,8 @@ func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet
 	}
 	call.Discovered(pg.Fingerprint(rows))
 	patience := time.Now().Add(svc.timing.DiscoveryRegister)
-	var sets []*readySet
-	var slow func() (*readySet, error)
+	var sets []*dispatch.ReadySet
+	var slow func() (*dispatch.ReadySet, error)
 	access := grant.From(ctx)
 	for _, row := range rows {
 		if !access.Allows(grant.ToConsume(row.Name, req.Group)) {
@@ -39,8 +40,8 @@ func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet
 		if q.CreatedAt.After(call.Arrived()) {
 			svc.startBefore(&req)
 		}
-		if req.registerBy = time.Now().Add(svc.timing.DiscoveryRegister / 20); patience.After(req.registerBy) {
-			req.registerBy = patience
+		if req.RegisterBy = time.Now().Add(svc.timing.DiscoveryRegister / 20); patience.After(req.RegisterBy) {
+			req.RegisterBy = patience
 		}
 		registrations := q.Activity.Registrations()
 		set, err := svc.openGroup(ctx, q, req)
@@ -48,8 +49,8 @@ func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet
 		case errors.Is(err, contract.ErrGone):
 		case errors.Is(err, contract.ErrRegistering): // the queue is large, or locked
 			call.LeaveOut(q, registrations)
-			req.registerBy = time.Time{}
-			slow = func() (*readySet, error) { return svc.openGroup(ctx, q, req) }
+			req.RegisterBy = time.Time{}
+			slow = func() (*dispatch.ReadySet, error) { return svc.openGroup(ctx, q, req) }
 		case err != nil:
 			return nil, err
 		default:
@@ -58,7 +59,7 @@ func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet
 	}
 	if len(sets) == 0 && slow != nil { // there is nothing else to wait for
 		set, err := slow()
-		return []*readySet{set}, err
+		return []*dispatch.ReadySet{set}, err
 	}
 	return sets, nil
 }

@@ -6,10 +6,11 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 )
 
 // answerMessages turns a claim with key or message delivery into a response. It is nil if the partitions are gone.
-func (svc *popService) answerMessages(ctx context.Context, job *claimJob) (*PopAnswer, error) {
+func (svc *popService) answerMessages(ctx context.Context, job *dispatch.Claim) (*PopAnswer, error) {
 	claimed := job.Messages()
 	var ids []int64
 	var runs [][]delivery.Delivered
@@ -28,14 +29,14 @@ func (svc *popService) answerMessages(ctx context.Context, job *claimJob) (*PopA
 		return nil, contract.ReadFailure(err)
 	}
 
-	out := &PopAnswer{Group: job.call.Request().Group, Delivery: job.set.Mode()}
-	if job.leased {
+	out := &PopAnswer{Group: job.Call.Request().Group, Delivery: job.Set.Mode()}
+	if job.Leased {
 		out.Lease = job.Lease()
 	}
 	var size int64
 	for i, run := range runs {
 		if p := partitions[ids[i]]; p != nil {
-			out.Parts = append(out.Parts, messagePart(job.queue, p, run))
+			out.Parts = append(out.Parts, messagePart(job.Queue, p, run))
 			size += out.Parts[len(out.Parts)-1].size()
 		}
 	}
@@ -43,9 +44,9 @@ func (svc *popService) answerMessages(ctx context.Context, job *claimJob) (*PopA
 		return nil, nil
 	}
 
-	svc.countDelivered(job.queue, job.call.Request(), out.Parts)
-	out.handed = &handedOut{watch: svc.watch, bytes: size, group: job.set.groupRef(), claimed: claimed}
-	svc.watch.took(size)
+	svc.countDelivered(job.Queue, job.Call.Request(), out.Parts)
+	out.handed = &handedOut{watch: svc.watch, bytes: size, group: job.Set.GroupRef(), claimed: claimed}
+	svc.watch.ReserveResponse(size)
 	return out, nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/process"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
@@ -43,7 +44,7 @@ func (m *popMetrics) popped(answer *PopAnswer, err error) {
 }
 
 // countDelivered counts the messages of a response, their age by the database's clock, the redeliveries, and the jobs that need no ack.
-func (svc *popService) countDelivered(q *catalog.Queue, req *popRequest, parts []PopPart) {
+func (svc *popService) countDelivered(q *catalog.Queue, req *dispatch.Request, parts []PopPart) {
 	q.Activity.CountPop()
 	now := svc.clock.Micros()
 
@@ -51,7 +52,7 @@ func (svc *popService) countDelivered(q *catalog.Queue, req *popRequest, parts [
 	for i := range parts {
 		lagMillis := max((now-parts[i].Messages[0].CreatedAt.UnixMicro())/1000, 0)
 		q.Activity.CountDelivered(len(parts[i].Messages), lagMillis)
-		counts.Retried += parts[i].redeliveries(req.sqs)
+		counts.Retried += parts[i].redeliveries(req.Receive)
 		if req.AutoAck {
 			counts.Completed += int64(len(parts[i].Messages))
 		}
@@ -64,7 +65,7 @@ func (svc *popService) countDelivered(q *catalog.Queue, req *popRequest, parts [
 }
 
 // redeliveries leaves out the messages that an SQS receive, if there is one, moves to its dead-letter queue.
-func (p *PopPart) redeliveries(receive *receiveTerms) (count int64) {
+func (p *PopPart) redeliveries(receive *dispatch.ReceiveTerms) (count int64) {
 	if p.Attempts == nil && p.Attempt > 1 {
 		return int64(p.Repeated)
 	}
@@ -79,12 +80,12 @@ func (p *PopPart) redeliveries(receive *receiveTerms) (count int64) {
 }
 
 // linkPushes links a traced pop to the traced pushes of its messages.
-func linkPushes(tracing *process.Spans, pop trace.Span, outcome popOutcome, answer *PopAnswer) {
+func linkPushes(tracing *process.Spans, pop trace.Span, outcome dispatch.Outcome, answer *PopAnswer) {
 	if pop == nil {
 		return
 	}
 
-	q := outcome.job.queue
+	q := outcome.Claim.Queue
 	for i := range answer.Parts {
 		part := &answer.Parts[i]
 		tracing.LinkPushes(pop, q.LogName(part.Partition), func(push contract.TracedPush) bool {
@@ -92,9 +93,9 @@ func linkPushes(tracing *process.Spans, pop trace.Span, outcome popOutcome, answ
 			return at < len(part.Offsets) && part.Offsets[at] <= push.Last
 		})
 	}
-	for i := range outcome.claims {
-		given := &outcome.claims[i]
-		tracing.LinkPushes(pop, q.LogName(outcome.job.Partition(i).Name), func(push contract.TracedPush) bool {
+	for i := range outcome.Results {
+		given := &outcome.Results[i]
+		tracing.LinkPushes(pop, q.LogName(outcome.Claim.Partition(i).Name), func(push contract.TracedPush) bool {
 			return given.Outcome == pg.Claimed && push.First <= given.Last && push.Last >= given.First
 		})
 	}

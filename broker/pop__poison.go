@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/pg"
 )
 
@@ -20,8 +21,8 @@ var errOnlyPoison = errors.New("all claimed messages were dead-lettered")
 
 // limitDeliveries edits the claims in place. An isolated message is the only one in its response, across all partitions: otherwise
 // one crash would count against several messages.
-func (svc *popService) limitDeliveries(ctx context.Context, j *claimJob, claims []pg.Claiming, parts []claimedPart) error {
-	if j.queue.Options.DeliveryLimit == 0 || j.call.Request().AutoAck {
+func (svc *popService) limitDeliveries(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart) error {
+	if j.Queue.Options.DeliveryLimit == 0 || j.Call.Request().AutoAck {
 		return nil
 	}
 	alone, left := -1, 0
@@ -29,9 +30,9 @@ func (svc *popService) limitDeliveries(ctx context.Context, j *claimJob, claims 
 		c := &claims[i]
 		// An expiry is reported once, so it must be recorded even if this response will not include the partition.
 		if c.Outcome == pg.Claimed && c.First <= c.Repeated && (alone < 0 || c.AfterExpiry) {
-			v, err := svc.acks.reviewRedelivery(ctx, j.Lease(), j.holds(i, c), c, parts[i].segments)
+			v, err := svc.acks.reviewRedelivery(ctx, j.Lease(), j.Held(i, c), c, parts[i].segments)
 			if err != nil {
-				return svc.reviewFailed(j.queue, err)
+				return svc.reviewFailed(j.Queue, err)
 			}
 			if v == deliverAlone && alone < 0 {
 				alone = i
@@ -47,7 +48,7 @@ func (svc *popService) limitDeliveries(ctx context.Context, j *claimJob, claims 
 	if alone < 0 {
 		return nil
 	}
-	svc.watch.Count(j.queue.Activity, delivery.Counts{Isolated: 1})
+	svc.watch.Count(j.Queue.Activity, delivery.Counts{Isolated: 1})
 	return svc.keepOnly(ctx, j, claims, alone)
 }
 
@@ -66,7 +67,7 @@ func (svc *popService) reviewFailed(q *catalog.Queue, err error) error {
 }
 
 // keepOnly returns every claim except one.
-func (svc *popService) keepOnly(ctx context.Context, j *claimJob, claims []pg.Claiming, keep int) error {
+func (svc *popService) keepOnly(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, keep int) error {
 	var others []pg.Claiming
 	for i, c := range claims {
 		if i != keep && c.Outcome == pg.Claimed {
@@ -78,13 +79,13 @@ func (svc *popService) keepOnly(ctx context.Context, j *claimJob, claims []pg.Cl
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
-	if err := svc.slots.ForQueue(ctx, j.queue.Activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
+	if err := svc.slots.ForQueue(ctx, j.Queue.Activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
 		return contract.MarkUnreachable(err)
 	}
 	for i := range claims {
 		if c := &claims[i]; i != keep && c.Outcome == pg.Claimed {
 			c.Outcome = pg.Beyond
-			svc.watch.returned(j.Lease(), j.holds(i, c))
+			svc.watch.Returned(j.Lease(), j.Held(i, c))
 		}
 	}
 	return nil

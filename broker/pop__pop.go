@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/internal/domain/tally"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
@@ -23,24 +24,24 @@ const (
 // given without a look at the database that began after the call. If ctx ends during an AutoAck claim, Pop waits for
 // that claim and returns its messages.
 func (svc *popService) Pop(ctx context.Context, req contract.PopRequest) (*PopAnswer, error) {
-	return svc.pop(ctx, popRequest{PopRequest: req})
+	return svc.pop(ctx, dispatch.Request{PopRequest: req})
 }
 
 // Receive is Pop on the terms of an SQS receive. It also returns the claim, which has each message's delivery history. Both are nil if there are no messages.
-func (svc *popService) Receive(ctx context.Context, req contract.PopRequest, terms receiveTerms) (*PopAnswer, *delivery.Claimed, error) {
-	answer, err := svc.pop(ctx, popRequest{PopRequest: req, sqs: &terms})
+func (svc *popService) Receive(ctx context.Context, req contract.PopRequest, terms dispatch.ReceiveTerms) (*PopAnswer, *delivery.Claimed, error) {
+	answer, err := svc.pop(ctx, dispatch.Request{PopRequest: req, Receive: &terms})
 	if err != nil || answer.empty() {
 		return nil, nil, err
 	}
 	return answer, answer.handed.claimed, nil
 }
 
-func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnswer, err error) {
+func (svc *popService) pop(ctx context.Context, req dispatch.Request) (answer *PopAnswer, err error) {
 	arrived := time.Now()
 	if req.Group == "" {
 		req.Group = contract.QueueMode
 	}
-	req.Batch = min(max(req.Batch, 1), maxPopRecords)
+	req.Batch = min(max(req.Batch, 1), dispatch.MaxBatch)
 	if err := svc.checkDelivery(ctx, &req); err != nil {
 		svc.metrics.popped(nil, err)
 		return nil, err
@@ -51,11 +52,11 @@ func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnsw
 		patience = deadline.Add(svc.timing.Grace)
 	}
 	svc.metrics.popArrived(req.Pinned)
-	defer func() { svc.watch.expectNoMore(&req, answer.empty()) }()
+	defer func() { svc.watch.EndExpecting(&req, answer.empty()) }()
 	var unreadable error
 	var away time.Time // since when the database is
 	for beginnings := 0; beginnings < maxBeginnings; beginnings++ {
-		if !svc.watch.sitOut(ctx, req.Wait, deadline) {
+		if !svc.watch.AwaitResume(ctx, req.Wait, deadline) {
 			svc.metrics.popped(nil, ctx.Err())
 			return svc.paused(req), ctx.Err()
 		}
@@ -70,8 +71,8 @@ func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnsw
 			continue
 		case unreadable != nil && err == nil && answer.empty(): // another pop is trying the partition
 			answer, err = nil, unreadable
-		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate),
-			errors.Is(err, errReplayDue), errors.Is(err, errOnlySkipped) && svc.keepsSkipping(&req, arrived):
+		case errors.Is(err, dispatch.ErrQueueAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate),
+			errors.Is(err, dispatch.ErrReplayDue), errors.Is(err, errOnlySkipped) && svc.keepsSkipping(&req, arrived):
 			beginnings--
 			continue
 		case errors.Is(err, contract.ErrQueueChanged): // not a failure: the caller asks again
@@ -87,7 +88,7 @@ func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnsw
 			beginnings-- // it has waited for a second
 			continue
 		case errors.Is(err, contract.ErrRegistering) && req.Wait:
-			if time.Until(deadline) > svc.timing.Database && !svc.watch.isDraining() {
+			if time.Until(deadline) > svc.timing.Database && !svc.watch.Draining() {
 				beginnings--
 				continue
 			}
@@ -112,7 +113,7 @@ func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnsw
 }
 
 // waitsForDatabase reports whether a failed pop may try again while the database is unavailable.
-func (svc *popService) waitsForDatabase(req *popRequest, err error) bool {
+func (svc *popService) waitsForDatabase(req *dispatch.Request, err error) bool {
 	if req.Wait {
 		return !svc.db.SilentTooLong()
 	}
@@ -135,18 +136,18 @@ func (svc *popService) rideOut(ctx context.Context, err error, since *time.Time,
 }
 
 // popOnce may change where the request starts, for the case that the call begins anew.
-func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, deadline time.Time) (*PopAnswer, error) {
-	call := newPopCall(*req, arrived, svc.spans.Of(ctx))
-	var sets []*readySet
+func (svc *popService) popOnce(ctx context.Context, req *dispatch.Request, arrived, deadline time.Time) (*PopAnswer, error) {
+	call := dispatch.NewCall(*req, arrived, svc.spans.Of(ctx))
+	var sets []*dispatch.ReadySet
 	var err error
 	switch {
 	case !contract.ValidName(req.Queue), !contract.ValidName(req.Partition), !contract.ValidName(req.Group):
 		err = contract.ErrName
-	case req.sqs != nil:
+	case req.Receive != nil:
 		sets, err = svc.openWithin(ctx, req)
 	case req.Discovery:
 		if sets, err = svc.discover(ctx, call); err == nil {
-			svc.watch.expect(req, call)
+			svc.watch.Expect(req, call)
 		}
 	case req.Pinned:
 		sets, err = svc.pin(ctx, call, req, deadline)
@@ -166,20 +167,20 @@ func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, de
 	if replay, err := svc.popReplay(ctx, call, sets); replay != nil || err != nil {
 		return replay, err
 	}
-	outcome, err := svc.watch.serve(ctx, call, sets, deadline)
+	outcome, err := svc.watch.Serve(ctx, call, sets, deadline)
 	if errors.Is(err, contract.ErrGone) || call.Displaced() {
-		svc.watch.expect(req, call, sets...) // another queue may have taken the place of the one it waited for
+		svc.watch.Expect(req, call, sets...) // another queue may have taken the place of the one it waited for
 	}
 	switch {
 	case err != nil:
 		return nil, err
-	case outcome.job == nil && call.HasLeftOut() && !req.Wait && !svc.watch.PopsPaused():
+	case outcome.Claim == nil && call.HasLeftOut() && !req.Wait && !svc.watch.PopsPaused():
 		return nil, contract.ErrRegistering // there may be something in the queues that are left out
-	case outcome.job == nil:
+	case outcome.Claim == nil:
 		return svc.nothing(*req, sets), nil
 	}
 
-	if !outcome.job.leased { // the messages are consumed, so a cancellation must not stop their read
+	if !outcome.Claim.Leased { // the messages are consumed, so a cancellation must not stop their read
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), svc.timing.ConsumedRead)
 		defer cancel()
@@ -188,13 +189,13 @@ func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, de
 }
 
 // deliverClaim returns the messages of a committed claim. If that fails, it gives the lease back.
-func (svc *popService) deliverClaim(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
-	answer, err := svc.answer(pg.InHistory(ctx, outcome.job.queue.History), outcome)
-	if (contract.IsUnavailable(err) || pg.HistoryEnded(err)) && !outcome.job.leased {
+func (svc *popService) deliverClaim(ctx context.Context, outcome dispatch.Outcome) (*PopAnswer, error) {
+	answer, err := svc.answer(pg.InHistory(ctx, outcome.Claim.Queue.History), outcome)
+	if (contract.IsUnavailable(err) || pg.HistoryEnded(err)) && !outcome.Claim.Leased {
 		return nil, contract.ErrResponseLost // the messages are consumed, so the call must not look as if nothing had happened
 	}
 	if err != nil {
-		svc.watch.giveBackClaims(outcome.job, outcome.claims)
+		svc.watch.GiveBackClaim(outcome.Claim, outcome.Results)
 		return nil, err
 	}
 	if answer == nil {
@@ -205,11 +206,11 @@ func (svc *popService) deliverClaim(ctx context.Context, outcome popOutcome) (*P
 }
 
 // openQueue finds or makes the queue and registers the group at its first pop.
-func (svc *popService) openQueue(ctx context.Context, req popRequest) ([]*readySet, error) {
+func (svc *popService) openQueue(ctx context.Context, req dispatch.Request) ([]*dispatch.ReadySet, error) {
 	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
 	if q := svc.catalog.Cached(key); q != nil {
-		if s := svc.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
-			return []*readySet{s}, nil
+		if s := svc.watch.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
+			return []*dispatch.ReadySet{s}, nil
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
@@ -226,11 +227,11 @@ func (svc *popService) openQueue(ctx context.Context, req popRequest) ([]*readyS
 	if err != nil {
 		return nil, err
 	}
-	return []*readySet{set}, nil
+	return []*dispatch.ReadySet{set}, nil
 }
 
-func (svc *popService) openGroup(ctx context.Context, q *catalog.Queue, req popRequest) (*readySet, error) {
-	if s := svc.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
+func (svc *popService) openGroup(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
+	if s := svc.watch.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
 		return s, nil
 	}
 	ctx, settle := svc.db.SettleAfter(ctx)
@@ -242,7 +243,7 @@ func (svc *popService) openGroup(ctx context.Context, q *catalog.Queue, req popR
 		err = svc.limits.Admit(ctx, q.Tenant, pg.TenantCounts{Groups: 1})
 	}
 	if err == nil && !group.Registered {
-		if svc.watch.expected(q, req.Group, "") {
+		if svc.watch.Expected(q, req.Group, "") {
 			svc.startBefore(&req)
 		}
 		group, err = svc.register(ctx, q, req)
@@ -257,12 +258,12 @@ func (svc *popService) openGroup(ctx context.Context, q *catalog.Queue, req popR
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
-	return svc.watch.open(q, req.Group, group)
+	return svc.watch.Open(q, req.Group, group)
 }
 
 // pin finds the queue and the partition of a pinned pop, which makes neither; with Wait it waits for the queue. No
 // sets mean that there was none.
-func (svc *popService) pin(ctx context.Context, call *popCall, req *popRequest, deadline time.Time) ([]*readySet, error) {
+func (svc *popService) pin(ctx context.Context, call *dispatch.Call, req *dispatch.Request, deadline time.Time) ([]*dispatch.ReadySet, error) {
 	setup, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 
@@ -273,11 +274,11 @@ func (svc *popService) pin(ctx context.Context, call *popCall, req *popRequest, 
 	}
 	if q == nil {
 		svc.startBefore(req)
-		svc.watch.expect(req, call)
-		if !req.Wait || !svc.watch.awaitQueue(ctx, key, deadline) {
+		svc.watch.Expect(req, call)
+		if !req.Wait || !svc.watch.AwaitQueue(ctx, key, deadline) {
 			return nil, ctx.Err()
 		}
-		return nil, errAppeared
+		return nil, dispatch.ErrQueueAppeared
 	}
 	set, err := svc.pinnedSet(setup, q, *req)
 	if err != nil {
@@ -289,16 +290,16 @@ func (svc *popService) pin(ctx context.Context, call *popCall, req *popRequest, 
 	}
 	if p := found[catalog.PartitionKey{QueueID: q.ID, Name: req.Partition}]; p != nil {
 		// Whatever is remembered, the claim itself is the look at the database.
-		svc.watch.suspectOne(set, p)
+		svc.watch.Probe(set, p)
 	} else {
 		svc.startBefore(req)
 	}
 	call.StartAt(svc.start(&req.PopRequest, true))
-	return []*readySet{set}, nil
+	return []*dispatch.ReadySet{set}, nil
 }
 
 // startBefore is for a pop that came before the queue or partition was there: all that will be in it is new to the group.
-func (svc *popService) startBefore(req *popRequest) {
+func (svc *popService) startBefore(req *dispatch.Request) {
 	if svc.start(&req.PopRequest, req.Pinned).Mode == pg.StartNew {
 		req.SubscriptionMode, req.SubscriptionFrom = "all", ""
 	}
@@ -306,17 +307,17 @@ func (svc *popService) startBefore(req *popRequest) {
 
 // pinnedSet is the set of a group that pops a single partition, which registers the group only with conflation,
 // or with key or message delivery.
-func (svc *popService) pinnedSet(ctx context.Context, q *catalog.Queue, req popRequest) (*readySet, error) {
-	if req.conflates() || req.mode() != contract.PerPartition {
+func (svc *popService) pinnedSet(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
+	if req.Conflates() || req.Mode() != contract.PerPartition {
 		return svc.openGroup(ctx, q, req)
 	}
-	if set := svc.watch.find(q, req.Group); set.serves(contract.PerPartition) {
+	if set := svc.watch.Find(q, req.Group); set.Serves(contract.PerPartition) {
 		return set, nil
 	}
 	return svc.openPinned(ctx, q, req)
 }
 
-func (svc *popService) openPinned(ctx context.Context, q *catalog.Queue, req popRequest) (*readySet, error) {
+func (svc *popService) openPinned(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
 	name := req.Group
 	group, found, err := svc.db.FindGroup(ctx, q.ID, name)
 	if err == nil && !found {
@@ -337,23 +338,23 @@ func (svc *popService) openPinned(ctx context.Context, q *catalog.Queue, req pop
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
-	set, err := svc.watch.open(q, name, group)
+	set, err := svc.watch.Open(q, name, group)
 	if err != nil {
 		return nil, err
 	}
 	// The claim to come is the first read; looks must find what comes after it.
-	if err := svc.watch.begin(ctx); err != nil {
+	if err := svc.watch.StartPolling(ctx); err != nil {
 		return nil, contract.ReadFailure(err)
 	}
 	return set, nil
 }
 
 // openWithin is openQueue for a receive.
-func (svc *popService) openWithin(ctx context.Context, req *popRequest) ([]*readySet, error) {
+func (svc *popService) openWithin(ctx context.Context, req *dispatch.Request) ([]*dispatch.ReadySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 
-	q := req.sqs.Queue
+	q := req.Receive.Queue
 	err := svc.catalog.CheckCurrent(ctx, q)
 	if errors.Is(err, contract.ErrQueueChanged) {
 		return nil, err
@@ -366,5 +367,5 @@ func (svc *popService) openWithin(ctx context.Context, req *popRequest) ([]*read
 	if err != nil {
 		return nil, err
 	}
-	return []*readySet{set}, nil
+	return []*dispatch.ReadySet{set}, nil
 }

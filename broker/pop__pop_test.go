@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/fault"
 )
 
@@ -53,24 +54,24 @@ func TestAReadUsesAtMostAQuarterOfTheLease(t *testing.T) {
 
 func TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome(t *testing.T) {
 	const inDoubt = true
-	err := new(popService).notCommitted(t.Context(), popOutcome{}, inDoubt)
+	err := new(popService).notCommitted(t.Context(), dispatch.Outcome{}, inDoubt)
 	require.Equal(t, fault.OutcomeUnknown, contract.CauseOf(err).Reason)
 }
 
 func TestOnlyAWaitingPopSkipsBeyondTheScanTime(t *testing.T) {
 	t.Parallel()
-	svc := &popService{watch: &watch{}, timing: defaultPopTiming()}
-	waiting := func(timeout time.Duration) *popRequest {
-		return &popRequest{PopRequest: contract.PopRequest{Wait: true, Timeout: timeout}}
+	svc := &popService{watch: &dispatch.Dispatcher{}, timing: defaultPopTiming()}
+	waiting := func(timeout time.Duration) *dispatch.Request {
+		return &dispatch.Request{PopRequest: contract.PopRequest{Wait: true, Timeout: timeout}}
 	}
 
 	long := time.Now().Add(-2 * svc.timing.Scan)
-	require.True(t, svc.keepsSkipping(&popRequest{}, time.Now().Add(time.Hour)))
-	require.False(t, svc.keepsSkipping(&popRequest{}, long))
+	require.True(t, svc.keepsSkipping(&dispatch.Request{}, time.Now().Add(time.Hour)))
+	require.False(t, svc.keepsSkipping(&dispatch.Request{}, long))
 	require.False(t, svc.keepsSkipping(waiting(svc.timing.Scan), long))
 	require.True(t, svc.keepsSkipping(waiting(time.Hour), long))
 }
 
 func TestAnUntracedPopAllocatesNothingForSpans(t *testing.T) {
-	require.Zero(t, testing.AllocsPerRun(1000, func() { linkPushes(nil, nil, popOutcome{}, nil) }))
+	require.Zero(t, testing.AllocsPerRun(1000, func() { linkPushes(nil, nil, dispatch.Outcome{}, nil) }))
 }

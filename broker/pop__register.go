@@ -8,15 +8,16 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
 // register stores where the group starts, and its policy. It goes on when its caller has left, who finds the group there when he comes
 // again; all who come meanwhile wait for the same.
-func (svc *popService) register(ctx context.Context, q *catalog.Queue, req popRequest) (pg.Group, error) {
-	start, conflates := svc.start(&req.PopRequest, req.Pinned), req.conflates()
-	key := fmt.Sprint(q.History, q.ID, conflates, req.mode(), ":", req.Group)
+func (svc *popService) register(ctx context.Context, q *catalog.Queue, req dispatch.Request) (pg.Group, error) {
+	start, conflates := svc.start(&req.PopRequest, req.Pinned), req.Conflates()
+	key := fmt.Sprint(q.History, q.ID, conflates, req.Mode(), ":", req.Group)
 	done := svc.registering.DoChan(key, func() (any, error) {
 		ctx, cancel := context.WithTimeout(pg.InHistory(svc.crew.Context(), q.History), svc.timing.Register)
 		defer cancel()
@@ -27,8 +28,8 @@ func (svc *popService) register(ctx context.Context, q *catalog.Queue, req popRe
 				start = pg.Start{Mode: pg.StartFrom, At: at}
 			}
 			switch {
-			case req.mode() != contract.PerPartition:
-				group, err = svc.chooseMode(ctx, q, req.Group, req.mode(), start)
+			case req.Mode() != contract.PerPartition:
+				group, err = svc.chooseMode(ctx, q, req.Group, req.Mode(), start)
 			case conflates:
 				group, err = svc.db.RegisterConflating(ctx, q.ID, req.Group, start)
 			default:
@@ -39,8 +40,8 @@ func (svc *popService) register(ctx context.Context, q *catalog.Queue, req popRe
 		return group, err
 	})
 	var late <-chan time.Time
-	if !req.registerBy.IsZero() {
-		timer := time.NewTimer(time.Until(req.registerBy))
+	if !req.RegisterBy.IsZero() {
+		timer := time.NewTimer(time.Until(req.RegisterBy))
 		defer timer.Stop()
 		late = timer.C
 	}
@@ -58,13 +59,13 @@ func (svc *popService) register(ctx context.Context, q *catalog.Queue, req popRe
 }
 
 // checkDelivery refuses a mode that cannot be served.
-func (svc *popService) checkDelivery(ctx context.Context, req *popRequest) error {
+func (svc *popService) checkDelivery(ctx context.Context, req *dispatch.Request) error {
 	switch {
-	case req.mode() == contract.PerPartition:
+	case req.Mode() == contract.PerPartition:
 		return nil
-	case !contract.ValidDelivery(req.mode()):
+	case !contract.ValidDelivery(req.Mode()):
 		return contract.ErrInvalidDelivery
-	case req.conflates():
+	case req.Conflates():
 		return contract.InvalidSetting("conflation", "needs partition delivery")
 	case svc.db.HasStep(migration.OpenMessages):
 		return nil
@@ -76,10 +77,10 @@ func (svc *popService) checkDelivery(ctx context.Context, req *popRequest) error
 }
 
 // matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.
-func (svc *popService) matchMode(ctx context.Context, q *catalog.Queue, req popRequest, group pg.Group) (pg.Group, error) {
+func (svc *popService) matchMode(ctx context.Context, q *catalog.Queue, req dispatch.Request, group pg.Group) (pg.Group, error) {
 	if group.Settings.Delivery == pg.DeliveryUnset {
 		err := svc.slots.ForQueue(ctx, q.Activity, func() (err error) {
-			group, err = svc.chooseMode(ctx, q, req.Group, req.mode(), svc.start(&req.PopRequest, req.Pinned))
+			group, err = svc.chooseMode(ctx, q, req.Group, req.Mode(), svc.start(&req.PopRequest, req.Pinned))
 			return err
 		})
 		if err != nil {
@@ -87,8 +88,8 @@ func (svc *popService) matchMode(ctx context.Context, q *catalog.Queue, req popR
 		}
 	}
 
-	if stored := contract.Delivery(group.Settings.Delivery); stored != req.mode() {
-		return group, &contract.DeliveryMismatchError{Queue: q.Name, Group: req.Group, Stored: stored, Requested: req.mode()}
+	if stored := contract.Delivery(group.Settings.Delivery); stored != req.Mode() {
+		return group, &contract.DeliveryMismatchError{Queue: q.Name, Group: req.Group, Stored: stored, Requested: req.Mode()}
 	}
 	return group, nil
 }

@@ -14,6 +14,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -24,14 +25,14 @@ import (
 // for a replay before it claims. It looks again after a claim, because a busy partition may never be seen free.
 
 // popReplay returns a replay of one of the sets, or nil.
-func (svc *popService) popReplay(ctx context.Context, call *popCall, sets []*readySet) (*PopAnswer, error) {
-	for _, attempt := range svc.watch.replayClaims(call, sets) {
+func (svc *popService) popReplay(ctx context.Context, call *dispatch.Call, sets []*dispatch.ReadySet) (*PopAnswer, error) {
+	for _, attempt := range svc.watch.ReplayClaims(call, sets) {
 		if call.Request().Pinned {
-			p := svc.catalog.CachedPartition(catalog.PartitionKey{QueueID: attempt.queue.ID, Name: call.Request().Partition})
+			p := svc.catalog.CachedPartition(catalog.PartitionKey{QueueID: attempt.Queue.ID, Name: call.Request().Partition})
 			if p == nil {
 				continue
 			}
-			attempt.partitions = []int64{p.ID}
+			attempt.Partitions = []int64{p.ID}
 		}
 
 		if answer, err := svc.leaseReplay(ctx, &attempt); answer != nil || err != nil {
@@ -42,15 +43,15 @@ func (svc *popService) popReplay(ctx context.Context, call *popCall, sets []*rea
 }
 
 // replayInstead returns a replay that is due in one of the claimed partitions, or nil. It then gives up the claims.
-func (svc *popService) replayInstead(ctx context.Context, j *claimJob, claims []pg.Claiming) (*PopAnswer, error) {
-	if !j.queue.GroupLimit(j.set.GroupID()).Replays {
+func (svc *popService) replayInstead(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming) (*PopAnswer, error) {
+	if !j.Queue.GroupLimit(j.Set.GroupID()).Replays {
 		return nil, nil
 	}
 
-	attempt := replayClaim{call: j.call, set: j.set, queue: j.queue, lease: j.Lease(), claims: claims}
+	attempt := dispatch.ReplayClaim{Call: j.Call, Set: j.Set, Queue: j.Queue, Lease: j.Lease(), Results: claims}
 	for i := range claims {
 		if claims[i].Outcome == pg.Claimed {
-			attempt.partitions = append(attempt.partitions, j.Partition(i).ID)
+			attempt.Partitions = append(attempt.Partitions, j.Partition(i).ID)
 		}
 	}
 	answer, err := svc.leaseReplay(ctx, &attempt)
@@ -60,16 +61,16 @@ func (svc *popService) replayInstead(ctx context.Context, j *claimJob, claims []
 
 	// The cursor of the replay no longer has the claim's lease, so this leaves it alone.
 	if err := svc.keepOnly(ctx, j, claims, -1); err != nil {
-		svc.watch.giveBackClaims(j, claims)
+		svc.watch.GiveBackClaim(j, claims)
 	}
 	return answer, nil
 }
 
-func (svc *popService) leaseReplay(ctx context.Context, attempt *replayClaim) (*PopAnswer, error) {
+func (svc *popService) leaseReplay(ctx context.Context, attempt *dispatch.ReplayClaim) (*PopAnswer, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 
-	due, err := svc.watch.dueReplays(ctx, attempt)
+	due, err := svc.watch.DueReplays(ctx, attempt)
 	if len(due) == 0 {
 		return nil, err
 	}
@@ -86,13 +87,13 @@ func (svc *popService) leaseReplay(ctx context.Context, attempt *replayClaim) (*
 }
 
 // chargeReplay takes one message from the group's rate limit, if it has one.
-func (svc *popService) chargeReplay(ctx context.Context, attempt *replayClaim) (allowed bool, err error) {
-	group := attempt.set.GroupID()
-	if attempt.queue.GroupLimit(group).RatePerSecond == 0 {
+func (svc *popService) chargeReplay(ctx context.Context, attempt *dispatch.ReplayClaim) (allowed bool, err error) {
+	group := attempt.Set.GroupID()
+	if attempt.Queue.GroupLimit(group).RatePerSecond == 0 {
 		return true, nil
 	}
 
-	err = svc.slots.ForQueue(ctx, attempt.queue.Activity, func() (err error) {
+	err = svc.slots.ForQueue(ctx, attempt.Queue.Activity, func() (err error) {
 		allowed, err = delivery.TakeRate(ctx, svc.db, group, 1)
 		return err
 	})
@@ -112,10 +113,10 @@ type takenReplay struct {
 	poisoned bool
 }
 
-func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, p *catalog.Partition) (*PopAnswer, error) {
-	q := attempt.queue
+func (svc *popService) leaseReplayIn(ctx context.Context, attempt *dispatch.ReplayClaim, p *catalog.Partition) (*PopAnswer, error) {
+	q := attempt.Queue
 	var taken takenReplay
-	err := svc.acks.lockCursor(ctx, q, p, attempt.set.Name(), func(tx *pg.AckTx) error {
+	err := svc.acks.lockCursor(ctx, q, p, attempt.Set.Name(), func(tx *pg.AckTx) error {
 		taken = takenReplay{cursor: tx.Cursor}
 		return svc.takeReplay(tx, attempt, p, &taken)
 	})
@@ -141,15 +142,15 @@ func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, 
 }
 
 // takeReplay runs under the cursor's lock.
-func (svc *popService) takeReplay(tx *pg.AckTx, attempt *replayClaim, p *catalog.Partition, taken *takenReplay) error {
-	q := attempt.queue
-	if tx.Cursor.Group != attempt.set.GroupID() {
+func (svc *popService) takeReplay(tx *pg.AckTx, attempt *dispatch.ReplayClaim, p *catalog.Partition, taken *takenReplay) error {
+	q := attempt.Queue
+	if tx.Cursor.Group != attempt.Set.GroupID() {
 		return pg.ErrNoCursor
 	}
 	if tx.Cursor.QueueVersion != q.Version {
 		return contract.ErrOptionsChanged
 	}
-	replay, err := tx.DeliverableReplay(p.ID, attempt.set.Name(), attempt.lease)
+	replay, err := tx.DeliverableReplay(p.ID, attempt.Set.Name(), attempt.Lease)
 	if replay == nil {
 		return err
 	}
@@ -163,14 +164,14 @@ func (svc *popService) takeReplay(tx *pg.AckTx, attempt *replayClaim, p *catalog
 		}
 	}
 
-	if taken.message, err = svc.replayMessage(q, p, attempt.set.Name(), replay); err != nil {
+	if taken.message, err = svc.replayMessage(q, p, attempt.Set.Name(), replay); err != nil {
 		return err
 	}
 	taken.replay = replay
 	if err := undoClaim(tx, attempt); err != nil {
 		return err
 	}
-	if attempt.call.Request().AutoAck {
+	if attempt.Call.Request().AutoAck {
 		return tx.SettleReplay(replay, "")
 	}
 
@@ -179,15 +180,15 @@ func (svc *popService) takeReplay(tx *pg.AckTx, attempt *replayClaim, p *catalog
 	if leaseRow {
 		replay.Lease, _ = wireid.Lease(time.Now(), 0)
 	}
-	seconds := cmp.Or(max(attempt.call.Request().LeaseSeconds, 0), q.Options.LeaseTime)
+	seconds := cmp.Or(max(attempt.Call.Request().LeaseSeconds, 0), q.Options.LeaseTime)
 	return tx.LeaseReplay(replay, min(max(seconds, 1), math.MaxInt32), leaseRow)
 }
 
 // undoClaim gives up the claim on the locked cursor, if there is one.
-func undoClaim(tx *pg.AckTx, a *replayClaim) error {
-	for i := range a.claims {
-		if c := &a.claims[i]; c.Outcome == pg.Claimed && c.Cursor == tx.Cursor.ID {
-			return tx.UndoClaim(a.lease, c.Repeated)
+func undoClaim(tx *pg.AckTx, a *dispatch.ReplayClaim) error {
+	for i := range a.Results {
+		if c := &a.Results[i]; c.Outcome == pg.Claimed && c.Cursor == tx.Cursor.ID {
+			return tx.UndoClaim(a.Lease, c.Repeated)
 		}
 	}
 	return nil
@@ -206,17 +207,17 @@ func (svc *popService) replayMessage(q *catalog.Queue, p *catalog.Partition, gro
 	}, nil
 }
 
-func (svc *popService) replayAnswer(attempt *replayClaim, p *catalog.Partition, taken *takenReplay) *PopAnswer {
-	q := attempt.queue
-	s := attempt.set
-	req := attempt.call.Request()
+func (svc *popService) replayAnswer(attempt *dispatch.ReplayClaim, p *catalog.Partition, taken *takenReplay) *PopAnswer {
+	q := attempt.Queue
+	s := attempt.Set
+	req := attempt.Call.Request()
 	part := PopPart{
 		Queue: q.Name, Partition: p.Name, PartitionID: p.WireID,
 		Attempt: taken.replay.Attempts + 1, Repeated: 1, Messages: []contract.Message{taken.message},
 	}
 	out := &PopAnswer{
 		Group: req.Group, Parts: []PopPart{part},
-		Conflation: taken.cursor.Conflation, ConflationConflict: req.conflicts(taken.cursor.Conflation),
+		Conflation: taken.cursor.Conflation, ConflationConflict: req.Conflicts(taken.cursor.Conflation),
 	}
 	if !req.AutoAck {
 		out.Lease = taken.replay.Lease
@@ -228,8 +229,8 @@ func (svc *popService) replayAnswer(attempt *replayClaim, p *catalog.Partition, 
 	}
 	out.handed = &handedOut{watch: svc.watch, bytes: part.size(), parts: []leasecache.Part{held}, replay: true}
 	svc.countDelivered(q, req, out.Parts)
-	svc.watch.took(part.size())
+	svc.watch.ReserveResponse(part.size())
 
-	svc.watch.replayDelivered(s, part.Attempt)
+	svc.watch.ReplayDelivered(s, part.Attempt)
 	return out
 }

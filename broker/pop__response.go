@@ -4,6 +4,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 )
 
 // PopAnswer holds at least one part, or none where a conflating group had nothing to get; every other pop that finds
@@ -20,7 +21,7 @@ type PopAnswer struct {
 	// Paused says that there is nothing because pops are paused; only conflating pops are told.
 	Paused bool
 	// Autopilot is set where the autopilot has chosen.
-	Autopilot *Piloted
+	Autopilot *dispatch.Piloted
 	// Delivery is PerKey or PerMessage, and empty for partition delivery.
 	Delivery contract.Delivery
 

@@ -8,6 +8,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
@@ -54,7 +55,7 @@ type popConfig struct {
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
 	// Dispatcher has the ready sets and the waiting pops.
-	Dispatcher *watch
+	Dispatcher *dispatch.Dispatcher
 	// Acks moves cursors.
 	Acks *ackService
 	// SubscriptionMode is where a group starts if its first pop does not say.
@@ -83,7 +84,7 @@ type popService struct {
 	codec            *codec.Codec
 	leases           *leasecache.Cache
 	delivery         *delivery.Engine
-	watch            *watch
+	watch            *dispatch.Dispatcher
 	acks             *ackService
 	subscriptionMode string
 	timing           *popTiming

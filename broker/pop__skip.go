@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/tail"
@@ -130,16 +131,16 @@ func narrowingOf(c *pg.Claiming, selected []int64, through int64) (pg.Narrowing,
 }
 
 // skipRecords selects the records to deliver, and narrows the claims to them, in the database and in place.
-func (svc *popService) skipRecords(ctx context.Context, j *claimJob, claims []pg.Claiming, parts []claimedPart) error {
-	if !j.skips && allDense(claims, parts) {
+func (svc *popService) skipRecords(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart) error {
+	if !j.Skips && allDense(claims, parts) {
 		return nil
 	}
-	compiled, err := svc.watch.filterOf(ctx, j)
+	compiled, err := svc.watch.FilterOf(ctx, j)
 	if err != nil {
 		return err
 	}
 
-	choice := selection{filter: compiled, room: j.batch}
+	choice := selection{filter: compiled, room: j.Batch}
 	var narrowings []pg.Narrowing
 	var narrowed []int
 	for i := range claims {
@@ -150,18 +151,18 @@ func (svc *popService) skipRecords(ctx context.Context, j *claimJob, claims []pg
 
 		var through int64
 		parts[i].selected, through = choice.choose(c, parts[i].segments)
-		if n, needed := narrowingOf(c, parts[i].selected, through); needed && j.leased {
+		if n, needed := narrowingOf(c, parts[i].selected, through); needed && j.Leased {
 			narrowings = append(narrowings, n)
 			narrowed = append(narrowed, i)
 		}
 	}
 
-	svc.watch.scanned(j.set, choice.scanned, int64(j.batch-choice.room))
+	svc.watch.Scanned(j.Set, choice.scanned, int64(j.Batch-choice.room))
 
 	if err := svc.narrowClaims(ctx, j, claims, narrowed, narrowings); err != nil {
 		return err
 	}
-	svc.watch.Count(j.queue.Activity, delivery.Counts{Filtered: int(choice.filtered)})
+	svc.watch.Count(j.Queue.Activity, delivery.Counts{Filtered: int(choice.filtered)})
 
 	for i := range claims {
 		if claims[i].Outcome == pg.Claimed && (len(parts[i].selected) > 0 || parts[i].unreadable != nil) {
@@ -181,7 +182,7 @@ func allDense(claims []pg.Claiming, parts []claimedPart) bool {
 }
 
 // narrowClaims applies each narrowing to the claim whose index is at the same place in indexes.
-func (svc *popService) narrowClaims(ctx context.Context, j *claimJob, claims []pg.Claiming, indexes []int,
+func (svc *popService) narrowClaims(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, indexes []int,
 	narrowings []pg.Narrowing,
 ) error {
 	if len(narrowings) == 0 {
@@ -197,20 +198,20 @@ func (svc *popService) narrowClaims(ctx context.Context, j *claimJob, claims []p
 	for k, i := range indexes {
 		c := &claims[i]
 		n := narrowings[k]
-		held := j.holds(i, c)
+		held := j.Held(i, c)
 		svc.touched.Add(held.Partition.ID)
 
 		_, done := slices.BinarySearch(applied, n.Cursor)
 		switch {
 		case !done: // a seek or an ack without a lease came between
 			c.Outcome = pg.Beyond
-			svc.watch.giveBack(lease, []leasecache.Part{held})
+			svc.watch.GiveBack(lease, []leasecache.Part{held})
 		case n.BatchEnd >= 0:
 			c.First, c.Last, c.Attempt = n.Committed+1, n.BatchEnd, n.Attempt
 		default:
 			c.Outcome = pg.Empty
-			if svc.watch.released(j.queue, held.Partition, held.GroupID, held.Generation, n.Committed, false) {
-				svc.hints.Wake(j.queue.Tenant, j.queue.Name, held.Partition.Name)
+			if svc.watch.Released(j.Queue, held.Partition, held.GroupID, held.Generation, n.Committed, false) {
+				svc.hints.Wake(j.Queue.Tenant, j.Queue.Name, held.Partition.Name)
 			}
 		}
 	}
@@ -218,19 +219,19 @@ func (svc *popService) narrowClaims(ctx context.Context, j *claimJob, claims []p
 }
 
 // applyNarrowings stores the narrowings, and returns the cursors that still held the job's lease, in order.
-func (svc *popService) applyNarrowings(ctx context.Context, j *claimJob, narrowings []pg.Narrowing) ([]int64, error) {
+func (svc *popService) applyNarrowings(ctx context.Context, j *dispatch.Claim, narrowings []pg.Narrowing) ([]int64, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 	lease := j.Lease()
 	var applied []int64
-	err := svc.slots.ForQueue(ctx, j.queue.Activity, func() (err error) {
+	err := svc.slots.ForQueue(ctx, j.Queue.Activity, func() (err error) {
 		applied, err = svc.db.NarrowClaims(ctx, lease, narrowings)
 		return err
 	})
 	if err != nil {
-		if svc.alarms.Due(j.queue.QueueKey, "WG0408") {
+		if svc.alarms.Due(j.Queue.QueueKey, "WG0408") {
 			svc.log.Warn("cursor not moved past skipped records", zap.String("code", "WG0408"),
-				zap.String("queue", j.queue.Name), zap.Error(err))
+				zap.String("queue", j.Queue.Name), zap.Error(err))
 		}
 		return nil, contract.MarkUnreachable(err)
 	}
@@ -240,7 +241,7 @@ func (svc *popService) applyNarrowings(ctx context.Context, j *claimJob, narrowi
 }
 
 // keepsSkipping reports whether a pop that has only skipped records so far should claim again.
-func (svc *popService) keepsSkipping(req *popRequest, arrived time.Time) bool {
+func (svc *popService) keepsSkipping(req *dispatch.Request, arrived time.Time) bool {
 	elapsed := time.Since(arrived)
-	return elapsed < svc.timing.Scan || req.Wait && elapsed < req.Timeout && !svc.watch.isDraining()
+	return elapsed < svc.timing.Scan || req.Wait && elapsed < req.Timeout && !svc.watch.Draining()
 }

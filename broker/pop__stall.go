@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
@@ -25,22 +26,22 @@ func (e *stalledError) Error() string { return e.failure.Error() }
 func (e *stalledError) Unwrap() error { return e.failure }
 
 // stopClaims ends each claim before its unreadable segment, in the database and in place.
-func (svc *popService) stopClaims(ctx context.Context, j *claimJob, claims []pg.Claiming, stops []tieredSegment) error {
+func (svc *popService) stopClaims(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, stops []tieredSegment) error {
 	if len(stops) == 0 {
 		return nil
 	}
 
 	// A claim checks the queue's version, so one without a lease saw no reference. Since its commit, the body has left
 	// the tail cache and has been moved. The client is told the same as if the database had failed that second read.
-	if !j.leased {
-		svc.codec.ReportObject(j.queue, stops[0].failure)
+	if !j.Leased {
+		svc.codec.ReportObject(j.Queue, stops[0].failure)
 		return contract.ErrResponseLost
 	}
 
 	narrowings := make([]pg.Narrowing, len(stops))
 	for k, s := range stops {
 		narrowings[k] = narrowingBefore(&claims[s.claim], s.stored.Base)
-		svc.codec.ReportObject(j.queue, s.failure)
+		svc.codec.ReportObject(j.Queue, s.failure)
 	}
 	applied, err := svc.applyNarrowings(ctx, j, narrowings)
 	if err != nil {
@@ -53,13 +54,13 @@ func (svc *popService) stopClaims(ctx context.Context, j *claimJob, claims []pg.
 		switch {
 		case !done: // a seek or an ack without a lease came between
 			c.Outcome = pg.Beyond
-			svc.watch.giveBack(j.Lease(), []leasecache.Part{j.holds(s.claim, c)})
+			svc.watch.GiveBack(j.Lease(), []leasecache.Part{j.Held(s.claim, c)})
 		case narrowings[k].BatchEnd >= 0:
 			c.Last = narrowings[k].BatchEnd
 			c.Segments = c.Segments[:s.position]
 		default:
 			c.Outcome = pg.Beyond
-			svc.watch.stall(j, s.claim, s.stored.Body, s.failure)
+			svc.watch.Stall(j, s.claim, s.stored.Body, s.failure)
 		}
 	}
 

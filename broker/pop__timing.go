@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/process"
 )
 
@@ -34,9 +35,9 @@ type popTiming struct {
 func defaultPopTiming() *popTiming {
 	return &popTiming{
 		Database:          process.DatabaseTimeout,
-		Grace:             defaultDispatchTiming().Grace,
+		Grace:             dispatch.DefaultTiming().Grace,
 		OutageRetry:       100 * time.Millisecond,
-		Scan:              defaultDispatchTiming().Scan,
+		Scan:              dispatch.DefaultTiming().Scan,
 		LeasedRead:        time.Second,
 		ConsumedRead:      2 * process.DatabaseTimeout,
 		ClaimWait:         50 * time.Millisecond,

@@ -72,8 +72,8 @@ func TestAFailedReadAfterAnAutoAckClaimIsAnUnknownOutcome(t *testing.T) {
 		b.watch.Poll()
 		b.catalog.Reset()
 		b.tail.Clear()
-		for i := range outcome.claims {
-			outcome.claims[i].Segments[0].Body = nil
+		for i := range outcome.Results {
+			outcome.Results[i].Segments[0].Body = nil
 		}
 
 		expired, cancel := context.WithTimeout(t.Context(), 0)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/broker/internal/dispatch"
 )
 
 // A pop that could be served from memory is given what the log and the cursor say, not what this broker remembers of them.
@@ -99,9 +101,9 @@ func TestAPopOfAllThatIsInMemoryMissesNothing(t *testing.T) {
 	tb := newBundle(t, 2)
 	here, there := tb.brokers[0], tb.brokers[1]
 	tb.stopPeriodicPolls(here)
-	tb.warm(here, "q", manyRecalled)
+	tb.warm(here, "q", dispatch.MinPartialRecall)
 	push := func(b *Broker, n int) {
-		for p := range manyRecalled {
+		for p := range dispatch.MinPartialRecall {
 			tb.push(b, "q", strconv.Itoa(p), n, n+1)
 		}
 	}
@@ -111,15 +113,15 @@ func TestAPopOfAllThatIsInMemoryMissesNothing(t *testing.T) {
 		push(here, n)
 		recalled := recallCounter(here)
 		answer := tb.pop(here, all)
-		require.Equal(t, manyRecalled, recalled())
-		require.Len(t, answer.Parts, manyRecalled)
+		require.Equal(t, dispatch.MinPartialRecall, recalled())
+		require.Len(t, answer.Parts, dispatch.MinPartialRecall)
 		tb.ackAll(here, "", answer)
 
 		push(here, n+1)
 		push(there, n+2)
 		answer = tb.pop(here, all)
-		require.Equal(t, manyRecalled, recalled())
-		require.Len(t, answer.Parts, manyRecalled)
+		require.Equal(t, dispatch.MinPartialRecall, recalled())
+		require.Len(t, answer.Parts, dispatch.MinPartialRecall)
 		for _, part := range answer.Parts {
 			require.Len(t, part.Messages, 2)
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/tally"
 )
@@ -67,7 +68,7 @@ func (svc *sqsService) ReceiveSQS(ctx context.Context, receive SQSReceive) (*SQS
 	visit := svc.tally.Enter(q.TallyGroup(contract.SQSGroup), tally.Sender(ctx))
 	defer visit.Leave()
 
-	terms := receiveTerms{Queue: q, Visibility: receive.Visibility, MaxReceives: receive.MaxReceives}
+	terms := dispatch.ReceiveTerms{Queue: q, Visibility: receive.Visibility, MaxReceives: receive.MaxReceives}
 	answer, claimed, err := svc.pops.Receive(ctx, contract.PopRequest{
 		Tenant: q.Tenant, Queue: q.Name, Group: contract.SQSGroup, SubscriptionMode: "all", Delivery: receive.Delivery,
 		Batch: receive.Batch, PerKey: receive.Batch, MaxBytes: maxSQSReceiveBytes,

@@ -4,6 +4,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
@@ -33,7 +34,7 @@ type sqsConfig struct {
 	// Commits runs the flushes.
 	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
-	Dispatcher *watch
+	Dispatcher *dispatch.Dispatcher
 	// Acks moves cursors.
 	Acks *ackService
 	// Pops registers groups and delivers messages.
@@ -56,7 +57,7 @@ type sqsService struct {
 	catalog      *catalog.Catalog
 	delivery     *delivery.Engine
 	commits      *commit.Service
-	watch        *watch
+	watch        *dispatch.Dispatcher
 	acks         *ackService
 	pops         *popService
 	transactions *txnService

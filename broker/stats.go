@@ -40,7 +40,7 @@ func (b *Broker) FlushTouched(ctx context.Context) error {
 }
 
 // Parked is the number of pops that wait.
-func (b *Broker) Parked() int { return b.watch.parkedCount() }
+func (b *Broker) Parked() int { return b.watch.Waiting() }
 
 // Batching reports how requests have shared flushes since the start.
 func (b *Broker) Batching() Batching {
@@ -56,14 +56,14 @@ func (b *Broker) Tally() *tally.Sheet { return b.tally }
 // TakeActivity returns what was done for queues since the last call, and how many consumers are parked now. Queues for
 // which nothing was done are left out.
 func (b *Broker) TakeActivity() []QueueActivity {
-	return b.activities.Take(b.watch.parkedByQueue())
+	return b.activities.Take(b.watch.WaitingByQueue())
 }
 
 // NoteRemoved counts the messages of a queue that retention took away, and closes those that were open.
 func (b *Broker) NoteRemoved(queue, expired, completed, evicted, steps int64) {
 	b.activities.Of(queue).CountRemoved(expired, completed, evicted, steps)
 	if expired+evicted > 0 {
-		b.watch.dropRemovedSoon(queue)
+		b.watch.DropRemovedSoon(queue)
 	}
 }
 

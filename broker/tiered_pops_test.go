@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/dispatch"
 	"waggle/fault"
 	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
@@ -185,7 +186,7 @@ func TestAHangingDownloadHoldsNoLeaseAndNoOtherPartition(t *testing.T) {
 	t.Parallel()
 	c := newColdPops(t, nil)
 	c.reader.timing.pop.LeasedRead = time.Millisecond
-	c.reader.timing.dispatch.MinStall = defaultDispatchTiming().MinStall
+	c.reader.timing.dispatch.MinStall = dispatch.DefaultTiming().MinStall
 	c.pushTiered("p", 0, 2)
 	c.push(c.writer, "q", "other", 10, 11)
 	release := c.store.Hang()

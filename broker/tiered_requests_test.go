@@ -169,11 +169,11 @@ func TestABodyThatMovesAfterAnAutoAckClaimIsReadOrReportedLost(t *testing.T) {
 	c.pop(c.reader, req)
 	c.push(c.writer, "q", "p", 0, 2)
 	outcome := c.claim(c.reader, req)
-	require.False(t, outcome.job.leased)
+	require.False(t, outcome.Claim.Leased)
 	tiered.Move(t, c.database.URL, c.store, "q")
 
 	read := func() (*PopAnswer, error) {
-		outcome.claims[0].Segments = make([]pg.Segment, 1) // the claim leaves out a body that was cached
+		outcome.Results[0].Segments = make([]pg.Segment, 1) // the claim leaves out a body that was cached
 		return c.reader.pops.deliverClaim(t.Context(), outcome)
 	}
 
@@ -182,7 +182,7 @@ func TestABodyThatMovesAfterAnAutoAckClaimIsReadOrReportedLost(t *testing.T) {
 	require.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason)
 
 	c.store.Fail(nil)
-	outcome.job.set.MarkStoreFailing()
+	outcome.Claim.Set.MarkStoreFailing()
 	answer, err := read()
 	require.NoError(t, err)
 	require.Equal(t, numbers(0, 2), payloads(answer))

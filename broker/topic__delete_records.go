@@ -66,7 +66,7 @@ func (svc *topicService) DeleteRecords(ctx context.Context, tenant uuid.UUID, at
 	}
 
 	// A retry delay ends with its message, so later messages may be ready now.
-	svc.watch.dropRemovedSoon(log.Queue)
+	svc.watch.DropRemovedSoon(log.Queue)
 	svc.watch.HandleWake(&tenant, at.Topic, known.names[0].Partition)
 	svc.hints.Wake(tenant, at.Topic, known.names[0].Partition)
 	return start, nil

@@ -62,7 +62,7 @@ func (svc *topicService) DeleteTopicGroup(ctx context.Context, tenant uuid.UUID,
 
 	changed := gone || moved.Cursors > 0
 	if changed {
-		svc.watch.cursorsMoved(tenant, name, group, moved, gone)
+		svc.watch.CursorsMoved(tenant, name, group, moved, gone)
 	}
 	return changed, nil
 }

@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
@@ -46,7 +47,7 @@ type topicConfig struct {
 	// Produces marks queues as topics.
 	Produces *produce.Service
 	// Dispatcher has the ready sets and the waiting pops.
-	Dispatcher *watch
+	Dispatcher *dispatch.Dispatcher
 	// Manager changes queues.
 	Manager *manageService
 	// SafeFloor is the age from which Changed reports its safe point as degraded.
@@ -69,7 +70,7 @@ type topicService struct {
 	logs       *logread.Reader
 	commits    *commit.Service
 	produces   *produce.Service
-	watch      *watch
+	watch      *dispatch.Dispatcher
 	manage     *manageService
 	safeFloor  time.Duration
 	timing     *topicTiming

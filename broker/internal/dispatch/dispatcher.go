@@ -1,0 +1,221 @@
+package dispatch
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/codec"
+	"waggle/broker/internal/commit"
+	"waggle/broker/internal/contract"
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/leasecache"
+	"waggle/broker/internal/logread"
+	"waggle/broker/internal/process"
+	"waggle/broker/internal/tail"
+	"waggle/internal/domain/tally"
+	"waggle/internal/storage/objectread"
+	"waggle/pg"
+)
+
+// Config has the dependencies of a Dispatcher. All are required unless their comment says otherwise.
+type Config struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// Logger receives warnings and errors.
+	Logger *zap.Logger
+	// Objects reads tiered bodies. It may be nil.
+	Objects *objectread.Reader
+	// Hints notifies the peers.
+	Hints contract.Hints
+	// Tasks runs background work.
+	Tasks *process.Tasks
+	// Slots bounds the use of connections.
+	Slots *process.Slots
+	// Clock has the database's time.
+	Clock *process.Clock
+	// Activities counts work by queue.
+	Activities *process.Activities
+	// Touched collects the partitions whose cursors move.
+	Touched *process.Touched
+	// Tally counts jobs and workers by group.
+	Tally *tally.Sheet
+	// Spans is nil without tracing.
+	Spans *process.Spans
+	// Catalog finds queues and partitions.
+	Catalog *catalog.Catalog
+	// Segments caches decoded segments.
+	Segments *tail.Cache
+	// Codec decodes and decrypts stored data.
+	Codec *codec.Codec
+	// Leases caches the leases that this broker has granted.
+	Leases *leasecache.Cache
+	// Delivery serves key and message delivery.
+	Delivery *delivery.Engine
+	// Interested is nil, or is called when a queue's wakes begin to matter here.
+	Interested func(tenant uuid.UUID, queue string)
+	// HasMesh says that Hints reaches the peers.
+	HasMesh bool
+	// Reserves says that wakes can tell the peers which groups this broker serves itself.
+	Reserves bool
+	// Autopilot says whether the autopilot's choices apply.
+	Autopilot AutopilotMode
+	// AnswerBytes bounds the responses that have not been written yet.
+	AnswerBytes int
+	// FetchBytes bounds the memory of reads by offset.
+	FetchBytes int
+	// Timing is usually DefaultTiming().
+	Timing *Timing
+	// Metrics registers the package's metrics.
+	Metrics process.Metrics
+}
+
+// Dispatcher matches waiting pops with partitions that may have messages. It is safe for concurrent use.
+type Dispatcher struct {
+	db          *pg.DB
+	log         *zap.Logger
+	objects     *objectread.Reader
+	hints       contract.Hints
+	crew        *process.Tasks
+	slots       *process.Slots
+	clock       *process.Clock
+	activities  *process.Activities
+	touched     *process.Touched
+	tally       *tally.Sheet
+	spans       *process.Spans
+	catalog     *catalog.Catalog
+	tail        *tail.Cache
+	codec       *codec.Codec
+	leases      *leasecache.Cache
+	delivery    *delivery.Engine
+	onInterest  func(tenant uuid.UUID, queue string)
+	hasMesh     bool
+	reserves    bool
+	autopilot   AutopilotMode
+	answerBytes int
+	fetchBytes  int
+	timing      *Timing
+
+	metrics *metrics
+	// submit sends a claim to a flush.
+	submit func(commit.Claim)
+	// logs serves the reads by offset.
+	logs *logread.Reader
+	// building bounds the concurrent reads of ready set pages: on a cold disk, one can take a minute.
+	building chan struct{}
+	// unknown bounds the concurrent lookups of partitions that wakes have named.
+	unknown chan struct{}
+
+	mu      sync.Mutex // guards everything below, and what it says in ready.go and park.go
+	sets    map[setKey]*ReadySet
+	byQueue map[int64][]*ReadySet
+	named   map[namedSet]*ReadySet
+	// hintable finds the queues that have sets for hints: by id, and more than one where a queue was made anew.
+	hintable catalog.NameIndex[[]int64]
+
+	seq     uint64
+	waiting int // calls that wait
+	// missing are the pinned pops whose queue does not exist; discoveries the pops that take any queue of a namespace
+	// or task, newest the youngest queue whose first write made them look for others.
+	missing     catalog.NameIndex[[]chan struct{}]
+	discoveries map[*Call]struct{}
+	newest      int64
+	// expecting are the pops that have looked for queues and would take from others, parked or not, until EndExpecting
+	// forgets them.
+	expecting map[*Call]struct{}
+
+	draining bool
+	drained  chan struct{} // closed when draining begins
+	// paused keeps every pop empty, and changes with mu held; pauseMoved is closed when it does.
+	paused     atomic.Bool
+	pauseMoved chan struct{}
+	// answering is the size of the answers that clients have not taken yet.
+	answering int64
+	// cachedClaims is Stats.CachedClaims.
+	cachedClaims int
+
+	pending *look
+	running *look
+	soon    bool      // somebody would like a look
+	looked  time.Time // when the last look at the database began that succeeded
+	began   time.Time // when the last look began
+	failing bool      // the last look failed
+	signal  chan struct{}
+	// onDemand turns the periodic polls off, and leaves those that a pop or a hint asks for.
+	onDemand bool
+
+	// since bounds the next look at the log; zero until the first set.
+	since time.Time
+	late  lateWriters
+}
+
+// New returns a dispatcher without ready sets. Call Start before the first pop.
+func New(config Config) *Dispatcher {
+	w := &Dispatcher{
+		db:          config.DB,
+		log:         config.Logger,
+		objects:     config.Objects,
+		hints:       config.Hints,
+		crew:        config.Tasks,
+		slots:       config.Slots,
+		clock:       config.Clock,
+		activities:  config.Activities,
+		touched:     config.Touched,
+		tally:       config.Tally,
+		spans:       config.Spans,
+		catalog:     config.Catalog,
+		tail:        config.Segments,
+		codec:       config.Codec,
+		leases:      config.Leases,
+		delivery:    config.Delivery,
+		onInterest:  config.Interested,
+		hasMesh:     config.HasMesh,
+		reserves:    config.Reserves,
+		autopilot:   config.Autopilot,
+		answerBytes: config.AnswerBytes,
+		fetchBytes:  config.FetchBytes,
+		timing:      config.Timing,
+
+		metrics:     newMetrics(config.Metrics),
+		building:    make(chan struct{}, 2),
+		unknown:     make(chan struct{}, maxUnknown),
+		sets:        map[setKey]*ReadySet{},
+		byQueue:     map[int64][]*ReadySet{},
+		named:       map[namedSet]*ReadySet{},
+		hintable:    catalog.NewNameIndex[[]int64](),
+		missing:     catalog.NewNameIndex[[]chan struct{}](),
+		discoveries: map[*Call]struct{}{},
+		expecting:   map[*Call]struct{}{},
+		drained:     make(chan struct{}),
+		pauseMoved:  make(chan struct{}),
+		signal:      make(chan struct{}, 1),
+	}
+	w.logs = newLogReader(w)
+
+	config.Metrics.Gauge("parked_pops", "Waiting long polls.", w.Waiting)
+	config.Metrics.Gauge("ready_sets", "Ready sets in memory.", func() int { return w.Stats().Sets })
+	config.Metrics.Gauge("ready_entries", "Partitions tracked by ready sets.", func() int { return w.Stats().Entries })
+	return w
+}
+
+// Start begins the polls, which end with Config.Tasks. submit queues a claim for a flush, and must not wait for it.
+func (w *Dispatcher) Start(submit func(commit.Claim)) {
+	w.submit = submit
+	w.crew.Go(w.run)
+	w.crew.Go(func() { w.logs.Poll(w.crew.Context()) })
+}
+
+// Logs returns the reader for fetches by offset, whose waits end with the same appends, wakes and drain as pops.
+func (w *Dispatcher) Logs() *logread.Reader { return w.logs }
+
+// Reset drops every ready set after the database's history has changed. Waiting pops and fetches start again.
+func (w *Dispatcher) Reset() {
+	w.forget()
+	for _, name := range w.logs.Queues() {
+		w.logs.Hint(&name.Tenant, name.Queue, "")
+	}
+}

@@ -1,0 +1,73 @@
+package dispatch
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/catalog"
+)
+
+// ParkedByName counts the waiting pops by queue name, over all tenants.
+func (w *Dispatcher) ParkedByName() map[string]int64 {
+	out := map[string]int64{}
+	parked := w.WaitingByQueue()
+
+	for id, n := range parked {
+		if q := w.catalog.CachedByID(id); q != nil {
+			out[q.Name] += n
+		}
+	}
+	return out
+}
+
+// Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last
+// minute.
+func (w *Dispatcher) Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error) {
+	q, err := w.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: queue}) // a configure has just made it forgotten
+	if q == nil {
+		return 0, false, err
+	}
+	parked, popped = w.waitersOf(namedSet{q.ID, group})
+	return parked, popped, nil
+}
+
+// Stats is a snapshot of a dispatcher.
+type Stats struct {
+	// Sets counts the ready sets, and Entries their partitions. Leased and Delayed count the entries in those states.
+	Sets, Entries, Leased, Delayed int
+	// CachedClaims counts the partitions for which a claim has been made from cached segments alone.
+	CachedClaims int
+	// Expecting counts the pops that Expect has recorded.
+	Expecting int
+	// SafePoint is the time from which the next poll scans.
+	SafePoint time.Time
+}
+
+// Stats takes time in proportion to the number of ready sets.
+func (w *Dispatcher) Stats() Stats {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	stats := Stats{Sets: len(w.sets), Expecting: len(w.expecting), SafePoint: w.since, CachedClaims: w.cachedClaims}
+	for _, s := range w.sets {
+		stats.Entries += len(s.entries)
+		stats.Leased += len(s.leased)
+		stats.Delayed += len(s.delayed)
+	}
+	return stats
+}
+
+// Claims counts the waiting pops whose claim is in flight, and those that are still owed one.
+func (w *Dispatcher) Claims() (inFlight, owed int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for c := range w.parkedCalls() {
+		if c.claiming {
+			inFlight++
+		} else if c.isOwedClaim() {
+			owed++
+		}
+	}
+	return inFlight, owed
+}
