@@ -35,12 +35,12 @@ func TestContract11Acks(t *testing.T) {
 			require.Equal(t, []AckResult{{Success: true, Noop: true}}, ack(acks[1]))
 			below := acks[1]
 			below.Status = AckFailed
-			require.Equal(t, []AckResult{{Error: errBelow}}, ack(below))
+			require.Equal(t, []AckResult{{Error: textCommitted}}, ack(below))
 			unknown := acks[3]
 			unknown.TransactionID = "never pushed"
-			require.Equal(t, []AckResult{{Error: errUnresolvable}}, ack(unknown))
+			require.Equal(t, []AckResult{{Error: textUnresolvable}}, ack(unknown))
 			require.Equal(t, []AckResult{{Success: true, Noop: true, LeaseReleased: true}, released}, ack(acks[0], acks[4]))
-			require.Equal(t, []AckResult{{Error: errLease}}, ack(acks[4]), "a lease that has ended is stale")
+			require.Equal(t, []AckResult{{Error: textLease}}, ack(acks[4]), "a lease that has ended is stale")
 
 			_, acks = begin(10, 14)
 			nack := acks[1]
@@ -74,14 +74,14 @@ func TestContract11Acks(t *testing.T) {
 			_, acks = answer, acksOf(answer, AckCompleted)
 			foreign := acks[0]
 			foreign.PartitionID = uuid.NewString()
-			require.Equal(t, []AckResult{{Error: errNotOwned}, released}, ack(foreign, acks[0]), "sets are independent")
+			require.Equal(t, []AckResult{{Error: textNotOwned}, released}, ack(foreign, acks[0]), "sets are independent")
 			foreign.PartitionID = "not a uuid"
 			require.Contains(t, ack(foreign)[0].Error, "invalid input syntax")
-			require.Equal(t, errNotOwned, b.Ack(t.Context(), uuid.New(), QueueMode, acks[:1])[0].Error)
-			require.Equal(t, errNoConsumer, b.Ack(t.Context(), DefaultTenant, "no such group", acks[:1])[0].Error)
+			require.Equal(t, textNotOwned, b.Ack(t.Context(), uuid.New(), QueueMode, acks[:1])[0].Error)
+			require.Equal(t, textNoConsumer, b.Ack(t.Context(), DefaultTenant, "no such group", acks[:1])[0].Error)
 			badLease := acks[0]
 			badLease.Lease = "nonsense"
-			require.Equal(t, errLease, ack(badLease)[0].Error)
+			require.Equal(t, textLease, ack(badLease)[0].Error)
 		})
 	}
 }
@@ -100,7 +100,7 @@ func TestAnExpiredLeaseAcksNothing(t *testing.T) {
 	require.Equal(t, 2, held.Parts[0].Attempt)
 	for _, status := range []AckStatus{AckCompleted, AckFailed} {
 		for _, broker := range tb.brokers {
-			require.Equal(t, AckResult{Error: errLease}, broker.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(old, status)[:1])[0])
+			require.Equal(t, AckResult{Error: textLease}, broker.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(old, status)[:1])[0])
 		}
 	}
 	tb.ackAll(a, "", held)

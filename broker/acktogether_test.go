@@ -50,7 +50,7 @@ func TestAcksOverManyPartitionsGoTogether(t *testing.T) {
 	acks := pop(far, 2)
 	tb.configure(near, "q", map[string]any{"priority": 3}) // which the other broker does not hear of
 	ack(acks, AckResult{Success: true, LeaseReleased: true})
-	ack(acks, AckResult{Error: errLease})
+	ack(acks, AckResult{Error: textLease})
 	ack(pop(near, 2), AckResult{Success: true, LeaseReleased: true, DLQ: true})
 	require.EqualValues(t, partitions, tb.count(tb.connect(), `select count(*) from waggle.dead_letter
 		where error = 'refused' and retry_count = 1 and record_offset = 0 and transaction_id like 'txn-%'`))
@@ -90,6 +90,6 @@ func TestAcksTogetherAreIndependent(t *testing.T) {
 	again := acks[3*4+2]
 	again.Lease = ""
 	released := AckResult{Success: true, LeaseReleased: true}
-	require.Equal(t, []AckResult{released, {Error: errUnresolvable}, released, {Error: errLease}, released, {Success: true}},
+	require.Equal(t, []AckResult{released, {Error: textUnresolvable}, released, {Error: textLease}, released, {Success: true}},
 		b.Ack(t.Context(), DefaultTenant, QueueMode, append(first, again)))
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
@@ -106,3 +107,18 @@ type AutopilotMode = dispatch.AutopilotMode
 
 // Piloted has the limits that the autopilot chose for a pop. FillWait is how long the pop could wait for a full batch.
 type Piloted = dispatch.Piloted
+
+// CycleAck acknowledges the batch that a cycle has processed. Unless OK is set, the whole batch is delivered again.
+type CycleAck = ack.CycleAck
+
+// ExtendResult tells how many cursors a lease extension renewed and the earliest of their new expiries.
+type ExtendResult = ack.ExtendResult
+
+// AckStatus is a consumer's verdict on a message.
+type AckStatus = ack.AckStatus
+
+// AckItem names a message by partition and transaction id. PartitionID and Lease are text as the client sent them.
+type AckItem = ack.AckItem
+
+// AckResult is the result of the item at the same index. Error is empty on success.
+type AckResult = ack.AckResult

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/commit"
@@ -46,7 +47,7 @@ type Broker struct {
 	commits      *commit.Service
 	produces     *produce.Service
 	watch        *dispatch.Dispatcher
-	acks         *ackService
+	acks         *ack.Service
 	pops         *popService
 	transactions *txnService
 	manage       *manageService

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/broker/wireid"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
@@ -196,3 +197,16 @@ func item(queue, partition string, i int) PushItem {
 		TransactionID: fmt.Sprintf("txn-%d", i), HasTransactionID: true,
 	}
 }
+
+// Clients compare these texts of refused acks.
+const (
+	textCommitted         = ackrule.AlreadyCommitted
+	textUnresolvable      = ackrule.Unresolvable
+	textLease             = "invalid or expired lease"
+	textNotOwned          = "partition not owned by tenant"
+	textNoConsumer        = "consumer not found"
+	textSettled           = "already committed: the message was settled before this ack"
+	textAmbiguous         = "ambiguous transactionId: several open messages have it; add the message's offset to the ack"
+	textFailed            = "ack flush failed; lease will expire and redeliver"
+	textPartialAckUnnamed = "the batch may skip offsets, so a partial ack needs the transactionId of its last message"
+)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/commit"
@@ -20,7 +21,7 @@ type timings struct {
 	commit   *commit.Timing
 	produce  *produce.Timing
 	dispatch *dispatch.Timing
-	ack      *ackTiming
+	ack      *ack.Timing
 	pop      *popTiming
 	txn      *txnTiming
 	manage   *manageTiming
@@ -34,7 +35,7 @@ func defaultTimings() timings {
 		commit:   commit.DefaultTiming(),
 		produce:  produce.DefaultTiming(),
 		dispatch: dispatch.DefaultTiming(),
-		ack:      defaultAckTiming(),
+		ack:      ack.DefaultTiming(),
 		pop:      defaultPopTiming(),
 		txn:      defaultTxnTiming(),
 		manage:   defaultManageTiming(),
@@ -123,7 +124,7 @@ func (b *Broker) createServices() {
 		DB: b.db, Slots: b.slots, Catalog: b.catalog, Codec: b.codec, Commits: b.commits,
 		Timing: b.timing.produce, Tasks: b.crew,
 	})
-	b.acks = newAckComponent(ackConfig{
+	b.acks = ack.New(ack.Config{
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints,
 		Tasks: b.crew, Slots: b.slots, Activities: b.activities, Touched: b.touched, Tally: b.tally,
 		Spans: b.spans, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
@@ -56,4 +57,12 @@ const (
 	AutopilotOn     AutopilotMode = dispatch.AutopilotOn
 	AutopilotShadow AutopilotMode = dispatch.AutopilotShadow
 	AutopilotOff    AutopilotMode = dispatch.AutopilotOff
+)
+
+// Statuses that a consumer can send in an ack.
+const (
+	AckCompleted AckStatus = ack.AckCompleted
+	AckFailed    AckStatus = ack.AckFailed
+	AckRetry     AckStatus = ack.AckRetry
+	AckDLQ       AckStatus = ack.AckDLQ
 )

@@ -443,7 +443,7 @@ func TestTenantsDoNotMeet(t *testing.T) {
 	require.Equal(t, numbers(0, 1), payloads(mine))
 	req.Tenant = other
 	require.Equal(t, numbers(7, 8), payloads(tb.pop(b, req)))
-	require.Equal(t, errNotOwned, b.Ack(t.Context(), other, QueueMode, acksOf(mine, AckCompleted))[0].Error)
+	require.Equal(t, textNotOwned, b.Ack(t.Context(), other, QueueMode, acksOf(mine, AckCompleted))[0].Error)
 	existed, err := b.DeleteQueue(t.Context(), uuid.New(), "q")
 	require.NoError(t, err)
 	require.False(t, existed)

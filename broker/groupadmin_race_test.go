@@ -44,7 +44,7 @@ func TestCursorsMayBeMovedWhileTheyAreUsed(t *testing.T) {
 		defer answer.Release()
 		for _, r := range b.Ack(ctx, DefaultTenant, "g", acksOf(answer, AckStatus(n%2))) {
 			switch r.Error {
-			case "", errLease, errNoConsumer:
+			case "", textLease, textNoConsumer:
 			default:
 				return fmt.Errorf("ack: %s", r.Error)
 			}

@@ -70,7 +70,7 @@ func TestASeekEndsLeasesAndForgetsRetries(t *testing.T) {
 	tb.seek(b, SeekRequest{Queue: "q", Group: "g", At: longAgo})
 	for _, broker := range tb.brokers { // the one that remembers the lease, and the other
 		for _, r := range broker.Ack(t.Context(), DefaultTenant, "g", acksOf(held, AckCompleted)) {
-			require.Equal(t, AckResult{Error: errLease}, r)
+			require.Equal(t, AckResult{Error: textLease}, r)
 		}
 		extended, err := broker.Extend(t.Context(), DefaultTenant, held.Lease.String(), 60)
 		require.NoError(t, err)

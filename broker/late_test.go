@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/segment"
 )
 
@@ -28,7 +29,7 @@ func TestAcksOfWhatWasPushedLongAgo(t *testing.T) {
 		items := acksOf(answer, AckCompleted)
 		require.Equal(t, []AckResult{{Success: true, Noop: true}}, by.Ack(t.Context(), DefaultTenant, QueueMode, items[3:4]))
 		items[3].Status = AckFailed
-		require.Equal(t, []AckResult{{Error: errBelow}}, by.Ack(t.Context(), DefaultTenant, QueueMode, items[3:4]))
+		require.Equal(t, []AckResult{{Error: textCommitted}}, by.Ack(t.Context(), DefaultTenant, QueueMode, items[3:4]))
 		tb.ackAll(by, "", answer)
 	}
 }
@@ -47,7 +48,7 @@ func TestAcksFarBelowTheCursor(t *testing.T) {
 	tb.push(b, "q", "p", 1, 2)
 	answer := tb.pop(b, request("q"))
 	tb.ackAll(b, "", answer)
-	const many = recentlyCommitted + 10
+	const many = ack.RecentlyCommitted + 10
 	exec(`insert into waggle.segment (partition_id, base_offset, created_at, count, format, ids)
 		select partition_id, 2, clock_timestamp(), $1::int, format, $2::bytea from waggle.segment where base_offset = 0`, many, make([]byte, many*segment.HashSize))
 	exec("update waggle.cursor set committed = $1::bigint", many+1)
@@ -58,7 +59,7 @@ func TestAcksFarBelowTheCursor(t *testing.T) {
 	noop := AckResult{Success: true, Noop: true}
 	require.Equal(t, []AckResult{noop, noop}, b.Ack(t.Context(), DefaultTenant, QueueMode, acks))
 	exec("update waggle.segment set created_at = created_at - interval '2 hours' where base_offset = 0")
-	require.Equal(t, []AckResult{{Error: errUnresolvable}, noop}, b.Ack(t.Context(), DefaultTenant, QueueMode, acks))
+	require.Equal(t, []AckResult{{Error: textUnresolvable}, noop}, b.Ack(t.Context(), DefaultTenant, QueueMode, acks))
 	exec("update waggle.segment set created_at = created_at - interval '2 hours'")
-	require.Equal(t, []AckResult{{Error: errUnresolvable}, {Error: errUnresolvable}}, b.Ack(t.Context(), DefaultTenant, QueueMode, acks))
+	require.Equal(t, []AckResult{{Error: textUnresolvable}, {Error: textUnresolvable}}, b.Ack(t.Context(), DefaultTenant, QueueMode, acks))
 }

@@ -25,9 +25,9 @@ func TestMessageDeliveryAcksEachMessageOnAnyBroker(t *testing.T) {
 
 	again := j.take(0, 10, 1)
 	require.Equal(t, 2, again.Parts[0].AttemptOf(0))
-	require.Equal(t, errLease, j.submit(0, j.ackOf(first, 1, AckCompleted))[0].Error, "another lease holds it now")
+	require.Equal(t, textLease, j.submit(0, j.ackOf(first, 1, AckCompleted))[0].Error, "another lease holds it now")
 	require.Equal(t, AckResult{Success: true, Noop: true}, j.submit(0, j.ackOf(first, 2, AckCompleted))[0])
-	require.Equal(t, errSettled, j.submit(0, j.ackOf(first, 2, AckFailed))[0].Error)
+	require.Equal(t, textSettled, j.submit(0, j.ackOf(first, 2, AckFailed))[0].Error)
 
 	require.True(t, j.ack(0, first, 0, AckCompleted).LeaseReleased)
 	require.EqualValues(t, 0, j.committed())
@@ -67,7 +67,7 @@ func TestNegativeAckReturnsTheRestOfItsKey(t *testing.T) {
 
 	results := j.submit(0, j.ackOf(first, 1, AckFailed), j.ackOf(first, 0, AckFailed))
 	require.True(t, results[0].Success && results[1].Success)
-	require.Equal(t, errLease, j.submit(0, j.ackOf(first, 2, AckCompleted))[0].Error)
+	require.Equal(t, textLease, j.submit(0, j.ackOf(first, 2, AckCompleted))[0].Error)
 
 	retried := j.takeWith(0, req, 0)
 	j.ack(0, retried, 0, AckCompleted)
@@ -91,7 +91,7 @@ func TestExpiryRedeliversOnlyUnsettledMessages(t *testing.T) {
 	require.Equal(t, extended, shortened)
 
 	j.age(10 * time.Minute)
-	require.Equal(t, errLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
+	require.Equal(t, textLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
 	extended, err = j.brokers[0].Extend(t.Context(), DefaultTenant, first.Lease.String(), 3600)
 	require.NoError(t, err)
 	require.Zero(t, extended.Renewed)
@@ -109,8 +109,8 @@ func TestMessageLeasesBelongToTheirTenantAndGroup(t *testing.T) {
 		extended, err := b.Extend(t.Context(), other, answer.Lease.String(), 3600)
 		require.NoError(t, err)
 		require.Zero(t, extended.Renewed)
-		require.Equal(t, errNotOwned, b.Ack(t.Context(), other, "workers", acks)[0].Error)
-		require.Equal(t, errLease, b.Ack(t.Context(), DefaultTenant, "others", acks)[0].Error)
+		require.Equal(t, textNotOwned, b.Ack(t.Context(), other, "workers", acks)[0].Error)
+		require.Equal(t, textLease, b.Ack(t.Context(), DefaultTenant, "others", acks)[0].Error)
 
 		_, err = b.GroupSettings(t.Context(), other, "jobs", "workers")
 		require.ErrorIs(t, err, ErrNotFound)
@@ -169,7 +169,7 @@ func TestAcksWithoutLeaseOrWithAmbiguousIDs(t *testing.T) {
 	first := j.take(0, 2, 0, 0)
 
 	ack := j.ackOf(first, 0, AckCompleted)
-	require.Equal(t, errAmbiguous, j.submit(0, ack)[0].Error)
+	require.Equal(t, textAmbiguous, j.submit(0, ack)[0].Error)
 	ack.Offset = new(int64(1))
 	require.True(t, j.submit(0, ack)[0].Success)
 
@@ -177,7 +177,7 @@ func TestAcksWithoutLeaseOrWithAmbiguousIDs(t *testing.T) {
 	require.Equal(t, AckResult{Success: true}, j.submit(0, unread)[0])
 	require.Equal(t, AckResult{Success: true, Noop: true}, j.submit(0, unread)[0])
 	unread.TransactionID = "never pushed"
-	require.Equal(t, errUnresolvable, j.submit(0, unread)[0].Error)
+	require.Equal(t, textUnresolvable, j.submit(0, unread)[0].Error)
 	require.EqualValues(t, -1, j.committed(), "an ack without a lease must not move the cursor past open messages")
 	j.take(0, 10, 1, 3)
 }
@@ -313,7 +313,7 @@ func TestSeekPurgeAndDeletionHandleOpenMessages(t *testing.T) {
 		SeekRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "workers", Offset: new(int64(0))},
 	)
 	require.NoError(t, err)
-	require.Equal(t, errLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
+	require.Equal(t, textLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
 	second := j.take(1, 10, 0, 2)
 
 	later := j.ackOf(second, 0, AckFailed)

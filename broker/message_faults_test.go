@@ -73,7 +73,7 @@ func TestBrokerThatMissedTooManyChangesReloads(t *testing.T) {
 
 	j.number(`with trimmed as (delete from waggle.open_message_change where version < 3) select 0`)
 	j.take(1, 10, 2)
-	require.Equal(t, errLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
+	require.Equal(t, textLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
 }
 
 func TestHintsWakeMessageGroupsOfPeers(t *testing.T) {

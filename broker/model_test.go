@@ -45,13 +45,13 @@ func (m *model) ack(acks []modelAck, lease string, n, retryLimit int, keep bool)
 	for i, a := range acks {
 		switch {
 		case lease != "" && (!m.live || lease != m.lease):
-			results[i].Error = errLease
+			results[i].Error = textLease
 		case a.n >= n || a.n > high:
-			results[i].Error = errUnresolvable
+			results[i].Error = textUnresolvable
 		case a.n <= m.committed && a.status == AckCompleted:
 			results[i].Success, results[i].Noop = true, true
 		case a.n <= m.committed:
-			results[i].Error = errBelow
+			results[i].Error = textCommitted
 		case a.status == AckCompleted:
 			results[i].Success = true
 		default:

@@ -306,8 +306,8 @@ func TestARaisedFloorFailsTheFlush(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Failed, b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 1)})[0].Status)
 	<-raised
-	require.Equal(t, errAckFlush, b.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(answer, AckCompleted))[0].Error)
-	require.Equal(t, errAckFlush, b.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(answer, AckFailed))[0].Error)
+	require.Equal(t, textFailed, b.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(answer, AckCompleted))[0].Error)
+	require.Equal(t, textFailed, b.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(answer, AckFailed))[0].Error)
 	_, err = b.DeleteQueue(t.Context(), DefaultTenant, "q")
 	require.ErrorIs(t, err, pg.ErrFloor)
 	require.Equal(t, int64(1), tb.count(conn, "select count(*) from waggle.segment"))

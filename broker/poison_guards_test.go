@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/leasecache"
 	"waggle/pg"
@@ -28,12 +29,12 @@ func TestRedeliveryReviewNeedsTheCurrentLease(t *testing.T) {
 	review := func(lease uuid.UUID) (int, error) {
 		held := leasecache.Part{Queue: q, Partition: p, GroupName: QueueMode}
 		claim := &pg.Claiming{Last: 2, Repeated: 2, Attempt: 2, AfterExpiry: true}
-		_, err := b.acks.reviewRedelivery(t.Context(), lease, held, claim, nil)
+		_, err := b.acks.ReviewRedelivery(t.Context(), lease, held, claim, nil)
 		return tb.number("select batch_end from waggle.cursor"), err
 	}
 
 	end, err := review(uuid.New())
-	require.ErrorIs(t, err, errStaleLease)
+	require.ErrorIs(t, err, ack.ErrStaleLease)
 	require.Equal(t, 2, end)
 
 	end, err = review(current.Lease)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
@@ -19,8 +20,8 @@ import (
 // AckAndPop is Ack for the request's tenant, followed by Pop. The results are valid whatever becomes of the pop. If an
 // ack has failed, the pop does not wait: the consumer must be able to retry the ack within its lease. With key or
 // message delivery, both usually share one transaction.
-func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckItem, next contract.PopRequest,
-) ([]AckResult, *PopAnswer, error) {
+func (svc *popService) AckAndPop(ctx context.Context, group string, items []ack.AckItem, next contract.PopRequest,
+) ([]ack.AckResult, *PopAnswer, error) {
 	req := dispatch.Request{PopRequest: next}
 	popping, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -30,12 +31,12 @@ func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckI
 	if svc.sharesRound(items, &req) {
 		submit = sync.OnceFunc(func() { early.start(popping, svc, req) })
 	}
-	results := svc.acks.ack(ctx, req.Tenant, group, items, submit)
+	results := svc.acks.AckWith(ctx, req.Tenant, group, items, submit)
 	if len(results) > 0 && results[0].Cause.Reason == grant.Reason && early.done == nil {
 		return results, nil, nil
 	}
 
-	if req.Wait && slices.ContainsFunc(results, func(r AckResult) bool { return r.Cause.Reason != "" }) {
+	if req.Wait && slices.ContainsFunc(results, func(r ack.AckResult) bool { return r.Cause.Reason != "" }) {
 		req.Wait = false
 		cancel()
 	}
@@ -57,7 +58,7 @@ func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckI
 }
 
 // sharesRound reports whether all acks are for the pop's group, and that uses key or message delivery.
-func (svc *popService) sharesRound(items []AckItem, req *dispatch.Request) bool {
+func (svc *popService) sharesRound(items []ack.AckItem, req *dispatch.Request) bool {
 	q := svc.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	if q == nil || req.Mode() == contract.PerPartition || req.Discovery || req.AutoAck || svc.watch.PopsPaused() {
 		return false

@@ -192,7 +192,7 @@ func giveBackAnswer(answer *PopAnswer) {
 // the rest. A queue with sealed segments is read so: a claim that moved its cursor at once would skip what then does not
 // open.
 func (a *PopAnswer) commit(svc *popService, held []leasecache.Part) (size int64, inDoubt bool) {
-	lost, inDoubt := svc.acks.ackRead(a.Lease, held)
+	lost, inDoubt := svc.acks.Complete(a.Lease, held)
 	if len(lost) > 0 {
 		svc.watch.GiveBack(a.Lease, lost)
 		a.Parts = slices.DeleteFunc(a.Parts, func(part PopPart) bool {

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
@@ -30,11 +31,11 @@ func (svc *popService) limitDeliveries(ctx context.Context, j *dispatch.Claim, c
 		c := &claims[i]
 		// An expiry is reported once, so it must be recorded even if this response will not include the partition.
 		if c.Outcome == pg.Claimed && c.First <= c.Repeated && (alone < 0 || c.AfterExpiry) {
-			v, err := svc.acks.reviewRedelivery(ctx, j.Lease(), j.Held(i, c), c, parts[i].segments)
+			v, err := svc.acks.ReviewRedelivery(ctx, j.Lease(), j.Held(i, c), c, parts[i].segments)
 			if err != nil {
 				return svc.reviewFailed(j.Queue, err)
 			}
-			if v == deliverAlone && alone < 0 {
+			if v == ack.DeliverAlone && alone < 0 {
 				alone = i
 			}
 		}
@@ -55,7 +56,7 @@ func (svc *popService) limitDeliveries(ctx context.Context, j *dispatch.Claim, c
 // reviewFailed returns the pop's error, or nil if it can go on without the limit.
 func (svc *popService) reviewFailed(q *catalog.Queue, err error) error {
 	switch {
-	case errors.Is(err, errStaleLease), errors.Is(err, pg.ErrNoCursor):
+	case errors.Is(err, ack.ErrStaleLease), errors.Is(err, pg.ErrNoCursor):
 		return contract.ErrRetry
 	case !errors.Is(err, pg.ErrNotFinalized):
 		return contract.MarkUnreachable(err)

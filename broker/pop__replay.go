@@ -116,7 +116,7 @@ type takenReplay struct {
 func (svc *popService) leaseReplayIn(ctx context.Context, attempt *dispatch.ReplayClaim, p *catalog.Partition) (*PopAnswer, error) {
 	q := attempt.Queue
 	var taken takenReplay
-	err := svc.acks.lockCursor(ctx, q, p, attempt.Set.Name(), func(tx *pg.AckTx) error {
+	err := svc.acks.LockCursor(ctx, q, p, attempt.Set.Name(), func(tx *pg.AckTx) error {
 		taken = takenReplay{cursor: tx.Cursor}
 		return svc.takeReplay(tx, attempt, p, &taken)
 	})

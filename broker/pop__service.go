@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/singleflight"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
@@ -57,7 +58,7 @@ type popConfig struct {
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
 	// Acks moves cursors.
-	Acks *ackService
+	Acks *ack.Service
 	// SubscriptionMode is where a group starts if its first pop does not say.
 	SubscriptionMode string
 	// Timing is usually defaultPopTiming().
@@ -85,7 +86,7 @@ type popService struct {
 	leases           *leasecache.Cache
 	delivery         *delivery.Engine
 	watch            *dispatch.Dispatcher
-	acks             *ackService
+	acks             *ack.Service
 	subscriptionMode string
 	timing           *popTiming
 

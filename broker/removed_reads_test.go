@@ -147,7 +147,7 @@ func (tb *testBundle) ackThreeOfFour(b *Broker) {
 		Group: req.Group, Ack: &CycleAck{Lease: answer.Lease.String(), OK: true, Count: 3},
 	}
 	_, err := b.Cycle(t.Context(), cycle)
-	require.ErrorContains(t, err, errPartialAckUnnamed)
+	require.ErrorContains(t, err, textPartialAckUnnamed)
 
 	cycle.Ack.TransactionID = "txn-6"
 	got, err := b.Cycle(t.Context(), cycle)

@@ -24,7 +24,7 @@ func inEveryMode(t *testing.T, test func(*testing.T, *jobs)) {
 	}
 }
 
-// deadLetter pops the next messages one at a time and dead-letters them.
+// ack.DeadLetter pops the next messages one at a time and dead-letters them.
 func (j *jobs) deadLetter(numbers ...int) {
 	j.t.Helper()
 	for _, n := range numbers {
@@ -160,7 +160,7 @@ func TestAReplayIsRedeliveredAfterExpiryUpToTheDeliveryLimit(t *testing.T) {
 			j.age(3 * time.Hour)
 			require.Equal(t, attempt, j.take(1, 1, 0).Parts[0].AttemptOf(0))
 		}
-		require.Equal(t, errLease, j.submit(0, j.ackOf(first, 0, AckCompleted))[0].Error)
+		require.Equal(t, textLease, j.submit(0, j.ackOf(first, 0, AckCompleted))[0].Error)
 
 		j.age(3 * time.Hour)
 		j.take(0, 1)
@@ -287,7 +287,7 @@ func TestAReplayCanBeAckedInATransaction(t *testing.T) {
 			Pushes: b.commits.ItemPushes(DefaultTenant, "", nil, nil, commit.TxOptions{}),
 			Acks:   b.acks.NewTx(DefaultTenant, []AckItem{ack}, []string{"workers"}, nil),
 		}
-		require.NoError(t, work.Acks.own(t.Context()))
+		require.NoError(t, work.Acks.Authorize(t.Context()))
 		refusal := errors.New("refused")
 		work.Also = func(context.Context, *pg.BundleTx) error { return refusal }
 		require.ErrorIs(t, b.transactions.Run(t.Context(), work), refusal)
@@ -296,7 +296,7 @@ func TestAReplayCanBeAckedInATransaction(t *testing.T) {
 		work.Also = nil
 		require.NoError(t, b.transactions.Run(t.Context(), work))
 		require.Zero(t, j.replays())
-		require.ErrorContains(t, b.transactions.Run(t.Context(), work), errLease)
+		require.ErrorContains(t, b.transactions.Run(t.Context(), work), textLease)
 	})
 }
 

@@ -176,13 +176,13 @@ var staleCalls = map[string]func(ctx context.Context, c *staleCaller){
 		c.requireNoMessages(req)
 	},
 	"ack": func(ctx context.Context, c *staleCaller) {
-		require.Equal(c.t, errNotOwned, c.b.Ack(ctx, DefaultTenant, "leased", []AckItem{*c.ack()})[0].Error)
+		require.Equal(c.t, textNotOwned, c.b.Ack(ctx, DefaultTenant, "leased", []AckItem{*c.ack()})[0].Error)
 	},
 	"ack of a single message": func(ctx context.Context, c *staleCaller) {
-		require.Equal(c.t, errNotOwned, c.b.Ack(ctx, DefaultTenant, SQSGroup, []AckItem{*c.ack()})[0].Error)
+		require.Equal(c.t, textNotOwned, c.b.Ack(ctx, DefaultTenant, SQSGroup, []AckItem{*c.ack()})[0].Error)
 	},
 	"transaction with an ack": func(_ context.Context, c *staleCaller) {
-		c.rollsBack(c.b, ReasonAckRejected, errNotOwned, Operation{Ack: c.ack(), Group: "leased"})
+		c.rollsBack(c.b, ReasonAckRejected, textNotOwned, Operation{Ack: c.ack(), Group: "leased"})
 	},
 	"stream cycle": func(ctx context.Context, c *staleCaller) {
 		cycle := Cycle{

@@ -120,7 +120,7 @@ func (svc *sqsService) changeInGroup(ctx context.Context, q *catalog.Queue, id i
 	for k, standing := range standings {
 		outcomes[g.indexes[k]] = SQSOutcome(standing)
 		if standing == delivery.Changed && g.changes[k].Settle {
-			svc.acks.tallyEnded(q.TallyGroup(contract.SQSGroup), g.changes[k].Lease, 1, tally.Counts{Completed: 1})
+			svc.acks.TallyEnded(q.TallyGroup(contract.SQSGroup), g.changes[k].Lease, 1, tally.Counts{Completed: 1})
 		}
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
@@ -29,14 +30,14 @@ type SQSMove struct {
 func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, err error) {
 	source := move.Source.queue
 	ctx = pg.InHistory(ctx, source.History)
-	acks := make([]AckItem, len(move.Messages))
+	acks := make([]ack.AckItem, len(move.Messages))
 	groups := make([]string, len(move.Messages))
 	for i := range move.Messages {
 		m := &move.Messages[i]
 		groups[i] = contract.SQSGroup
-		acks[i] = AckItem{
+		acks[i] = ack.AckItem{
 			TransactionID: m.TransactionID, PartitionID: svc.ids.Partition(m.receipt.Partition).String(),
-			Offset: &m.receipt.Offset, Lease: m.receipt.Lease.String(), Status: AckCompleted,
+			Offset: &m.receipt.Offset, Lease: m.receipt.Lease.String(), Status: ack.AckCompleted,
 		}
 	}
 
@@ -53,7 +54,7 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 	pushes := svc.commits.BatchPushes(place, commit.TxOptions{KeepDuplicates: true, AlwaysSealed: sealed})
 	deletions := svc.acks.NewTx(source.Tenant, acks, groups, nil)
 
-	err = deletions.own(ctx)
+	err = deletions.Authorize(ctx)
 	if err == nil {
 		err = svc.transactions.Run(ctx, bundleSpec{Pushes: pushes, Acks: deletions})
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
@@ -36,7 +37,7 @@ type sqsConfig struct {
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
 	// Acks moves cursors.
-	Acks *ackService
+	Acks *ack.Service
 	// Pops registers groups and delivers messages.
 	Pops *popService
 	// Transactions commits bundles.
@@ -58,7 +59,7 @@ type sqsService struct {
 	delivery     *delivery.Engine
 	commits      *commit.Service
 	watch        *dispatch.Dispatcher
-	acks         *ackService
+	acks         *ack.Service
 	pops         *popService
 	transactions *txnService
 	manage       *manageService

@@ -172,7 +172,7 @@ func TestCycleCommitsStatePushesAndAckTogether(t *testing.T) {
 		c.Ack.Lease = wrong
 		_, err := b.Cycle(t.Context(), c)
 		require.ErrorAs(t, err, &rollback)
-		require.Contains(t, rollback.Text, errLease)
+		require.Contains(t, rollback.Text, textLease)
 	}
 	require.Empty(t, tb.state(b, StateRequest{QueryID: query, PartitionID: partition}), "everything was rolled back")
 	require.Nil(t, tb.pop(b, request("out")))
@@ -184,7 +184,7 @@ func TestCycleCommitsStatePushesAndAckTogether(t *testing.T) {
 	require.Equal(t, CycleAnswer{Queue: "in", Pushed: []CyclePush{{"out", "x", 0}, {"out", "y", 0}}, Count: 2}, got)
 	_, err = a.Cycle(t.Context(), c)
 	require.ErrorAs(t, err, &rollback, "repeated because its answer was lost, it does not let two more through")
-	require.Contains(t, rollback.Text, errBelow)
+	require.Contains(t, rollback.Text, textCommitted)
 	counted(b, QueueActivity{AckRequests: 1, AckSuccess: 2}, QueueActivity{PushRequests: 2, PushMessages: 3})
 	require.Nil(t, tb.pop(a, req), "the lease stays")
 	tb.ageLeases(time.Hour)

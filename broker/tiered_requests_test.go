@@ -138,7 +138,7 @@ func TestALeaseThatIsLostDuringADownloadWritesNoLetter(t *testing.T) {
 		c.endLeases()
 		require.Equal(t, numbers(0, 1), payloads(c.pop(c.writer, request("q"))))
 	})
-	require.Equal(t, errLease, results[0].Error)
+	require.Equal(t, textLease, results[0].Error)
 	require.Zero(t, c.letters())
 }
 

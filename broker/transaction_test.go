@@ -110,14 +110,14 @@ func TestTransactionRollsBackWhole(t *testing.T) {
 	for _, broker := range tb.brokers {
 		tb.rollsBack(broker, ReasonDuplicate, "QDUP", append(pushes(fresh, item("out", "x", 1)), good...)...)
 		tb.rollsBack(broker, ReasonAckRejected, "QTXN ack references unknown transactionId", bad(func(a *AckItem) { a.TransactionID = "nobody" })...)
-		tb.rollsBack(broker, ReasonAckRejected, errLease, bad(func(a *AckItem) { a.Lease = uuid.NewString() })...)
-		tb.rollsBack(broker, ReasonAckRejected, errLease, bad(func(a *AckItem) { a.Lease = "no lease" })...)
-		tb.rollsBack(broker, ReasonAckRejected, errNotOwned, bad(func(a *AckItem) { a.PartitionID = uuid.NewString() })...)
+		tb.rollsBack(broker, ReasonAckRejected, textLease, bad(func(a *AckItem) { a.Lease = uuid.NewString() })...)
+		tb.rollsBack(broker, ReasonAckRejected, textLease, bad(func(a *AckItem) { a.Lease = "no lease" })...)
+		tb.rollsBack(broker, ReasonAckRejected, textNotOwned, bad(func(a *AckItem) { a.PartitionID = uuid.NewString() })...)
 		tb.rollsBack(broker, ReasonAckRejected, "invalid input syntax", bad(func(a *AckItem) { a.PartitionID = "p" })...)
-		tb.rollsBack(broker, ReasonAckRejected, errNoConsumer, Operation{Push: &fresh}, Operation{Ack: good[0].Ack, Group: "nobody"})
+		tb.rollsBack(broker, ReasonAckRejected, textNoConsumer, Operation{Push: &fresh}, Operation{Ack: good[0].Ack, Group: "nobody"})
 	}
 	_, err := b.Transact(t.Context(), Transaction{Tenant: uuid.New(), Operations: good})
-	require.ErrorContains(t, err, errNotOwned, "of another tenant")
+	require.ErrorContains(t, err, textNotOwned, "of another tenant")
 	require.Equal(t, before, tb.stored(), "nothing was pushed")
 	require.Nil(t, tb.pop(b, request("in")), "and the lease is still held")
 	for _, r := range b.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(answer, AckCompleted)) {
@@ -158,7 +158,7 @@ func TestLeaseOfATransactionsAck(t *testing.T) {
 		}
 		results, err := b.Transact(t.Context(), Transaction{Tenant: DefaultTenant, Operations: operations, RequiredLeases: test.required(lease)})
 		if test.refused {
-			require.ErrorContains(t, err, errLease, name)
+			require.ErrorContains(t, err, textLease, name)
 			continue
 		}
 		require.NoError(t, err, name)

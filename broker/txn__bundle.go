@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/download"
@@ -27,7 +28,7 @@ type bundleSpec struct {
 	// Pushes is required, but may have no items.
 	Pushes *commit.Tx
 	// Acks may be nil. The caller has authorized them.
-	Acks *txAcks
+	Acks *ack.Tx
 	// Also, if set, runs in each attempt under all locks. Its error rolls the attempt back; contract.ErrRetry starts another.
 	Also func(ctx context.Context, tx *pg.BundleTx) error
 	// AttemptEnded, if set, receives the result of each attempt.
@@ -173,7 +174,7 @@ func (u *bundle) send(ctx context.Context, work *pg.Bundle, held bool) error {
 }
 
 func (u *bundle) once(ctx context.Context, held bool) error {
-	if err := u.Acks.refresh(ctx); err != nil {
+	if err := u.Acks.Refresh(ctx); err != nil {
 		return err
 	}
 	if err := u.Pushes.Prepare(ctx); err != nil {
@@ -182,7 +183,7 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 	if err := u.refuseIfFull(); err != nil {
 		return err
 	}
-	if err := u.Acks.peek(ctx); err != nil {
+	if err := u.Acks.Resolve(ctx); err != nil {
 		return err
 	}
 	appends, err := u.Pushes.Appends()

@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/commit"
@@ -34,7 +35,7 @@ type txnConfig struct {
 	// Commits runs the flushes.
 	Commits *commit.Service
 	// Acks moves cursors.
-	Acks *ackService
+	Acks *ack.Service
 	// FloorRaised is nil, or is called when the database refuses this build as too old.
 	FloorRaised func()
 	// Timing is usually defaultTxnTiming().
@@ -54,7 +55,7 @@ type txnService struct {
 	codec       *codec.Codec
 	delivery    *delivery.Engine
 	commits     *commit.Service
-	acks        *ackService
+	acks        *ack.Service
 	floorRaised func()
 	timing      *txnTiming
 

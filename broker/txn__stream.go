@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
@@ -138,7 +139,7 @@ type Cycle struct {
 	Group       string
 	State       []StateOp
 	Pushes      []commit.PushItem
-	Ack         *CycleAck
+	Ack         *ack.CycleAck
 	// Release ends the lease after a good ack; without it the cursor moves by Count records and the rest stays leased.
 	Release bool
 }
@@ -192,7 +193,7 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 	pushed := make([]commit.PushResult, len(c.Pushes))
 	pushes := svc.commits.ItemPushes(c.Tenant, c.ProducerSub, c.Pushes, pushed, commit.TxOptions{DropDuplicates: true})
 	answer := CycleAnswer{Queue: owner.queue.Name}
-	var source *txAcks
+	var source *ack.Tx
 	if c.Ack != nil {
 		source = svc.acks.NewCycleTx(owner.queue, owner.partition, c.Group)
 	}
@@ -223,7 +224,7 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 	pushes.Count()
 	svc.commits.CountResults(pushed)
 	if source != nil {
-		source.countCycle(c.Ack.OK)
+		source.CountCycle(c.Ack.OK)
 	}
 	answer.Pushed = []CyclePush{}
 	for _, p := range pushes.Partitions() {

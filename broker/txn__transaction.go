@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/ack"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 )
@@ -12,7 +13,7 @@ import (
 // Operation is one step of a transaction: a push, or an ack in the name of Group.
 type Operation struct {
 	Push  *commit.PushItem
-	Ack   *AckItem
+	Ack   *ack.AckItem
 	Group string
 }
 
@@ -42,7 +43,7 @@ type OperationResult struct {
 // error of type *Rollback says why nothing was done; any other, that the database or a tiered body could not be read.
 func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
 	var items []commit.PushItem
-	var acks []AckItem
+	var acks []ack.AckItem
 	var groups []string
 	for i := range t.Operations {
 		switch o := &t.Operations[i]; {
@@ -68,7 +69,7 @@ func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]Operation
 	u.delayed = t.delayedPushes()
 
 	err := svc.db.Reloading(ctx, func(ctx context.Context) error {
-		if err := u.Acks.own(ctx); err != nil {
+		if err := u.Acks.Authorize(ctx); err != nil {
 			return err
 		}
 		return u.run(ctx)
@@ -87,7 +88,7 @@ func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]Operation
 	return operationResults(t.Operations, pushed, u.Acks.Finish()), nil
 }
 
-func operationResults(operations []Operation, pushed []commit.PushResult, acked []AckResult) []OperationResult {
+func operationResults(operations []Operation, pushed []commit.PushResult, acked []ack.AckResult) []OperationResult {
 	results := make([]OperationResult, len(operations))
 	for i, nextPush, nextAck := 0, 0, 0; i < len(operations); i++ {
 		if operations[i].Push == nil {

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -39,13 +39,14 @@ type ackSet struct {
 	messageGroup   int64
 }
 
-// Ack says what became of messages, set by set: sets are independent, and each is one offset commit on its cursor.
-func (svc *ackService) Ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
-	return svc.ack(ctx, tenant, group, items, nil)
+// Ack applies the items, and returns their results at the same indexes. Those with the same partition and lease commit
+// together, and independently of the others.
+func (svc *Service) Ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
+	return svc.AckWith(ctx, tenant, group, items, nil)
 }
 
-// ack calls submit, unless it is nil, whenever acks have been queued for a round.
-func (svc *ackService) ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem, submit func()) []AckResult {
+// AckWith is Ack that calls submit, unless it is nil, whenever acks have been queued for a round.
+func (svc *Service) AckWith(ctx context.Context, tenant uuid.UUID, group string, items []AckItem, submit func()) []AckResult {
 	ctx = context.WithoutCancel(ctx)
 	group = contract.CleanText(group)
 	results := svc.ackInCurrentHistory(ctx, tenant, group, items, submit)
@@ -69,7 +70,7 @@ func (svc *ackService) ack(ctx context.Context, tenant uuid.UUID, group string, 
 	return results
 }
 
-func (svc *ackService) ackInCurrentHistory(
+func (svc *Service) ackInCurrentHistory(
 	ctx context.Context, tenant uuid.UUID, group string, items []AckItem, submit func(),
 ) []AckResult {
 	results := make([]AckResult, len(items))
@@ -103,7 +104,7 @@ func (svc *ackService) ackInCurrentHistory(
 }
 
 // ackInDatabase serves sets whose cursors must be read first.
-func (svc *ackService) ackInDatabase(
+func (svc *Service) ackInDatabase(
 	ctx context.Context, group string, slow []*ackSet, items []AckItem, results []AckResult,
 ) {
 	if len(slow) == 0 {
@@ -188,7 +189,7 @@ func sameHold(now, seen pg.Cursor) bool {
 }
 
 // ownedSets groups the items and refuses those whose partition is not the tenant's.
-func (svc *ackService) ownedSets(ctx context.Context, tenant uuid.UUID, items []AckItem, results []AckResult) []*ackSet {
+func (svc *Service) ownedSets(ctx context.Context, tenant uuid.UUID, items []AckItem, results []AckResult) []*ackSet {
 	type key struct{ partition, lease string }
 	var byKey map[key]*ackSet // made for the second set
 	var sets []*ackSet
@@ -252,7 +253,7 @@ func (s *ackSet) parse(ids *wireid.Codec) string {
 }
 
 // findOwners reads what is not remembered of the sets' partitions and queues, all of it at once.
-func (svc *ackService) findOwners(ctx context.Context, sets []*ackSet) error {
+func (svc *Service) findOwners(ctx context.Context, sets []*ackSet) error {
 	if len(sets) == 0 {
 		return nil
 	}
@@ -288,7 +289,7 @@ func (svc *ackService) findOwners(ctx context.Context, sets []*ackSet) error {
 }
 
 // cachedOwners fills in the sets' queues and partitions, and reports whether all were cached, in one history.
-func (svc *ackService) cachedOwners(sets []*ackSet) bool {
+func (svc *Service) cachedOwners(sets []*ackSet) bool {
 	for _, s := range sets {
 		s.queue, s.partition = svc.catalog.CachedOwner(s.partitionID)
 		if s.queue == nil || s.queue.History != sets[0].queue.History {
@@ -299,8 +300,8 @@ func (svc *ackService) cachedOwners(sets []*ackSet) bool {
 }
 
 var (
-	// errStaleLease rolls back an ack whose lease is not the row's live one.
-	errStaleLease = errors.New(errLease)
+	// ErrStaleLease rolls back work whose lease the cursor no longer has.
+	ErrStaleLease = errors.New(errLease)
 	// errRecordRemoved says that compaction has removed a record that was to be dead-lettered.
 	errRecordRemoved = errors.New("record removed")
 )
@@ -310,7 +311,7 @@ const maxAckTries = 3
 
 // ackSlowly serves everything that a flush cannot. Offsets are looked up first, then the cursor is locked; a cursor
 // that moved between the two makes the look-up worthless.
-func (svc *ackService) ackSlowly(ctx context.Context, s *ackSet, group string, items []AckItem, results []AckResult) {
+func (svc *Service) ackSlowly(ctx context.Context, s *ackSet, group string, items []AckItem, results []AckResult) {
 	var d ackrule.Decision
 	var cursor pg.Cursor
 	var closed *contract.SealedError
@@ -338,7 +339,7 @@ func (svc *ackService) ackSlowly(ctx context.Context, s *ackSet, group string, i
 	case errors.Is(err, errTracksMessages):
 		svc.ackMessages(ctx, cursor.Group, group, []*ackSet{s}, items, results)
 		return
-	case errors.Is(err, errStaleLease):
+	case errors.Is(err, ErrStaleLease):
 		s.refuse(results, errLease)
 		return
 	case errors.Is(err, pg.ErrNoCursor):
@@ -359,7 +360,7 @@ func (svc *ackService) ackSlowly(ctx context.Context, s *ackSet, group string, i
 }
 
 // finishSlow answers a set whose decision is committed, and tells of what it released.
-func (svc *ackService) finishSlow(s *ackSet, cursor pg.Cursor, d ackrule.Decision, results []AckResult) {
+func (svc *Service) finishSlow(s *ackSet, cursor pg.Cursor, d ackrule.Decision, results []AckResult) {
 	for k, i := range s.indexes {
 		results[i] = AckResult(d.Results[k])
 	}
@@ -374,7 +375,7 @@ func (svc *ackService) finishSlow(s *ackSet, cursor pg.Cursor, d ackrule.Decisio
 	}
 }
 
-func (svc *ackService) readOptionsAgain(ctx context.Context, s *ackSet) error {
+func (svc *Service) readOptionsAgain(ctx context.Context, s *ackSet) error {
 	q, err := svc.catalog.Reload(ctx, s.queue.ID)
 	if err != nil {
 		return err
@@ -387,7 +388,7 @@ func (svc *ackService) readOptionsAgain(ctx context.Context, s *ackSet) error {
 }
 
 // ackLookedUp looks offsets up without a lock, on one of a few connections, and decides under the lock.
-func (svc *ackService) ackLookedUp(
+func (svc *Service) ackLookedUp(
 	ctx context.Context, s *ackSet, group string, items []AckItem,
 ) (ackrule.Decision, pg.Cursor, error) {
 	cursors, err := svc.db.PeekCursors(ctx, []int64{s.queue.ID}, []int64{s.partition.ID}, group)
@@ -399,7 +400,7 @@ func (svc *ackService) ackLookedUp(
 	case seen.ID == 0:
 		return ackrule.Decision{}, seen, pg.ErrNoCursor
 	case !s.mayAck(seen):
-		return ackrule.Decision{}, seen, errStaleLease
+		return ackrule.Decision{}, seen, ErrStaleLease
 	case pg.TracksMessages(seen.Group):
 		return ackrule.Decision{}, seen, errTracksMessages
 	}
@@ -415,7 +416,7 @@ func (svc *ackService) ackLookedUp(
 	})
 }
 
-func (svc *ackService) lookUpOffsets(
+func (svc *Service) lookUpOffsets(
 	ctx context.Context, s *ackSet, items []AckItem, state ackrule.Cursor,
 ) ([]ackrule.Item, error) {
 	select {
@@ -433,20 +434,20 @@ func stateOf(c pg.Cursor) ackrule.Cursor {
 	}
 }
 
-// lockCursor runs decide while it holds the group's cursor.
-func (svc *ackService) lockCursor(ctx context.Context, q *catalog.Queue, p *catalog.Partition, group string, decide func(*pg.AckTx) error) error {
+// LockCursor runs decide in a transaction that has locked the group's cursor.
+func (svc *Service) LockCursor(ctx context.Context, q *catalog.Queue, p *catalog.Partition, group string, decide func(*pg.AckTx) error) error {
 	return svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.db.AckSet(ctx, q.ID, p.ID, group, decide) })
 }
 
 // ackUnderLock holds the cursor's row while the rules decide.
-func (svc *ackService) ackUnderLock(ctx context.Context, s *ackSet, group string, items []AckItem,
+func (svc *Service) ackUnderLock(ctx context.Context, s *ackSet, group string, items []AckItem,
 	resolve func(*pg.AckTx, ackrule.Cursor) ([]ackrule.Item, error),
 ) (d ackrule.Decision, cursor pg.Cursor, err error) {
-	err = svc.lockCursor(ctx, s.queue, s.partition, group, func(tx *pg.AckTx) error {
+	err = svc.LockCursor(ctx, s.queue, s.partition, group, func(tx *pg.AckTx) error {
 		cursor = tx.Cursor
 		state := stateOf(cursor)
 		if !s.mayAck(cursor) {
-			return errStaleLease
+			return ErrStaleLease
 		}
 		if pg.TracksMessages(cursor.Group) {
 			return errTracksMessages
@@ -492,8 +493,9 @@ func (svc *ackService) ackUnderLock(ctx context.Context, s *ackSet, group string
 	return d, cursor, err
 }
 
-// bury copies the poisoned record into a dead letter. Where retention was faster there is nothing left to keep, and the decision says so.
-func (svc *ackService) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string, d *ackrule.Decision) error {
+// bury copies the poisoned record into a dead letter. Where retention was faster there is nothing left to keep, and the
+// decision says so.
+func (svc *Service) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string, d *ackrule.Decision) error {
 	refs, err := tx.IDsAfter(ctx, s.partition.ID, d.Bury-1, 1)
 	if err != nil {
 		return err
@@ -522,7 +524,7 @@ func (svc *ackService) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group 
 }
 
 // letterOf makes a dead letter of the record that the decision gives up, which stands in the stored segment.
-func (svc *ackService) letterOf(
+func (svc *Service) letterOf(
 	s *ackSet, group string, d *ackrule.Decision, retry int, stored *pg.Segment,
 ) (*pg.DeadLetter, error) {
 	decoded, index, err := svc.openLetterRecord(s, *stored, d.Bury)

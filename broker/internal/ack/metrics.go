@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
@@ -7,20 +7,20 @@ import (
 	"waggle/broker/internal/process"
 )
 
-type ackMetrics struct {
+type metrics struct {
 	acks    process.Counters
 	skipped prometheus.Counter
 }
 
-func newAckMetrics(factory process.Metrics) *ackMetrics {
-	return &ackMetrics{
+func newMetrics(factory process.Metrics) *metrics {
+	return &metrics{
 		acks: factory.Counters("acks_total",
 			"Acknowledged messages by result.", "result", "success", "failed"),
 		skipped: factory.Counter("conflated_messages_total",
 			"Messages that conflating groups skipped in favor of newer ones."),
 	}
 }
-func (m *ackMetrics) acked(results []AckResult) {
+func (m *metrics) acked(results []AckResult) {
 	for i := range results {
 		if results[i].Success {
 			m.acks["success"].Inc()
@@ -31,7 +31,7 @@ func (m *ackMetrics) acked(results []AckResult) {
 }
 
 // Count adds one request's accepted and refused acks to the metrics and to the queue's activity.
-func (svc *ackService) Count(q *catalog.Queue, accepted, refused int64) {
+func (svc *Service) Count(q *catalog.Queue, accepted, refused int64) {
 	q.Activity.CountAcks(accepted, refused)
 	svc.metrics.acks["success"].Add(float64(accepted))
 	svc.metrics.acks["failed"].Add(float64(refused))

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"time"
@@ -6,7 +6,7 @@ import (
 	"waggle/fault"
 )
 
-// AckStatus is what a consumer says of a message.
+// AckStatus is a consumer's verdict on a message.
 type AckStatus uint8
 
 // Statuses that a consumer can send in an ack.
@@ -24,14 +24,15 @@ type AckItem struct {
 	Status        AckStatus
 	// Lease is empty for an ack that is not checked against a lease.
 	Lease string
+	// Error describes a failure, and is stored with a dead letter.
 	Error string
 	// Delay, if not nil, replaces the queue's back-off after AckFailed or AckRetry. It is capped at MaxRetryDelay.
 	Delay *time.Duration
 	// PreferQueueBackoff, with AckFailed, applies Delay only if the queue has no back-off.
 	PreferQueueBackoff bool
-	// Sequential, on a negative ack, says that the later messages of the lease were not started. Failures and delivery attempts are
-	// then counted for this message alone. With key or message delivery, it matters only on AckRetry, and says
-	// that this message was not started either.
+	// Sequential, on a negative ack, says that the later messages of the lease were not started. Failures and delivery
+	// attempts are then counted for this message alone. With key or message delivery, it matters only on AckRetry, and
+	// says that this message was not started either.
 	Sequential bool
 	// Offset, if not nil, selects among messages with the same transaction ID. Partition delivery ignores it.
 	Offset *int64
@@ -40,18 +41,22 @@ type AckItem struct {
 	Result string
 }
 
-// AckResult stands at the same index as its item. Error is empty on success.
+// AckResult is the result of the item at the same index. Error is empty on success.
 type AckResult struct {
-	Success       bool
-	Error         string
+	Success bool
+	Error   string
+	// LeaseReleased says that the request has ended the lease.
 	LeaseReleased bool
-	DLQ           bool
-	Noop          bool
+	// DLQ says that the message was dead-lettered.
+	DLQ bool
+	// Noop says that the message had been completed before.
+	Noop bool
 	// Conflated marks accepted acks of a conflating group.
 	Conflated bool
 	// Skipped is the number of older messages that such an ack moved the group past.
 	Skipped int64
-	// Cause is set if the ack could not be processed. It is zero for one that was rejected, for example for an expired lease.
+	// Cause is set if the ack could not be processed. It is zero for one that was rejected, for example for an expired
+	// lease.
 	Cause fault.Cause
 	// ResultStored says that the item's Result is in the group's history.
 	ResultStored bool

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -14,37 +14,41 @@ import (
 	"waggle/pg"
 )
 
-// verdict is what happens to a redelivery.
-type verdict uint8
+// Verdict is what happens to a redelivery.
+type Verdict uint8
 
 const (
-	deliverBatch verdict = iota
-	deliverAlone
-	deadLetter
+	// DeliverBatch leaves the claim as it is.
+	DeliverBatch Verdict = iota
+	// DeliverAlone cuts it to its first message, so that another expiry counts against that one only.
+	DeliverAlone
+	// DeadLetter has dead-lettered the first message and ended the lease.
+	DeadLetter
 )
 
 // judgeRedelivery returns the verdict for a claim, the new isolation state and the delivery number of the first record.
-func judgeRedelivery(state pg.Isolation, c *pg.Claiming, limit int) (verdict, pg.Isolation, int) {
+func judgeRedelivery(state pg.Isolation, c *pg.Claiming, limit int) (Verdict, pg.Isolation, int) {
 	delivered := c.Attempt - 1
 	switch {
 	case c.First > state.To && !c.AfterExpiry:
-		return deliverBatch, state, c.Attempt
+		return DeliverBatch, state, c.Attempt
 	case c.First > state.To:
 		// The cursor's count may include deliveries of earlier records, so counting restarts with the expired one.
-		return deliverAlone, pg.Isolation{To: c.Repeated, Offset: c.First, Attempts: 1}, 2
+		return DeliverAlone, pg.Isolation{To: c.Repeated, Offset: c.First, Attempts: 1}, 2
 	case c.First != state.Offset: // the previous record's single deliveries do not count for this one
 		state.Offset = c.First
-		return deliverAlone, state, state.Attempts + 1
+		return DeliverAlone, state, state.Attempts + 1
 	case c.AfterExpiry && delivered >= limit:
-		return deadLetter, state, delivered
+		return DeadLetter, state, delivered
 	}
-	return deliverAlone, state, c.Attempt
+	return DeliverAlone, state, c.Attempt
 }
 
-// reviewRedelivery decides and stores the verdict under the cursor's lock, then applies it to the claim.
-func (svc *ackService) reviewRedelivery(
+// ReviewRedelivery enforces deliveryLimit on a claim that repeats messages. It stores its verdict under the cursor's
+// lock, and edits c to match. segments are the claim's, in case a dead letter needs one.
+func (svc *Service) ReviewRedelivery(
 	ctx context.Context, lease uuid.UUID, held leasecache.Part, c *pg.Claiming, segments []*tail.Entry,
-) (v verdict, err error) {
+) (v Verdict, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 	q, p := held.Queue, held.Partition
@@ -52,18 +56,18 @@ func (svc *ackService) reviewRedelivery(
 	var cursor pg.Cursor
 	var attempt int
 	var d ackrule.Decision
-	err = svc.lockCursor(ctx, q, p, held.GroupName, func(tx *pg.AckTx) error {
+	err = svc.LockCursor(ctx, q, p, held.GroupName, func(tx *pg.AckTx) error {
 		if cursor = tx.Cursor; cursor.Lease != lease {
-			return errStaleLease
+			return ErrStaleLease
 		}
 		state, err := tx.Isolation()
 		if err != nil {
 			return err
 		}
-		if v, state, attempt = judgeRedelivery(state, c, q.Options.DeliveryLimit); v == deliverBatch {
+		if v, state, attempt = judgeRedelivery(state, c, q.Options.DeliveryLimit); v == DeliverBatch {
 			return nil
 		}
-		if err := tx.Isolate(state, attempt, c.Repeated); err != nil || v == deliverAlone {
+		if err := tx.Isolate(state, attempt, c.Repeated); err != nil || v == DeliverAlone {
 			return err
 		}
 		d = ackrule.Decision{
@@ -77,9 +81,9 @@ func (svc *ackService) reviewRedelivery(
 	})
 	switch {
 	case err != nil:
-	case v == deliverAlone:
+	case v == DeliverAlone:
 		c.Last, c.Attempt = c.First, attempt
-	case v == deadLetter:
+	case v == DeadLetter:
 		c.Outcome = pg.Empty
 		svc.watch.Count(q.Activity, delivery.Counts{Poisoned: 1})
 		svc.tally.Add(q.TallyGroup(held.GroupName), tally.Counts{Failed: 1})

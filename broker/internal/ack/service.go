@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"go.uber.org/zap"
@@ -18,8 +18,8 @@ import (
 	"waggle/pg"
 )
 
-// ackConfig has the dependencies of a Service. All are required unless their comment says otherwise.
-type ackConfig struct {
+// Config has the dependencies of a Service. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// IDs converts row IDs to and from the IDs that clients see.
@@ -56,13 +56,14 @@ type ackConfig struct {
 	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
-	// Timing is usually defaultAckTiming().
-	Timing *ackTiming
+	// Timing is usually DefaultTiming().
+	Timing *Timing
 	// Metrics registers the package's metrics.
 	Metrics process.Metrics
 }
 
-type ackService struct {
+// Service applies acks and extends leases. It is safe for concurrent use.
+type Service struct {
 	db         *pg.DB
 	ids        *wireid.Codec
 	log        *zap.Logger
@@ -81,16 +82,16 @@ type ackService struct {
 	delivery   *delivery.Engine
 	commits    *commit.Service
 	watch      *dispatch.Dispatcher
-	timing     *ackTiming
+	timing     *Timing
 
-	metrics *ackMetrics
+	metrics *metrics
 	// lookups bounds the concurrent searches of the log for transaction IDs.
 	lookups chan struct{}
 }
 
-// newAckComponent returns a service, which needs no shutdown of its own.
-func newAckComponent(config ackConfig) *ackService {
-	return &ackService{
+// New returns a service, which needs no shutdown of its own.
+func New(config Config) *Service {
+	return &Service{
 		db:         config.DB,
 		ids:        config.IDs,
 		log:        config.Logger,
@@ -111,7 +112,7 @@ func newAckComponent(config ackConfig) *ackService {
 		watch:      config.Dispatcher,
 		timing:     config.Timing,
 
-		metrics: newAckMetrics(config.Metrics),
+		metrics: newMetrics(config.Metrics),
 		lookups: make(chan struct{}, maxLookups),
 	}
 }

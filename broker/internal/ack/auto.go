@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"waggle/pg"
 )
 
-// ackRead completes all that is held and returns the parts whose lease did not hold so long. inDoubt says that
-// the database failed, so that some of those may be acked.
-func (svc *ackService) ackRead(lease uuid.UUID, held []leasecache.Part) (lost []leasecache.Part, inDoubt bool) {
+// Complete acks everything that an autoAck pop has leased, and returns the parts for which that failed. inDoubt says
+// that some of those may be acked all the same.
+func (svc *Service) Complete(lease uuid.UUID, held []leasecache.Part) (lost []leasecache.Part, inDoubt bool) {
 	type answer struct {
 		part   *leasecache.Part
 		acking *pg.Acking
@@ -49,7 +49,7 @@ func (svc *ackService) ackRead(lease uuid.UUID, held []leasecache.Part) (lost []
 }
 
 // hasPassed looks whether an ack whose answer was lost has moved the cursor: then nobody else gets what is held.
-func (svc *ackService) hasPassed(h *leasecache.Part) bool {
+func (svc *Service) hasPassed(h *leasecache.Part) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(svc.crew.Context()), svc.timing.Database)
 	defer cancel()
 	found, err := svc.db.PeekCursors(ctx, []int64{h.Queue.ID}, []int64{h.Partition.ID}, h.GroupName)

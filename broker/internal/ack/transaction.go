@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -19,11 +19,13 @@ import (
 	"waggle/pg"
 )
 
-// txAcks is the acks of one transaction, over all its attempts. It is not safe for concurrent use.
+// Tx is the acks of one transaction, over all its attempts. It is not safe for concurrent use.
 //
-// Authorize comes first. Each attempt calls Refresh and Resolve before it takes any lock, then Begin, LockGroups, Decide under the locks, and End. Publish follows the commit. contract.ErrRetry from any step asks for another attempt, and a *Rollback rejects the transaction.
-type txAcks struct {
-	svc    *ackService
+// Authorize comes first. Each attempt calls Refresh and Resolve before it takes any lock, then Begin, LockGroups,
+// Decide under the locks, and End. Publish follows the commit. contract.ErrRetry from any step asks for another
+// attempt, and a *Rollback rejects the transaction.
+type Tx struct {
+	svc    *Service
 	tenant uuid.UUID
 	acks   []AckItem
 	sets   []*bundleSet
@@ -36,14 +38,15 @@ type txAcks struct {
 	downloads *download.Wait
 }
 
-// NewTx returns the acks of a transaction. groups has the consumer group of each item, and leases apply to the items that name none.
-func (svc *ackService) NewTx(tenant uuid.UUID, items []AckItem, groups, leases []string) *txAcks {
+// NewTx returns the acks of a transaction. groups has the consumer group of each item, and leases apply to the items
+// that name none.
+func (svc *Service) NewTx(tenant uuid.UUID, items []AckItem, groups, leases []string) *Tx {
 	required := requireLeases(leases)
-	return &txAcks{svc: svc, tenant: tenant, acks: items, sets: ackSets(items, groups, required), required: required}
+	return &Tx{svc: svc, tenant: tenant, acks: items, sets: ackSets(items, groups, required), required: required}
 }
 
 // Queues returns the queue of each cursor, after Authorize.
-func (u *txAcks) Queues() []*catalog.Queue {
+func (u *Tx) Queues() []*catalog.Queue {
 	queues := make([]*catalog.Queue, len(u.sets))
 	for i, s := range u.sets {
 		queues[i] = s.queue
@@ -51,8 +54,9 @@ func (u *txAcks) Queues() []*catalog.Queue {
 	return queues
 }
 
-// Begin starts an attempt, and returns the cursors to lock. downloads collects the tiered bodies that the attempt lacks.
-func (u *txAcks) Begin(downloads *download.Wait) []pg.CursorName {
+// Begin starts an attempt, and returns the cursors to lock. downloads collects the tiered bodies that the attempt
+// lacks.
+func (u *Tx) Begin(downloads *download.Wait) []pg.CursorName {
 	u.downloads = downloads
 	u.groups = u.messageGroups()
 
@@ -64,14 +68,14 @@ func (u *txAcks) Begin(downloads *download.Wait) []pg.CursorName {
 }
 
 // LockGroups adds the statements that lock the groups with key or message delivery, in the order of their IDs.
-func (u *txAcks) LockGroups(batch *pgx.Batch) {
+func (u *Tx) LockGroups(batch *pgx.Batch) {
 	for _, g := range u.groups {
 		g.tx.Lock(batch)
 	}
 }
 
 // Decide applies the acks to the locked cursors and groups.
-func (u *txAcks) Decide(ctx context.Context, tx *pg.BundleTx) error {
+func (u *Tx) Decide(ctx context.Context, tx *pg.BundleTx) error {
 	if err := u.decideSets(ctx, tx); err != nil {
 		return err
 	}
@@ -79,21 +83,21 @@ func (u *txAcks) Decide(ctx context.Context, tx *pg.BundleTx) error {
 }
 
 // End must follow each Begin.
-func (u *txAcks) End(committed bool) {
+func (u *Tx) End(committed bool) {
 	for _, g := range u.groups {
 		g.tx.End(committed)
 	}
 }
 
 // Publish offers the released partitions to waiting pops.
-func (u *txAcks) Publish() {
+func (u *Tx) Publish() {
 	for _, s := range u.sets {
 		s.publish(u.svc)
 	}
 }
 
 // Finish counts the acks of a committed transaction, and returns the result of each item.
-func (u *txAcks) Finish() []AckResult {
+func (u *Tx) Finish() []AckResult {
 	results := make([]AckResult, len(u.acks))
 	for _, s := range u.sets {
 		s.queue.Activity.CountAcks(int64(len(s.indexes)), 0)
@@ -151,8 +155,9 @@ func rejected(cause string) error {
 	return &contract.Rollback{Reason: contract.ReasonAckRejected, Text: "QTXN " + cause + "; transaction rolled back"}
 }
 
-// own finds the sets' partitions, and gives the bundle up if one is not the tenant's.
-func (u *txAcks) own(ctx context.Context) error {
+// Authorize finds the partitions, and checks that the tenant owns them and that the context's grants allow consuming
+// them.
+func (u *Tx) Authorize(ctx context.Context) error {
 	plain := make([]*ackSet, len(u.sets))
 	for i, s := range u.sets {
 		if text := s.parse(u.svc.ids); text != "" {
@@ -174,8 +179,8 @@ func (u *txAcks) own(ctx context.Context) error {
 	return nil
 }
 
-// refresh reads the options that the last try did not know.
-func (u *txAcks) refresh(ctx context.Context) error {
+// Refresh reloads the queues whose options the last attempt found outdated.
+func (u *Tx) Refresh(ctx context.Context) error {
 	for _, s := range u.sets {
 		if !s.outdated {
 			continue
@@ -193,8 +198,8 @@ func (u *txAcks) refresh(ctx context.Context) error {
 	return nil
 }
 
-// peek finds offsets without a lock, in the memory of leases or else in the log.
-func (u *txAcks) peek(ctx context.Context) error {
+// Resolve finds the offsets without a lock, in the lease cache or else in the log.
+func (u *Tx) Resolve(ctx context.Context) error {
 	u.holding = u.svc.leases.Holding(maps.Keys(u.required.byID))
 	byGroup := map[string][]*bundleSet{}
 	for _, s := range u.sets {
@@ -233,7 +238,7 @@ func (u *txAcks) peek(ctx context.Context) error {
 }
 
 // remember takes the offsets from the memory of the lease that the acks, or the required leases, name.
-func (s *bundleSet) remember(u *txAcks) bool {
+func (s *bundleSet) remember(u *Tx) bool {
 	leases := u.holding[leasecache.Place{Partition: s.partition.ID, Group: s.group}]
 	tried := map[string]bool{}
 	for _, i := range s.indexes {
@@ -269,7 +274,7 @@ func (s *bundleSet) stands(now pg.Cursor) bool {
 }
 
 // decide applies the rules to the locked cursor.
-func (s *bundleSet) decide(ctx context.Context, u *txAcks, tx *pg.BundleTx, at int) error {
+func (s *bundleSet) decide(ctx context.Context, u *Tx, tx *pg.BundleTx, at int) error {
 	s.cursor = tx.Cursors[at]
 	switch {
 	case s.cursor.ID == 0:
@@ -330,7 +335,7 @@ func (s *bundleSet) checkResults() error {
 }
 
 // write stores the decision.
-func (s *bundleSet) write(ctx context.Context, svc *ackService, tx *pg.BundleTx, at int) error {
+func (s *bundleSet) write(ctx context.Context, svc *Service, tx *pg.BundleTx, at int) error {
 	d := &s.decision
 	if d.Bury >= 0 {
 		if err := svc.bury(ctx, tx.Set(at), &s.ackSet, s.group, d); err != nil {
@@ -342,7 +347,7 @@ func (s *bundleSet) write(ctx context.Context, svc *ackService, tx *pg.BundleTx,
 }
 
 // publish tells of what a committed decision released.
-func (s *bundleSet) publish(svc *ackService) {
+func (s *bundleSet) publish(svc *Service) {
 	d := &s.decision
 	if s.messages != nil {
 		return
@@ -360,8 +365,8 @@ func (s *bundleSet) publish(svc *ackService) {
 	svc.hints.Wake(s.queue.Tenant, s.queue.Name, s.partition.Name)
 }
 
-// leaseFor is the lease that an ack is checked against: its own; else the cursor's holder where it is required; else the
-// only one that is required. Empty means that the ack is not checked.
+// leaseFor is the lease that an ack is checked against: its own; else the cursor's holder where it is required; else
+// the only one that is required. Empty means that the ack is not checked.
 func leaseFor(own string, required requiredLeases, cursor pg.Cursor) string {
 	if own != "" {
 		return own

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"waggle/broker/internal/ackrule"
@@ -39,7 +39,7 @@ func applyDecision(d *ackrule.Decision, tx *pg.BundleTx, at int) {
 }
 
 // countDecision updates the metrics for a committed decision.
-func (svc *ackService) countDecision(q *catalog.Queue, d *ackrule.Decision) {
+func (svc *Service) countDecision(q *catalog.Queue, d *ackrule.Decision) {
 	if d.Bury >= 0 || d.ReplayBuried {
 		svc.watch.Count(q.Activity, delivery.Counts{DeadLetters: 1})
 	}
@@ -49,7 +49,7 @@ func (svc *ackService) countDecision(q *catalog.Queue, d *ackrule.Decision) {
 }
 
 // conflated counts the messages that an ack moved a conflating group past without their having been handed out.
-func (svc *ackService) conflated(q *catalog.Queue, before ackrule.Cursor, d ackrule.Decision) {
+func (svc *Service) conflated(q *catalog.Queue, before ackrule.Cursor, d ackrule.Decision) {
 	if before.Conflates && d.Committed > before.Committed+1 {
 		svc.metrics.skipped.Add(float64(d.Committed - before.Committed - 1))
 		q.Activity.CountConflated(d.Committed - before.Committed - 1)

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type ExtendResult struct {
 }
 
 // Extend renews a lease on every cursor, or every message, that it still holds.
-func (svc *ackService) Extend(ctx context.Context, tenant uuid.UUID, lease string, seconds int) (ExtendResult, error) {
+func (svc *Service) Extend(ctx context.Context, tenant uuid.UUID, lease string, seconds int) (ExtendResult, error) {
 	id, err := uuid.Parse(lease)
 	if err != nil {
 		return ExtendResult{}, nil
@@ -55,7 +55,7 @@ func (svc *ackService) Extend(ctx context.Context, tenant uuid.UUID, lease strin
 }
 
 // ExtendJobs is Extend that also records progress, and finds the cancelled jobs of the lease.
-func (svc *ackService) ExtendJobs(ctx context.Context, tenant uuid.UUID, lease string, seconds int,
+func (svc *Service) ExtendJobs(ctx context.Context, tenant uuid.UUID, lease string, seconds int,
 	progress []jobinfo.Progress,
 ) (ExtendResult, jobinfo.Renewal, error) {
 	id, err := uuid.Parse(lease)
@@ -78,7 +78,7 @@ func (svc *ackService) ExtendJobs(ctx context.Context, tenant uuid.UUID, lease s
 }
 
 // extendMessages renews a lease on single messages, if its group is the tenant's.
-func (svc *ackService) extendMessages(ctx context.Context, tenant uuid.UUID, id int64, lease uuid.UUID, seconds int,
+func (svc *Service) extendMessages(ctx context.Context, tenant uuid.UUID, id int64, lease uuid.UUID, seconds int,
 	progress []jobinfo.Progress,
 ) (delivery.Extended, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
@@ -111,7 +111,7 @@ func (svc *ackService) extendMessages(ctx context.Context, tenant uuid.UUID, id 
 }
 
 // placeProgress gives an unknown partition the row ID 0, in which no lease holds a message.
-func (svc *ackService) placeProgress(progress []jobinfo.Progress) []delivery.Progress {
+func (svc *Service) placeProgress(progress []jobinfo.Progress) []delivery.Progress {
 	placed := make([]delivery.Progress, len(progress))
 	for i, reported := range progress {
 		id, _ := uuid.Parse(reported.PartitionID)
@@ -121,8 +121,9 @@ func (svc *ackService) placeProgress(progress []jobinfo.Progress) []delivery.Pro
 	return placed
 }
 
-// holderOf is the activity of the queue whose messages are under the lease. The leases that other brokers gave share one.
-func (svc *ackService) holderOf(lease uuid.UUID) *process.Activity {
+// holderOf is the activity of the queue whose messages are under the lease. The leases that other brokers gave share
+// one.
+func (svc *Service) holderOf(lease uuid.UUID) *process.Activity {
 	if holder, known := svc.leases.HolderOf(lease); known {
 		return holder.Queue.Activity
 	}
@@ -130,7 +131,7 @@ func (svc *ackService) holderOf(lease uuid.UUID) *process.Activity {
 }
 
 // tallyRenewal keeps the holder of a partition lease among the connected workers, if this broker granted the lease.
-func (svc *ackService) tallyRenewal(lease uuid.UUID) {
+func (svc *Service) tallyRenewal(lease uuid.UUID) {
 	if holder, known := svc.leases.HolderOf(lease); known {
 		svc.tally.See(holder.Queue.TallyGroup(holder.Group), contract.WorkerOf(&holder.Consumer))
 	}

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"errors"
@@ -82,7 +82,7 @@ func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, in
 func leasedReplay(tx *pg.AckTx, s *ackSet, group string) (*pg.Replay, error) {
 	replay, err := tx.LeasedReplay(s.partition.ID, group)
 	if err == nil && replay == nil {
-		err = errStaleLease
+		err = ErrStaleLease
 	}
 	return replay, err
 }
@@ -96,7 +96,7 @@ func (s *bundleSet) decideReplay(tx *pg.AckTx, acks []AckItem, inLog []ackrule.I
 }
 
 func rejectStale(err error) error {
-	if errors.Is(err, errStaleLease) {
+	if errors.Is(err, ErrStaleLease) {
 		return rejected(errLease)
 	}
 	return err

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -53,7 +53,7 @@ func partitionSets(sets []*ackSet) []*ackSet {
 
 // ackMessageSets applies the sets that track messages. Those of a tiered queue may wait for the object store, so they
 // run beside the request's other acks. Their results must not be read until wait has returned.
-func (svc *ackService) ackMessageSets(ctx context.Context, group string, sets []*ackSet, items []AckItem,
+func (svc *Service) ackMessageSets(ctx context.Context, group string, sets []*ackSet, items []AckItem,
 	results []AckResult,
 ) (wait func()) {
 	byGroup := map[int64][]*ackSet{}
@@ -82,7 +82,7 @@ func (svc *ackService) ackMessageSets(ctx context.Context, group string, sets []
 }
 
 // ackMessages applies sets of the tenant's partitions to the group with the ID.
-func (svc *ackService) ackMessages(ctx context.Context, id int64, name string, sets []*ackSet, items []AckItem,
+func (svc *Service) ackMessages(ctx context.Context, id int64, name string, sets []*ackSet, items []AckItem,
 	results []AckResult,
 ) {
 	group, err := svc.delivery.Find(ctx, id)
@@ -124,7 +124,7 @@ func (svc *ackService) ackMessages(ctx context.Context, id int64, name string, s
 }
 
 // ackRound sends the acks to one round, and returns those that need another.
-func (svc *ackService) ackRound(ctx context.Context, group *delivery.Group, pending []messageAck, items []AckItem,
+func (svc *Service) ackRound(ctx context.Context, group *delivery.Group, pending []messageAck, items []AckItem,
 	results []AckResult,
 ) (again []messageAck, err error) {
 	acks := make([]delivery.Ack, len(pending))
@@ -158,7 +158,7 @@ func (svc *ackService) ackRound(ctx context.Context, group *delivery.Group, pend
 }
 
 // findOffsets searches the log for messages that are not open, to tell a repeated ack from a wrong one.
-func (svc *ackService) findOffsets(ctx context.Context, s *ackSet, group string, missing []messageAck, items []AckItem,
+func (svc *Service) findOffsets(ctx context.Context, s *ackSet, group string, missing []messageAck, items []AckItem,
 ) (found []messageAck, err error) {
 	cursors, err := svc.db.PeekCursors(ctx, []int64{s.queue.ID}, []int64{s.partition.ID}, group)
 	if err != nil || cursors[0].ID == 0 {
@@ -184,7 +184,7 @@ func (svc *ackService) findOffsets(ctx context.Context, s *ackSet, group string,
 	return found, nil
 }
 
-func (svc *ackService) failMessageAcks(acks []messageAck, results []AckResult, err error) {
+func (svc *Service) failMessageAcks(acks []messageAck, results []AckResult, err error) {
 	result := AckResult{Error: errAckFlush, Cause: contract.CauseOf(err)}
 	sealed, isSealed := errors.AsType[*contract.SealedError](svc.codec.Report(acks[0].set.queue, err))
 	switch {
@@ -230,7 +230,7 @@ func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 	return ack
 }
 
-func (svc *ackService) messageAckResult(q *catalog.Queue, ack *delivery.Ack, acked delivery.Acked) AckResult {
+func (svc *Service) messageAckResult(q *catalog.Queue, ack *delivery.Ack, acked delivery.Acked) AckResult {
 	switch acked.Outcome {
 	case delivery.Applied:
 		return AckResult{

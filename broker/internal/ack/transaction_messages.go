@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"cmp"
@@ -26,7 +26,7 @@ type bundleGroup struct {
 type bundleGroups []*bundleGroup
 
 // messageGroups prepares one attempt of the bundle.
-func (u *txAcks) messageGroups() bundleGroups {
+func (u *Tx) messageGroups() bundleGroups {
 	var groups bundleGroups
 	for _, s := range u.sets {
 		if s.messages == nil {
@@ -45,7 +45,7 @@ func (u *txAcks) messageGroups() bundleGroups {
 	return groups
 }
 
-func (groups bundleGroups) decide(ctx context.Context, u *txAcks, tx *pg.BundleTx) error {
+func (groups bundleGroups) decide(ctx context.Context, u *Tx, tx *pg.BundleTx) error {
 	for _, g := range groups {
 		err := g.decide(ctx, u, tx)
 		if errors.Is(err, pg.ErrNoGroup) || errors.Is(err, delivery.ErrRetry) {
@@ -63,7 +63,7 @@ func (groups bundleGroups) decide(ctx context.Context, u *txAcks, tx *pg.BundleT
 
 // decide applies the acks. Unlike a plain ack, one for a settled message is rejected: the transaction's other effects
 // would happen twice.
-func (g *bundleGroup) decide(ctx context.Context, u *txAcks, tx *pg.BundleTx) error {
+func (g *bundleGroup) decide(ctx context.Context, u *Tx, tx *pg.BundleTx) error {
 	if err := g.tx.Begin(ctx, tx); err != nil {
 		return err
 	}

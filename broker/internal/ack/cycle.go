@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -12,18 +12,18 @@ import (
 	"waggle/pg"
 )
 
-// CycleAck is what a cycle says of the batch that it worked on.
+// CycleAck acknowledges the batch that a cycle has processed. Unless OK is set, the whole batch is delivered again.
 type CycleAck struct {
 	Lease string
 	OK    bool
 	Count int64
-	// TransactionID is that of the last message which Count counts; empty for not known. By it a part is not acknowledged twice when the
-	// cycle is repeated because its answer was lost.
+	// TransactionID is that of the last message that Count includes, or empty. It keeps a retried cycle from completing
+	// further messages.
 	TransactionID string
 }
 
-// cycleProgress is what a CycleAck has done.
-type cycleProgress struct {
+// CycleProgress is what a CycleAck has done.
+type CycleProgress struct {
 	// Count is the number of completed messages.
 	Count int64
 	// LeaseReleased says that the lease has ended.
@@ -31,7 +31,7 @@ type cycleProgress struct {
 }
 
 // FindPartition returns the partition with an opaque ID and its queue, or ErrNotFound unless the tenant owns it.
-func (svc *ackService) FindPartition(ctx context.Context, tenant uuid.UUID, id string) (*catalog.Queue, *catalog.Partition, error) {
+func (svc *Service) FindPartition(ctx context.Context, tenant uuid.UUID, id string) (*catalog.Queue, *catalog.Partition, error) {
 	owner := &ackSet{partitionText: id}
 	if owner.parse(svc.ids) != "" {
 		return nil, nil, contract.ErrNotFound
@@ -45,21 +45,22 @@ func (svc *ackService) FindPartition(ctx context.Context, tenant uuid.UUID, id s
 	return owner.queue, owner.partition, nil
 }
 
-// NewCycleTx returns acks that only lock one cursor, for AdvanceCycle. The caller checks the tenant and the grants instead of calling Authorize.
-func (svc *ackService) NewCycleTx(q *catalog.Queue, p *catalog.Partition, group string) *txAcks {
+// NewCycleTx returns acks that only lock one cursor, for AdvanceCycle. The caller checks the tenant and the grants
+// instead of calling Authorize.
+func (svc *Service) NewCycleTx(q *catalog.Queue, p *catalog.Partition, group string) *Tx {
 	source := &bundleSet{ackSet: ackSet{group: contract.CleanText(group), queue: q, partition: p}}
-	return &txAcks{svc: svc, sets: []*bundleSet{source}}
+	return &Tx{svc: svc, sets: []*bundleSet{source}}
 }
 
 // AdvanceCycle moves the cursor of NewCycleTx, after Decide. With release, a successful ack completes the whole lease.
-func (u *txAcks) AdvanceCycle(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool) (cycleProgress, error) {
-	var progress cycleProgress
+func (u *Tx) AdvanceCycle(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool) (CycleProgress, error) {
+	var progress CycleProgress
 	err := u.sets[0].advance(ctx, tx, ack, release, &progress)
 	return progress, err
 }
 
 // advance moves the source's cursor, which the bundle has locked.
-func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool, answer *cycleProgress) error {
+func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool, answer *CycleProgress) error {
 	cursor := s.cursor
 	if pg.TracksMessages(cursor.Group) {
 		return &contract.Rollback{Reason: contract.ReasonAckRejected, Text: "stream cycles need a consumer group with partition delivery"}
@@ -100,7 +101,7 @@ func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, ack *CycleAck,
 }
 
 // advanceReplay is advance for a cursor that holds a replay.
-func (s *bundleSet) advanceReplay(tx *pg.AckTx, ack *CycleAck, release bool, answer *cycleProgress) error {
+func (s *bundleSet) advanceReplay(tx *pg.AckTx, ack *CycleAck, release bool, answer *CycleProgress) error {
 	replay, err := leasedReplay(tx, &s.ackSet, s.group)
 	if err != nil {
 		return rejectStale(err)
@@ -152,8 +153,8 @@ const errPartialAckUnnamed = "the batch may skip offsets, so a partial ack needs
 // mayHaveGaps reports whether a lease can cover offsets that were not delivered, so that a count gives no offset.
 func (s *bundleSet) mayHaveGaps() bool { return s.queue.SkipsOffsets(s.cursor.Group) }
 
-// countCycle notes what a committed cycle said of the messages that were handed out: how many are done, or that all come again.
-func (u *txAcks) countCycle(ok bool) {
+// CountCycle counts a committed cycle: its completed messages or, unless ok, its whole batch as failed.
+func (u *Tx) CountCycle(ok bool) {
 	s := u.sets[0]
 	handed := stateOf(s.cursor).HandedAfter()
 	done, failed := max(s.decision.Committed-handed, 0), int64(0)
@@ -161,5 +162,5 @@ func (u *txAcks) countCycle(ok bool) {
 		done, failed = 0, s.cursor.BatchEnd-handed
 	}
 	u.svc.Count(s.queue, done, failed)
-	u.svc.tallyEnded(s.queue.TallyGroup(s.group), s.cursor.Lease, done+failed, tally.Counts{Completed: done, Failed: failed})
+	u.svc.TallyEnded(s.queue.TallyGroup(s.group), s.cursor.Lease, done+failed, tally.Counts{Completed: done, Failed: failed})
 }

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"testing"
@@ -11,6 +11,6 @@ import (
 func TestEarlierDeliveriesOfAPartitionDoNotCountAsPoison(t *testing.T) {
 	t.Parallel()
 	v, _, attempt := judgeRedelivery(pg.Isolation{To: -1, Offset: -1}, &pg.Claiming{First: 6, Repeated: 9, Attempt: 9, AfterExpiry: true}, 5)
-	require.Equal(t, deliverAlone, v)
+	require.Equal(t, DeliverAlone, v)
 	require.Equal(t, 2, attempt)
 }

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -135,9 +135,9 @@ const (
 	maxScanned = 2 << 20
 	// maxDerivedSpan is how far apart message ids of one set may lie to be looked up together.
 	maxDerivedSpan = 16 << 10
-	// recentlyCommitted is how many records below the cursor are looked through whatever their age: a group that is far behind
-	// has committed them a moment ago.
-	recentlyCommitted = 64 << 10
+	// RecentlyCommitted is how many records before the cursor are searched whatever their age. A group that is far
+	// behind has only just committed them.
+	RecentlyCommitted = 64 << 10
 	// anyAge is further back than any segment.
 	anyAge = 100 * 365 * 24 * time.Hour
 )
@@ -177,12 +177,12 @@ func resolveInLog(
 	return list, resolveCommitted(ctx, log, s, wanted, c.Committed, list)
 }
 
-// resolveCommitted looks for what is still missing at or below the cursor: among the last records, then among all that were
-// written within the time for which ids are kept.
+// resolveCommitted looks for what is still missing at or below the cursor: among the last records, then among all that
+// were written within the time for which ids are kept.
 func resolveCommitted(
 	ctx context.Context, log idReader, s *ackSet, wanted *wantedIDs, committed int64, list []ackrule.Item,
 ) error {
-	recent := max(committed-recentlyCommitted+1, 0)
+	recent := max(committed-RecentlyCommitted+1, 0)
 	missing, err := findBetween(ctx, log, s.partition.ID, wanted, recent, committed, list)
 	if err != nil || !missing || recent == 0 {
 		return err

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"bytes"
@@ -41,7 +41,7 @@ type letterSource struct {
 }
 
 // openLetterRecord returns a segment that has the record at the offset, and its index there. It never waits.
-func (svc *ackService) openLetterRecord(s *ackSet, stored pg.Segment, offset int64) (segment.Segment, int, error) {
+func (svc *Service) openLetterRecord(s *ackSet, stored pg.Segment, offset int64) (segment.Segment, int, error) {
 	index := int(offset - stored.Base)
 	if objectref.Is(stored.Body) {
 		if entry := svc.decodedAlready(s, &stored); entry != nil {
@@ -60,7 +60,7 @@ func (svc *ackService) openLetterRecord(s *ackSet, stored pg.Segment, offset int
 	return decoded, 0, err
 }
 
-func (svc *ackService) decodedAlready(s *ackSet, stored *pg.Segment) *tail.Entry {
+func (svc *Service) decodedAlready(s *ackSet, stored *pg.Segment) *tail.Entry {
 	if s.source != nil {
 		for _, entry := range s.source.claimed {
 			if entry.Base == stored.Base {
@@ -73,7 +73,7 @@ func (svc *ackService) decodedAlready(s *ackSet, stored *pg.Segment) *tail.Entry
 }
 
 // downloadLetters fetches the bodies that the sets lack. It returns an error or nil for each set.
-func (svc *ackService) downloadLetters(ctx context.Context, sets []*ackSet) []error {
+func (svc *Service) downloadLetters(ctx context.Context, sets []*ackSet) []error {
 	bodies := make([]*[]byte, len(sets))
 	for i, s := range sets {
 		s.source.body = s.source.reference
@@ -101,7 +101,7 @@ func (s *ackSet) completedBefore(list []ackrule.Item, offset int64) (indexes []i
 }
 
 // ackTiered serves the sets that have failed with errBodyAbsent.
-func (svc *ackService) ackTiered(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) {
+func (svc *Service) ackTiered(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) {
 	sets = lackingBodies(sets, results)
 	if len(sets) == 0 {
 		return
@@ -161,7 +161,7 @@ func splitCompleted(sets []*ackSet) (completed, rest []*ackSet) {
 
 // absentLetters is the bodyFetcher for the dead letters of a bundle.
 type absentLetters struct {
-	svc  *ackService
+	svc  *Service
 	sets []*ackSet
 }
 
@@ -175,7 +175,7 @@ func (e *absentLetters) Fetch(ctx context.Context) error {
 }
 
 // decideSets decides on each cursor. It goes on after an absent body, so that one download fetches them all.
-func (u *txAcks) decideSets(ctx context.Context, tx *pg.BundleTx) error {
+func (u *Tx) decideSets(ctx context.Context, tx *pg.BundleTx) error {
 	var lacking []*ackSet
 	for i, s := range u.sets {
 		err := s.decide(ctx, u, tx, i)

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 )
 
 // ackFromMemory serves the sets whose lease this broker gave out and returns the rest.
-func (svc *ackService) ackFromMemory(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) []*ackSet {
+func (svc *Service) ackFromMemory(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) []*ackSet {
 	var jobs []*fastAck
 	var rest []*ackSet
 	for _, s := range sets {
@@ -40,7 +40,7 @@ func (svc *ackService) ackFromMemory(ctx context.Context, group string, sets []*
 
 // ackFromPeek serves sets whose lease another broker gave out: it reads the window without a lock, and the flush
 // checks under the lock that the lease and the window still hold.
-func (svc *ackService) ackFromPeek(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) []*ackSet {
+func (svc *Service) ackFromPeek(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) []*ackSet {
 	var able, rest []*ackSet
 	for _, s := range sets {
 		if s.lease != uuid.Nil && s.completedOnly(items) {
@@ -68,8 +68,8 @@ func (svc *ackService) ackFromPeek(ctx context.Context, group string, sets []*ac
 	return append(rest, svc.runFast(ctx, group, jobs, items, results)...)
 }
 
-// peeked is what a look without a lock found of a set. offsets is nil unless every item lies in what a live lease holds that the set
-// may ack; spans are the ids of that.
+// peeked is what a look without a lock found of a set. offsets is nil unless every item lies in what a live lease holds
+// that the set may ack; spans are the ids of that.
 type peeked struct {
 	cursor  pg.Cursor
 	spans   idLog
@@ -77,7 +77,7 @@ type peeked struct {
 }
 
 // peekSets looks at the cursors of the sets, and at what their leases hold, in two round trips for all.
-func (svc *ackService) peekSets(ctx context.Context, group string, sets []*ackSet, items []AckItem) ([]peeked, error) {
+func (svc *Service) peekSets(ctx context.Context, group string, sets []*ackSet, items []AckItem) ([]peeked, error) {
 	out := make([]peeked, len(sets))
 	queues, partitions := make([]int64, len(sets)), make([]int64, len(sets))
 	for i, s := range sets {
@@ -140,8 +140,9 @@ func newFastAck(s *ackSet, cursor pg.Cursor, offsets []int64) *fastAck {
 	}
 }
 
-// runFast sends the sets through the lanes, finishes each when it is answered, and returns those that the row did not accept.
-func (svc *ackService) runFast(ctx context.Context, group string, jobs []*fastAck, items []AckItem, results []AckResult) []*ackSet {
+// runFast sends the sets through the lanes, finishes each when it is answered, and returns those that the row did not
+// accept.
+func (svc *Service) runFast(ctx context.Context, group string, jobs []*fastAck, items []AckItem, results []AckResult) []*ackSet {
 	if len(jobs) == 0 {
 		return nil
 	}
@@ -173,14 +174,15 @@ func (svc *ackService) runFast(ctx context.Context, group string, jobs []*fastAc
 	return append(rest, svc.findOut(ctx, group, lost, items, results)...)
 }
 
-func (svc *ackService) refuseFast(j *fastAck, results []AckResult) {
+func (svc *Service) refuseFast(j *fastAck, results []AckResult) {
 	svc.log.Warn("ack flush failed", zap.String("code", "WG0417"), zap.Error(j.err))
 	j.set.fail(results, errAckFlush, j.err)
 }
 
-// findOut looks at the cursors for what became of acks whose answer was lost in the commit. A consumer that were told of a failure would undo
-// its work, and wait for messages that never come again. Sets that were not accepted are returned.
-func (svc *ackService) findOut(ctx context.Context, group string, lost []*fastAck, items []AckItem, results []AckResult) (rest []*ackSet) {
+// findOut looks at the cursors for what became of acks whose answer was lost in the commit. A consumer that were told
+// of a failure would undo its work, and wait for messages that never come again. Sets that were not accepted are
+// returned.
+func (svc *Service) findOut(ctx context.Context, group string, lost []*fastAck, items []AckItem, results []AckResult) (rest []*ackSet) {
 	if len(lost) == 0 {
 		return nil
 	}
@@ -209,7 +211,7 @@ func (svc *ackService) findOut(ctx context.Context, group string, lost []*fastAc
 	return rest
 }
 
-func (svc *ackService) finishFast(j *fastAck, items []AckItem, results []AckResult) {
+func (svc *Service) finishFast(j *fastAck, items []AckItem, results []AckResult) {
 	state := ackrule.Cursor{
 		Committed: j.acking.Committed, BatchEnd: j.acking.BatchEnd, Live: true, Conflates: j.cursor.Conflation,
 	}

@@ -1,4 +1,4 @@
-package broker
+package ack
 
 import (
 	"context"
@@ -23,9 +23,9 @@ type jointAck struct {
 	stale    bool // its queue has other options than this broker knew
 }
 
-// ackTogether serves sets that lie within live leases, many in one transaction, and returns the rest. One after the other, the
-// round trips for thousands of partitions would take longer than a call may.
-func (svc *ackService) ackTogether(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) (rest []*ackSet) {
+// ackTogether serves sets that lie within live leases, many in one transaction, and returns the rest. One after the
+// other, the round trips for thousands of partitions would take longer than a call may.
+func (svc *Service) ackTogether(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) (rest []*ackSet) {
 	if len(sets) < 2 {
 		return sets
 	}
@@ -45,8 +45,9 @@ func (svc *ackService) ackTogether(ctx context.Context, group string, sets []*ac
 	return rest
 }
 
-// ackChunk looks at the cursors, decides, and writes what was decided about those that are still the same once they are locked.
-func (svc *ackService) ackChunk(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) (rest []*ackSet) {
+// ackChunk looks at the cursors, decides, and writes what was decided about those that are still the same once they are
+// locked.
+func (svc *Service) ackChunk(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) (rest []*ackSet) {
 	for _, s := range sets {
 		s.queue = svc.catalog.Newest(s.queue)
 	}
@@ -87,7 +88,7 @@ func (svc *ackService) ackChunk(ctx context.Context, group string, sets []*ackSe
 }
 
 // settle answers the sets by what became of their transaction, and returns those that are to be served alone.
-func (svc *ackService) settle(ctx context.Context, group string, joint []*jointAck, err error, items []AckItem, results []AckResult) (rest []*ackSet) {
+func (svc *Service) settle(ctx context.Context, group string, joint []*jointAck, err error, items []AckItem, results []AckResult) (rest []*ackSet) {
 	lost := err != nil && pg.Classify(err) == pg.Whole // otherwise nothing was done, and one of them may be the reason
 	if lost {
 		svc.log.Error("ack failed", zap.String("code", "WG0421"), zap.Error(err), zap.Int("partitions", len(joint)))
@@ -130,8 +131,9 @@ func decideTogether(tx *pg.BundleTx, joint []*jointAck) {
 	}
 }
 
-// writeLetters reads what is given up and makes dead letters of it. One that cannot be made is left to who serves its set alone.
-func (svc *ackService) writeLetters(ctx context.Context, group string, joint []*jointAck) error {
+// writeLetters reads what is given up and makes dead letters of it. One that cannot be made is left to who serves its
+// set alone.
+func (svc *Service) writeLetters(ctx context.Context, group string, joint []*jointAck) error {
 	var places []pg.Place
 	var at []*jointAck
 	for _, j := range joint {
