@@ -6,6 +6,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 )
@@ -122,3 +123,9 @@ type AckItem = ack.AckItem
 
 // AckResult is the result of the item at the same index. Error is empty on success.
 type AckResult = ack.AckResult
+
+// PopAnswer is the response to a pop. It has at least one part, unless the pop or its group conflates. Call Release once it has been written.
+type PopAnswer = pop.PopAnswer
+
+// PopPart has the messages of one partition, in offset order.
+type PopPart = pop.PopPart

@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
+	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
@@ -48,7 +49,7 @@ type Broker struct {
 	produces     *produce.Service
 	watch        *dispatch.Dispatcher
 	acks         *ack.Service
-	pops         *popService
+	pops         *pop.Service
 	transactions *txnService
 	manage       *manageService
 	topics       *topicService

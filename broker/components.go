@@ -8,6 +8,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
+	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/rounds"
@@ -22,7 +23,7 @@ type timings struct {
 	produce  *produce.Timing
 	dispatch *dispatch.Timing
 	ack      *ack.Timing
-	pop      *popTiming
+	pop      *pop.Timing
 	txn      *txnTiming
 	manage   *manageTiming
 	topic    *topicTiming
@@ -36,7 +37,7 @@ func defaultTimings() timings {
 		produce:  produce.DefaultTiming(),
 		dispatch: dispatch.DefaultTiming(),
 		ack:      ack.DefaultTiming(),
-		pop:      defaultPopTiming(),
+		pop:      pop.DefaultTiming(),
 		txn:      defaultTxnTiming(),
 		manage:   defaultManageTiming(),
 		topic:    defaultTopicTiming(),
@@ -131,7 +132,7 @@ func (b *Broker) createServices() {
 		Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Timing: b.timing.ack,
 		Metrics: b.metrics,
 	})
-	b.pops = newPopComponent(popConfig{
+	b.pops = pop.New(pop.Config{
 		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.crew,
 		Slots: b.slots, Clock: b.clock, Touched: b.touched, Tally: b.tally, Spans: b.spans, Limits: b.limits,
 		Alarms: b.alarms, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,

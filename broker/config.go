@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/filter"
+	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
@@ -146,4 +147,9 @@ func ResolveOptions(stored []byte) (map[string]any, error) {
 // ParseQueueDefaults validates a JSON object of queue options. Empty text means none.
 func ParseQueueDefaults(document string) (*QueueDefaults, error) {
 	return catalog.ParseQueueDefaults(document)
+}
+
+// ParseTimestamp takes the ISO forms that clients send; a time without a zone is UTC.
+func ParseTimestamp(text string) (time.Time, error) {
+	return pop.ParseTimestamp(text)
 }

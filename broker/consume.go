@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/pop"
 	"waggle/internal/domain/jobinfo"
 )
 
@@ -35,7 +36,7 @@ func (b *Broker) AckAndPop(ctx context.Context, group string, items []AckItem, r
 
 // GiveBack ends the answer's lease without charge: its client was gone before the first byte.
 func (b *Broker) GiveBack(answer *PopAnswer) {
-	giveBackAnswer(answer)
+	pop.GiveBack(answer)
 }
 
 // Pop claims messages, or waits for some with Wait. A nil answer means that there was nothing: no such answer is

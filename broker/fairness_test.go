@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/broker/internal/pop"
 )
 
 // A group loses nothing that is written after its first pop, also where that waited for a partition or a queue to appear.
@@ -124,7 +126,7 @@ func TestAPopOutlivesManyBeginnings(t *testing.T) {
 	req := request("q")
 	req.Pinned, req.Partition, req.Timeout = true, "p", longWait
 	got := tb.park(b, req)
-	for range 2 * maxBeginnings {
+	for range 2 * pop.MaxAttempts {
 		b.HandleWake(&req.Tenant, "q", "p") // which was deleted again
 		time.Sleep(2 * time.Millisecond)
 	}

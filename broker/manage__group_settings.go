@@ -13,6 +13,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/filter"
+	"waggle/broker/internal/pop"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
@@ -106,7 +107,7 @@ func (svc *manageService) ConfigureGroup(ctx context.Context, req ConfigureGroup
 		return GroupSettings{}, err
 	}
 
-	for range maxBeginnings {
+	for range pop.MaxAttempts {
 		group, err := svc.configureGroupOnce(ctx, &req)
 		if errors.Is(err, pg.ErrNoQueue) {
 			continue
@@ -167,7 +168,7 @@ func (svc *manageService) configureGroupOnce(ctx context.Context, req *Configure
 	subscribes := req.SubscriptionMode != "" || req.SubscriptionFrom != ""
 	var group pg.Group
 	err = svc.slots.ForQueue(ctx, q.Activity, func() (err error) {
-		group, err = svc.db.ConfigureGroup(ctx, q.ID, req.Group, svc.pops.start(&first, false), subscribes, req.merge)
+		group, err = svc.db.ConfigureGroup(ctx, q.ID, req.Group, svc.pops.StartOf(&first, false), subscribes, req.merge)
 		return err
 	})
 

@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
@@ -45,7 +46,7 @@ type manageConfig struct {
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
 	// Pops registers groups and delivers messages.
-	Pops *popService
+	Pops *pop.Service
 	// Transactions commits bundles.
 	Transactions *txnService
 	// Timing is usually defaultManageTiming().
@@ -66,7 +67,7 @@ type manageService struct {
 	delivery     *delivery.Engine
 	commits      *commit.Service
 	watch        *dispatch.Dispatcher
-	pops         *popService
+	pops         *pop.Service
 	transactions *txnService
 	timing       *manageTiming
 }

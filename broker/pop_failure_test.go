@@ -78,7 +78,7 @@ func TestAFailedReadAfterAnAutoAckClaimIsAnUnknownOutcome(t *testing.T) {
 
 		expired, cancel := context.WithTimeout(t.Context(), 0)
 		defer cancel()
-		_, err := b.pops.deliverClaim(expired, outcome)
+		_, err := b.pops.Deliver(expired, outcome)
 		assert.False(t, contract.IsUnavailable(err), err)
 		assert.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason, err)
 	})

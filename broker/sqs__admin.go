@@ -139,7 +139,7 @@ func (svc *sqsService) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode contr
 func (svc *sqsService) chooseSQSMode(ctx context.Context, q *catalog.Queue, mode contract.Delivery) error {
 	ctx = pg.InHistory(ctx, q.History)
 	err := svc.slots.ForQueue(ctx, q.Activity, func() error {
-		_, err := svc.pops.chooseMode(ctx, q, contract.SQSGroup, mode, pg.Start{Mode: pg.StartAll})
+		_, err := svc.pops.ChooseMode(ctx, q, contract.SQSGroup, mode, pg.Start{Mode: pg.StartAll})
 		return err
 	})
 	if errors.Is(err, pg.ErrNoQueue) {

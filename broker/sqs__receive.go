@@ -6,6 +6,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/pop"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/tally"
 )
@@ -52,14 +53,14 @@ type SQSReceived struct {
 	// Messages are in order within each partition.
 	Messages []SQSMessage
 
-	answer *PopAnswer
+	answer *pop.PopAnswer
 }
 
 // Release frees the memory that is reserved for the messages.
 func (r *SQSReceived) Release() { r.answer.Release() }
 
 // GiveBack is Release for messages that have not reached the consumer. Their delivery does not count.
-func (r *SQSReceived) GiveBack() { giveBackAnswer(r.answer) }
+func (r *SQSReceived) GiveBack() { pop.GiveBack(r.answer) }
 
 // ReceiveSQS leases messages. It returns nil if there are none. Its errors include ErrQueueChanged, ErrInFlightLimit
 // and *DeliveryMismatchError.

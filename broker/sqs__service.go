@@ -6,6 +6,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
@@ -39,7 +40,7 @@ type sqsConfig struct {
 	// Acks moves cursors.
 	Acks *ack.Service
 	// Pops registers groups and delivers messages.
-	Pops *popService
+	Pops *pop.Service
 	// Transactions commits bundles.
 	Transactions *txnService
 	// Manager changes queues.
@@ -60,7 +61,7 @@ type sqsService struct {
 	commits      *commit.Service
 	watch        *dispatch.Dispatcher
 	acks         *ack.Service
-	pops         *popService
+	pops         *pop.Service
 	transactions *txnService
 	manage       *manageService
 	timing       *sqsTiming

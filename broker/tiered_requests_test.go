@@ -174,7 +174,7 @@ func TestABodyThatMovesAfterAnAutoAckClaimIsReadOrReportedLost(t *testing.T) {
 
 	read := func() (*PopAnswer, error) {
 		outcome.Results[0].Segments = make([]pg.Segment, 1) // the claim leaves out a body that was cached
-		return c.reader.pops.deliverClaim(t.Context(), outcome)
+		return c.reader.pops.Deliver(t.Context(), outcome)
 	}
 
 	c.beginOutage()

@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -14,15 +14,15 @@ import (
 	"waggle/pg"
 )
 
-// The deliveryLimit option is enforced between a claim and its response, while the claim's lease keeps other pops away. First
-// deliveries skip all of this.
+// The deliveryLimit option is enforced between a claim and its response, while the claim's lease keeps other pops away.
+// First deliveries skip all of this.
 
 // errOnlyPoison restarts a pop whose claim yielded only messages that are now dead letters.
 var errOnlyPoison = errors.New("all claimed messages were dead-lettered")
 
-// limitDeliveries edits the claims in place. An isolated message is the only one in its response, across all partitions: otherwise
-// one crash would count against several messages.
-func (svc *popService) limitDeliveries(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart) error {
+// limitDeliveries edits the claims in place. An isolated message is the only one in its response, across all
+// partitions: otherwise one crash would count against several messages.
+func (svc *Service) limitDeliveries(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart) error {
 	if j.Queue.Options.DeliveryLimit == 0 || j.Call.Request().AutoAck {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (svc *popService) limitDeliveries(ctx context.Context, j *dispatch.Claim, c
 }
 
 // reviewFailed returns the pop's error, or nil if it can go on without the limit.
-func (svc *popService) reviewFailed(q *catalog.Queue, err error) error {
+func (svc *Service) reviewFailed(q *catalog.Queue, err error) error {
 	switch {
 	case errors.Is(err, ack.ErrStaleLease), errors.Is(err, pg.ErrNoCursor):
 		return contract.ErrRetry
@@ -68,7 +68,7 @@ func (svc *popService) reviewFailed(q *catalog.Queue, err error) error {
 }
 
 // keepOnly returns every claim except one.
-func (svc *popService) keepOnly(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, keep int) error {
+func (svc *Service) keepOnly(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, keep int) error {
 	var others []pg.Claiming
 	for i, c := range claims {
 		if i != keep && c.Outcome == pg.Claimed {

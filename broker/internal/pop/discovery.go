@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 )
 
 // discover opens the sets of all queues of the namespace and task. There may be none: then the call waits for one.
-func (svc *popService) discover(ctx context.Context, call *dispatch.Call) ([]*dispatch.ReadySet, error) {
+func (svc *Service) discover(ctx context.Context, call *dispatch.Call) ([]*dispatch.ReadySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	req := call.Request()

@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"fmt"
@@ -9,8 +9,8 @@ import (
 	"waggle/pg"
 )
 
-// start applies the subscription rules to a first pop.
-func (svc *popService) start(req *contract.PopRequest, pinned bool) pg.Start {
+// StartOf returns where the group starts if this is its first pop.
+func (svc *Service) StartOf(req *contract.PopRequest, pinned bool) pg.Start {
 	if req.Group == contract.QueueMode {
 		return pg.Start{Mode: pg.StartAll}
 	}

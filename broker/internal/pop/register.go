@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -13,10 +13,10 @@ import (
 	"waggle/pg"
 )
 
-// register stores where the group starts, and its policy. It goes on when its caller has left, who finds the group there when he comes
-// again; all who come meanwhile wait for the same.
-func (svc *popService) register(ctx context.Context, q *catalog.Queue, req dispatch.Request) (pg.Group, error) {
-	start, conflates := svc.start(&req.PopRequest, req.Pinned), req.Conflates()
+// register stores where the group starts, and its policy. It goes on when its caller has left, who finds the group
+// there when he comes again; all who come meanwhile wait for the same.
+func (svc *Service) register(ctx context.Context, q *catalog.Queue, req dispatch.Request) (pg.Group, error) {
+	start, conflates := svc.StartOf(&req.PopRequest, req.Pinned), req.Conflates()
 	key := fmt.Sprint(q.History, q.ID, conflates, req.Mode(), ":", req.Group)
 	done := svc.registering.DoChan(key, func() (any, error) {
 		ctx, cancel := context.WithTimeout(pg.InHistory(svc.crew.Context(), q.History), svc.timing.Register)
@@ -29,7 +29,7 @@ func (svc *popService) register(ctx context.Context, q *catalog.Queue, req dispa
 			}
 			switch {
 			case req.Mode() != contract.PerPartition:
-				group, err = svc.chooseMode(ctx, q, req.Group, req.Mode(), start)
+				group, err = svc.ChooseMode(ctx, q, req.Group, req.Mode(), start)
 			case conflates:
 				group, err = svc.db.RegisterConflating(ctx, q.ID, req.Group, start)
 			default:
@@ -59,7 +59,7 @@ func (svc *popService) register(ctx context.Context, q *catalog.Queue, req dispa
 }
 
 // checkDelivery refuses a mode that cannot be served.
-func (svc *popService) checkDelivery(ctx context.Context, req *dispatch.Request) error {
+func (svc *Service) checkDelivery(ctx context.Context, req *dispatch.Request) error {
 	switch {
 	case req.Mode() == contract.PerPartition:
 		return nil
@@ -77,10 +77,10 @@ func (svc *popService) checkDelivery(ctx context.Context, req *dispatch.Request)
 }
 
 // matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.
-func (svc *popService) matchMode(ctx context.Context, q *catalog.Queue, req dispatch.Request, group pg.Group) (pg.Group, error) {
+func (svc *Service) matchMode(ctx context.Context, q *catalog.Queue, req dispatch.Request, group pg.Group) (pg.Group, error) {
 	if group.Settings.Delivery == pg.DeliveryUnset {
 		err := svc.slots.ForQueue(ctx, q.Activity, func() (err error) {
-			group, err = svc.chooseMode(ctx, q, req.Group, req.Mode(), svc.start(&req.PopRequest, req.Pinned))
+			group, err = svc.ChooseMode(ctx, q, req.Group, req.Mode(), svc.StartOf(&req.PopRequest, req.Pinned))
 			return err
 		})
 		if err != nil {
@@ -94,8 +94,9 @@ func (svc *popService) matchMode(ctx context.Context, q *catalog.Queue, req disp
 	return group, nil
 }
 
-// chooseMode registers the group if needed, and gives it the pop's mode unless it has one.
-func (svc *popService) chooseMode(ctx context.Context, q *catalog.Queue, group string, mode contract.Delivery, start pg.Start) (pg.Group, error) {
+// ChooseMode registers the group if needed, and gives it the mode unless it has one. The caller holds a slot for the
+// queue.
+func (svc *Service) ChooseMode(ctx context.Context, q *catalog.Queue, group string, mode contract.Delivery, start pg.Start) (pg.Group, error) {
 	choose := func(settings pg.GroupSettings) (pg.GroupSettings, error) {
 		if settings.Delivery != pg.DeliveryUnset {
 			return settings, nil

@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"go.uber.org/zap"
@@ -19,8 +19,8 @@ import (
 	"waggle/pg"
 )
 
-// popConfig has the dependencies of a Service. All are required unless their comment says otherwise.
-type popConfig struct {
+// Config has the dependencies of a Service. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// Logger receives warnings and errors.
@@ -61,13 +61,14 @@ type popConfig struct {
 	Acks *ack.Service
 	// SubscriptionMode is where a group starts if its first pop does not say.
 	SubscriptionMode string
-	// Timing is usually defaultPopTiming().
-	Timing *popTiming
+	// Timing is usually DefaultTiming().
+	Timing *Timing
 	// Metrics registers the package's metrics.
 	Metrics process.Metrics
 }
 
-type popService struct {
+// Service serves pops. It is safe for concurrent use.
+type Service struct {
 	db               *pg.DB
 	log              *zap.Logger
 	objects          *objectread.Reader
@@ -88,16 +89,16 @@ type popService struct {
 	watch            *dispatch.Dispatcher
 	acks             *ack.Service
 	subscriptionMode string
-	timing           *popTiming
+	timing           *Timing
 
-	metrics *popMetrics
+	metrics *metrics
 	// registering lets concurrent first pops of a group share one registration.
 	registering singleflight.Group
 }
 
-// newPopComponent returns a service, which needs no shutdown of its own.
-func newPopComponent(config popConfig) *popService {
-	return &popService{
+// New returns a service, which needs no shutdown of its own.
+func New(config Config) *Service {
+	return &Service{
 		db:               config.DB,
 		log:              config.Logger,
 		objects:          config.Objects,
@@ -120,6 +121,6 @@ func newPopComponent(config popConfig) *popService {
 		subscriptionMode: config.SubscriptionMode,
 		timing:           config.Timing,
 
-		metrics: newPopMetrics(config.Metrics),
+		metrics: newMetrics(config.Metrics),
 	}
 }

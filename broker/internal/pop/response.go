@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"github.com/google/uuid"
@@ -7,8 +7,8 @@ import (
 	"waggle/broker/internal/dispatch"
 )
 
-// PopAnswer holds at least one part, or none where a conflating group had nothing to get; every other pop that finds
-// nothing has no answer. Release must be called once it has been written.
+// PopAnswer is the response to a pop. It has at least one part, unless the pop or its group conflates. Call Release
+// once it has been written.
 type PopAnswer struct {
 	// Lease is the zero UUID with AutoAck.
 	Lease uuid.UUID
@@ -30,12 +30,13 @@ type PopAnswer struct {
 
 func (a *PopAnswer) empty() bool { return a == nil || len(a.Parts) == 0 }
 
-// PopPart is what one partition gave, in offset order.
+// PopPart has the messages of one partition, in offset order.
 type PopPart struct {
-	Queue       string
-	Partition   string
+	Queue     string
+	Partition string
+	// PartitionID names the partition in acks.
 	PartitionID uuid.UUID
-	// Attempt is which delivery it is of the first Repeated messages; that of the others is the first.
+	// Attempt is the delivery number of the first Repeated messages. The others are delivered for the first time.
 	Attempt  int
 	Repeated int
 	Messages []contract.Message

@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -131,7 +131,7 @@ func narrowingOf(c *pg.Claiming, selected []int64, through int64) (pg.Narrowing,
 }
 
 // skipRecords selects the records to deliver, and narrows the claims to them, in the database and in place.
-func (svc *popService) skipRecords(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart) error {
+func (svc *Service) skipRecords(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart) error {
 	if !j.Skips && allDense(claims, parts) {
 		return nil
 	}
@@ -182,7 +182,7 @@ func allDense(claims []pg.Claiming, parts []claimedPart) bool {
 }
 
 // narrowClaims applies each narrowing to the claim whose index is at the same place in indexes.
-func (svc *popService) narrowClaims(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, indexes []int,
+func (svc *Service) narrowClaims(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, indexes []int,
 	narrowings []pg.Narrowing,
 ) error {
 	if len(narrowings) == 0 {
@@ -219,7 +219,7 @@ func (svc *popService) narrowClaims(ctx context.Context, j *dispatch.Claim, clai
 }
 
 // applyNarrowings stores the narrowings, and returns the cursors that still held the job's lease, in order.
-func (svc *popService) applyNarrowings(ctx context.Context, j *dispatch.Claim, narrowings []pg.Narrowing) ([]int64, error) {
+func (svc *Service) applyNarrowings(ctx context.Context, j *dispatch.Claim, narrowings []pg.Narrowing) ([]int64, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 	lease := j.Lease()
@@ -241,7 +241,7 @@ func (svc *popService) applyNarrowings(ctx context.Context, j *dispatch.Claim, n
 }
 
 // keepsSkipping reports whether a pop that has only skipped records so far should claim again.
-func (svc *popService) keepsSkipping(req *dispatch.Request, arrived time.Time) bool {
+func (svc *Service) keepsSkipping(req *dispatch.Request, arrived time.Time) bool {
 	elapsed := time.Since(arrived)
 	return elapsed < svc.timing.Scan || req.Wait && elapsed < req.Timeout && !svc.watch.Draining()
 }

@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -26,7 +26,7 @@ type tieredSegment struct {
 
 // claimedParts reads the segments of each claim, without those that retention has emptied. It cuts a claim off at its
 // first unreadable tiered body, and returns that body's error if no claim is left.
-func (svc *popService) claimedParts(ctx context.Context, outcome dispatch.Outcome) ([]claimedPart, error) {
+func (svc *Service) claimedParts(ctx context.Context, outcome dispatch.Outcome) ([]claimedPart, error) {
 	job := outcome.Claim
 	parts := make([]claimedPart, len(outcome.Results))
 	var tiered []tieredSegment
@@ -68,7 +68,7 @@ func (svc *popService) claimedParts(ctx context.Context, outcome dispatch.Outcom
 }
 
 // refusePart marks a leased part that cannot be decrypted. It returns any other error, which fails the pop.
-func (svc *popService) refusePart(job *dispatch.Claim, part *claimedPart, err error) error {
+func (svc *Service) refusePart(job *dispatch.Claim, part *claimedPart, err error) error {
 	err = svc.codec.Report(job.Queue, err)
 	if !job.Leased || !errors.As(err, &part.unreadable) {
 		return err
@@ -78,7 +78,7 @@ func (svc *popService) refusePart(job *dispatch.Claim, part *claimedPart, err er
 }
 
 // segmentsOf decodes the segments of a claim. An entry is nil if c.Segments is left with no body or a reference there.
-func (svc *popService) segmentsOf(ctx context.Context, p *catalog.Partition, c *pg.Claiming) ([]*tail.Entry, error) {
+func (svc *Service) segmentsOf(ctx context.Context, p *catalog.Partition, c *pg.Claiming) ([]*tail.Entry, error) {
 	entries := make([]*tail.Entry, len(c.Segments))
 	var absent []pg.Place
 	var absentAt []int
@@ -120,7 +120,7 @@ func (svc *popService) segmentsOf(ctx context.Context, p *catalog.Partition, c *
 }
 
 // addTiered downloads the segments and decodes them into their parts.
-func (svc *popService) addTiered(ctx context.Context, outcome dispatch.Outcome, parts []claimedPart, tiered []tieredSegment) error {
+func (svc *Service) addTiered(ctx context.Context, outcome dispatch.Outcome, parts []claimedPart, tiered []tieredSegment) error {
 	job := outcome.Claim
 	svc.downloadClaimed(ctx, job, tiered)
 
@@ -149,7 +149,7 @@ func (svc *popService) addTiered(ctx context.Context, outcome dispatch.Outcome, 
 }
 
 // downloadClaimed gives each segment its body or a failure.
-func (svc *popService) downloadClaimed(ctx context.Context, job *dispatch.Claim, tiered []tieredSegment) {
+func (svc *Service) downloadClaimed(ctx context.Context, job *dispatch.Claim, tiered []tieredSegment) {
 	leavesDownloads := job.Leased && svc.objects != nil && job.Set.StoreIsFailing()
 	bodies := make([]*[]byte, len(tiered))
 	for i, s := range tiered {

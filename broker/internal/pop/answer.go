@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -31,8 +31,7 @@ type handedOut struct {
 	taken  atomic.Bool
 }
 
-// Release says that the answer has been written or will not be: its bytes make room for other pops. It may be called
-// more than once.
+// Release frees the memory that is reserved for the response. It may be called more than once.
 func (a *PopAnswer) Release() {
 	if h := a.handed; h != nil && h.taken.CompareAndSwap(false, true) {
 		h.watch.ReleaseResponse(h.bytes)
@@ -41,7 +40,7 @@ func (a *PopAnswer) Release() {
 
 // answer turns what was claimed into messages: from memory where it is there, else from the claim's own rows. It
 // returns errOnlySkipped when all of it was filtered or has been removed.
-func (svc *popService) answer(ctx context.Context, outcome dispatch.Outcome) (*PopAnswer, error) {
+func (svc *Service) answer(ctx context.Context, outcome dispatch.Outcome) (*PopAnswer, error) {
 	job := outcome.Claim
 	if job.Messages() != nil {
 		return svc.answerMessages(ctx, job)
@@ -173,8 +172,9 @@ func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold 
 	return nil
 }
 
-// GiveBack ends the answer's lease without charge: its client was gone before the first byte.
-func giveBackAnswer(answer *PopAnswer) {
+// GiveBack releases a response and its lease, because its client left before the first byte. The delivery does not
+// count.
+func GiveBack(answer *PopAnswer) {
 	answer.Release()
 	h := answer.handed
 	switch {
@@ -188,10 +188,10 @@ func giveBackAnswer(answer *PopAnswer) {
 	}
 }
 
-// commit acks what an autoAck pop has read under a lease, drops the parts for which that failed, and returns the size of
-// the rest. A queue with sealed segments is read so: a claim that moved its cursor at once would skip what then does not
-// open.
-func (a *PopAnswer) commit(svc *popService, held []leasecache.Part) (size int64, inDoubt bool) {
+// commit acks what an autoAck pop has read under a lease, drops the parts for which that failed, and returns the size
+// of the rest. A queue with sealed segments is read so: a claim that moved its cursor at once would skip what then does
+// not open.
+func (a *PopAnswer) commit(svc *Service, held []leasecache.Part) (size int64, inDoubt bool) {
 	lost, inDoubt := svc.acks.Complete(a.Lease, held)
 	if len(lost) > 0 {
 		svc.watch.GiveBack(a.Lease, lost)
@@ -207,7 +207,7 @@ func (a *PopAnswer) commit(svc *popService, held []leasecache.Part) (size int64,
 }
 
 // notCommitted returns the error of an autoAck pop that has committed nothing. If that is certain, the pop restarts.
-func (svc *popService) notCommitted(ctx context.Context, outcome dispatch.Outcome, inDoubt bool) error {
+func (svc *Service) notCommitted(ctx context.Context, outcome dispatch.Outcome, inDoubt bool) error {
 	if inDoubt {
 		return contract.ErrAckUnconfirmed
 	}
@@ -221,7 +221,7 @@ func (svc *popService) notCommitted(ctx context.Context, outcome dispatch.Outcom
 var errOverRate = errors.New("the claim exceeded the group's rate limit")
 
 // chargeRate charges a claim to its group's rate limit, if there is one.
-func (svc *popService) chargeRate(ctx context.Context, job *dispatch.Claim, answer *PopAnswer) error {
+func (svc *Service) chargeRate(ctx context.Context, job *dispatch.Claim, answer *PopAnswer) error {
 	group := job.Set.GroupID()
 	if job.Queue.GroupLimit(group).RatePerSecond == 0 || answer.empty() {
 		return nil

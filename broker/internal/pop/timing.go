@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"time"
@@ -7,8 +7,8 @@ import (
 	"waggle/broker/internal/process"
 )
 
-// popTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
-type popTiming struct {
+// Timing has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type Timing struct {
 	// Database bounds ordinary database work.
 	Database time.Duration
 	// Grace is how long a pop may wait for the database after its deadline.
@@ -27,13 +27,14 @@ type popTiming struct {
 	Register time.Duration
 	// RegisterDelay is how long a registration may wait for its slot before its start is backdated.
 	RegisterDelay time.Duration
-	// DiscoveryRegister is how long a pop of several queues waits for registrations. Each further one gets a twentieth of it.
+	// DiscoveryRegister is how long a pop of several queues waits for registrations. Each further one gets a twentieth
+	// of it.
 	DiscoveryRegister time.Duration
 }
 
-// defaultPopTiming returns the values for production.
-func defaultPopTiming() *popTiming {
-	return &popTiming{
+// DefaultTiming returns the values for production.
+func DefaultTiming() *Timing {
+	return &Timing{
 		Database:          process.DatabaseTimeout,
 		Grace:             dispatch.DefaultTiming().Grace,
 		OutageRetry:       100 * time.Millisecond,

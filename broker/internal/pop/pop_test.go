@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"testing"
@@ -39,8 +39,8 @@ func TestStartRules(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := &popService{subscriptionMode: c.server}
-			start := b.start(&contract.PopRequest{Group: c.group, SubscriptionMode: c.mode, SubscriptionFrom: c.from}, c.pinned)
+			b := &Service{subscriptionMode: c.server}
+			start := b.StartOf(&contract.PopRequest{Group: c.group, SubscriptionMode: c.mode, SubscriptionFrom: c.from}, c.pinned)
 			got := [...]string{"all", "new", start.At.UTC().Format("2006-01-02T15:04:05.999Z07:00")}[start.Mode]
 			require.Equal(t, c.want, got)
 		})
@@ -49,18 +49,18 @@ func TestStartRules(t *testing.T) {
 
 func TestAReadUsesAtMostAQuarterOfTheLease(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, time.Second/4, readTimeout(time.Second, defaultPopTiming().LeasedRead))
+	require.Equal(t, time.Second/4, readTimeout(time.Second, DefaultTiming().LeasedRead))
 }
 
 func TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome(t *testing.T) {
 	const inDoubt = true
-	err := new(popService).notCommitted(t.Context(), dispatch.Outcome{}, inDoubt)
+	err := new(Service).notCommitted(t.Context(), dispatch.Outcome{}, inDoubt)
 	require.Equal(t, fault.OutcomeUnknown, contract.CauseOf(err).Reason)
 }
 
 func TestOnlyAWaitingPopSkipsBeyondTheScanTime(t *testing.T) {
 	t.Parallel()
-	svc := &popService{watch: &dispatch.Dispatcher{}, timing: defaultPopTiming()}
+	svc := &Service{watch: &dispatch.Dispatcher{}, timing: DefaultTiming()}
 	waiting := func(timeout time.Duration) *dispatch.Request {
 		return &dispatch.Request{PopRequest: contract.PopRequest{Wait: true, Timeout: timeout}}
 	}

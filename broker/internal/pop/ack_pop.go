@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ import (
 // AckAndPop is Ack for the request's tenant, followed by Pop. The results are valid whatever becomes of the pop. If an
 // ack has failed, the pop does not wait: the consumer must be able to retry the ack within its lease. With key or
 // message delivery, both usually share one transaction.
-func (svc *popService) AckAndPop(ctx context.Context, group string, items []ack.AckItem, next contract.PopRequest,
+func (svc *Service) AckAndPop(ctx context.Context, group string, items []ack.AckItem, next contract.PopRequest,
 ) ([]ack.AckResult, *PopAnswer, error) {
 	req := dispatch.Request{PopRequest: next}
 	popping, cancel := context.WithCancel(ctx)
@@ -58,7 +58,7 @@ func (svc *popService) AckAndPop(ctx context.Context, group string, items []ack.
 }
 
 // sharesRound reports whether all acks are for the pop's group, and that uses key or message delivery.
-func (svc *popService) sharesRound(items []ack.AckItem, req *dispatch.Request) bool {
+func (svc *Service) sharesRound(items []ack.AckItem, req *dispatch.Request) bool {
 	q := svc.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	if q == nil || req.Mode() == contract.PerPartition || req.Discovery || req.AutoAck || svc.watch.PopsPaused() {
 		return false
@@ -91,7 +91,7 @@ type earlyPop struct {
 }
 
 // start returns once the pop has submitted its claim, or has none to submit.
-func (p *earlyPop) start(ctx context.Context, svc *popService, req dispatch.Request) {
+func (p *earlyPop) start(ctx context.Context, svc *Service, req dispatch.Request) {
 	req.Submitted = make(chan struct{}, 1)
 	p.done = make(chan struct{})
 	go func() {

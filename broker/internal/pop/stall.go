@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -26,7 +26,7 @@ func (e *stalledError) Error() string { return e.failure.Error() }
 func (e *stalledError) Unwrap() error { return e.failure }
 
 // stopClaims ends each claim before its unreadable segment, in the database and in place.
-func (svc *popService) stopClaims(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, stops []tieredSegment) error {
+func (svc *Service) stopClaims(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, stops []tieredSegment) error {
 	if len(stops) == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ import (
 // for a replay before it claims. It looks again after a claim, because a busy partition may never be seen free.
 
 // popReplay returns a replay of one of the sets, or nil.
-func (svc *popService) popReplay(ctx context.Context, call *dispatch.Call, sets []*dispatch.ReadySet) (*PopAnswer, error) {
+func (svc *Service) popReplay(ctx context.Context, call *dispatch.Call, sets []*dispatch.ReadySet) (*PopAnswer, error) {
 	for _, attempt := range svc.watch.ReplayClaims(call, sets) {
 		if call.Request().Pinned {
 			p := svc.catalog.CachedPartition(catalog.PartitionKey{QueueID: attempt.Queue.ID, Name: call.Request().Partition})
@@ -43,7 +43,7 @@ func (svc *popService) popReplay(ctx context.Context, call *dispatch.Call, sets 
 }
 
 // replayInstead returns a replay that is due in one of the claimed partitions, or nil. It then gives up the claims.
-func (svc *popService) replayInstead(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming) (*PopAnswer, error) {
+func (svc *Service) replayInstead(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming) (*PopAnswer, error) {
 	if !j.Queue.GroupLimit(j.Set.GroupID()).Replays {
 		return nil, nil
 	}
@@ -66,7 +66,7 @@ func (svc *popService) replayInstead(ctx context.Context, j *dispatch.Claim, cla
 	return answer, nil
 }
 
-func (svc *popService) leaseReplay(ctx context.Context, attempt *dispatch.ReplayClaim) (*PopAnswer, error) {
+func (svc *Service) leaseReplay(ctx context.Context, attempt *dispatch.ReplayClaim) (*PopAnswer, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 
@@ -87,7 +87,7 @@ func (svc *popService) leaseReplay(ctx context.Context, attempt *dispatch.Replay
 }
 
 // chargeReplay takes one message from the group's rate limit, if it has one.
-func (svc *popService) chargeReplay(ctx context.Context, attempt *dispatch.ReplayClaim) (allowed bool, err error) {
+func (svc *Service) chargeReplay(ctx context.Context, attempt *dispatch.ReplayClaim) (allowed bool, err error) {
 	group := attempt.Set.GroupID()
 	if attempt.Queue.GroupLimit(group).RatePerSecond == 0 {
 		return true, nil
@@ -113,7 +113,7 @@ type takenReplay struct {
 	poisoned bool
 }
 
-func (svc *popService) leaseReplayIn(ctx context.Context, attempt *dispatch.ReplayClaim, p *catalog.Partition) (*PopAnswer, error) {
+func (svc *Service) leaseReplayIn(ctx context.Context, attempt *dispatch.ReplayClaim, p *catalog.Partition) (*PopAnswer, error) {
 	q := attempt.Queue
 	var taken takenReplay
 	err := svc.acks.LockCursor(ctx, q, p, attempt.Set.Name(), func(tx *pg.AckTx) error {
@@ -142,7 +142,7 @@ func (svc *popService) leaseReplayIn(ctx context.Context, attempt *dispatch.Repl
 }
 
 // takeReplay runs under the cursor's lock.
-func (svc *popService) takeReplay(tx *pg.AckTx, attempt *dispatch.ReplayClaim, p *catalog.Partition, taken *takenReplay) error {
+func (svc *Service) takeReplay(tx *pg.AckTx, attempt *dispatch.ReplayClaim, p *catalog.Partition, taken *takenReplay) error {
 	q := attempt.Queue
 	if tx.Cursor.Group != attempt.Set.GroupID() {
 		return pg.ErrNoCursor
@@ -194,7 +194,7 @@ func undoClaim(tx *pg.AckTx, a *dispatch.ReplayClaim) error {
 	return nil
 }
 
-func (svc *popService) replayMessage(q *catalog.Queue, p *catalog.Partition, group string, replay *pg.Replay) (contract.Message, error) {
+func (svc *Service) replayMessage(q *catalog.Queue, p *catalog.Partition, group string, replay *pg.Replay) (contract.Message, error) {
 	place := codec.LetterPlace{Queue: q.ID, Partition: p.ID, Offset: replay.Offset, Group: group}
 	metadata, payload, err := svc.codec.DecodeLetter(place, replay.Payload, replay.Sealed)
 	if err != nil {
@@ -207,7 +207,7 @@ func (svc *popService) replayMessage(q *catalog.Queue, p *catalog.Partition, gro
 	}, nil
 }
 
-func (svc *popService) replayAnswer(attempt *dispatch.ReplayClaim, p *catalog.Partition, taken *takenReplay) *PopAnswer {
+func (svc *Service) replayAnswer(attempt *dispatch.ReplayClaim, p *catalog.Partition, taken *takenReplay) *PopAnswer {
 	q := attempt.Queue
 	s := attempt.Set
 	req := attempt.Call.Request()

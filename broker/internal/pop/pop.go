@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	// maxBeginnings bounds how often a call may begin anew because queues and groups change under it.
-	maxBeginnings = 50
+	// MaxAttempts bounds how often a request starts again because its queue or group has changed.
+	MaxAttempts = 50
 )
 
-// Pop claims messages, or waits for some with Wait. A nil answer means that there was nothing: no such answer is
-// given without a look at the database that began after the call. If ctx ends during an AutoAck claim, Pop waits for
-// that claim and returns its messages.
-func (svc *popService) Pop(ctx context.Context, req contract.PopRequest) (*PopAnswer, error) {
+// Pop leases messages, or waits for some with Wait. A nil answer means that a database read which began after the call
+// found none. If ctx ends during an AutoAck claim, Pop waits for that claim and returns its messages.
+func (svc *Service) Pop(ctx context.Context, req contract.PopRequest) (*PopAnswer, error) {
 	return svc.pop(ctx, dispatch.Request{PopRequest: req})
 }
 
-// Receive is Pop on the terms of an SQS receive. It also returns the claim, which has each message's delivery history. Both are nil if there are no messages.
-func (svc *popService) Receive(ctx context.Context, req contract.PopRequest, terms dispatch.ReceiveTerms) (*PopAnswer, *delivery.Claimed, error) {
+// Receive is Pop on the terms of an SQS receive. It also returns the claim, which has each message's delivery history.
+// Both are nil if there are no messages.
+func (svc *Service) Receive(ctx context.Context, req contract.PopRequest, terms dispatch.ReceiveTerms) (*PopAnswer, *delivery.Claimed, error) {
 	answer, err := svc.pop(ctx, dispatch.Request{PopRequest: req, Receive: &terms})
 	if err != nil || answer.empty() {
 		return nil, nil, err
@@ -36,7 +36,7 @@ func (svc *popService) Receive(ctx context.Context, req contract.PopRequest, ter
 	return answer, answer.handed.claimed, nil
 }
 
-func (svc *popService) pop(ctx context.Context, req dispatch.Request) (answer *PopAnswer, err error) {
+func (svc *Service) pop(ctx context.Context, req dispatch.Request) (answer *PopAnswer, err error) {
 	arrived := time.Now()
 	if req.Group == "" {
 		req.Group = contract.QueueMode
@@ -55,7 +55,7 @@ func (svc *popService) pop(ctx context.Context, req dispatch.Request) (answer *P
 	defer func() { svc.watch.EndExpecting(&req, answer.empty()) }()
 	var unreadable error
 	var away time.Time // since when the database is
-	for beginnings := 0; beginnings < maxBeginnings; beginnings++ {
+	for beginnings := 0; beginnings < MaxAttempts; beginnings++ {
 		if !svc.watch.AwaitResume(ctx, req.Wait, deadline) {
 			svc.metrics.popped(nil, ctx.Err())
 			return svc.paused(req), ctx.Err()
@@ -113,15 +113,16 @@ func (svc *popService) pop(ctx context.Context, req dispatch.Request) (answer *P
 }
 
 // waitsForDatabase reports whether a failed pop may try again while the database is unavailable.
-func (svc *popService) waitsForDatabase(req *dispatch.Request, err error) bool {
+func (svc *Service) waitsForDatabase(req *dispatch.Request, err error) bool {
 	if req.Wait {
 		return !svc.db.SilentTooLong()
 	}
 	return pg.Unreachable(err) && svc.db.HasPatience()
 }
 
-// rideOut has a pop wait for a database that is away, for Timing.Database at most and not beyond the given time. It tells whether to try again.
-func (svc *popService) rideOut(ctx context.Context, err error, since *time.Time, until time.Time) bool {
+// rideOut has a pop wait for a database that is away, for Timing.Database at most and not beyond the given time. It
+// tells whether to try again.
+func (svc *Service) rideOut(ctx context.Context, err error, since *time.Time, until time.Time) bool {
 	if !contract.IsUnavailable(err) || errors.Is(err, pg.ErrFloor) {
 		return false
 	}
@@ -136,7 +137,7 @@ func (svc *popService) rideOut(ctx context.Context, err error, since *time.Time,
 }
 
 // popOnce may change where the request starts, for the case that the call begins anew.
-func (svc *popService) popOnce(ctx context.Context, req *dispatch.Request, arrived, deadline time.Time) (*PopAnswer, error) {
+func (svc *Service) popOnce(ctx context.Context, req *dispatch.Request, arrived, deadline time.Time) (*PopAnswer, error) {
 	call := dispatch.NewCall(*req, arrived, svc.spans.Of(ctx))
 	var sets []*dispatch.ReadySet
 	var err error
@@ -185,11 +186,11 @@ func (svc *popService) popOnce(ctx context.Context, req *dispatch.Request, arriv
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), svc.timing.ConsumedRead)
 		defer cancel()
 	}
-	return svc.deliverClaim(ctx, outcome)
+	return svc.Deliver(ctx, outcome)
 }
 
-// deliverClaim returns the messages of a committed claim. If that fails, it gives the lease back.
-func (svc *popService) deliverClaim(ctx context.Context, outcome dispatch.Outcome) (*PopAnswer, error) {
+// Deliver returns the messages of a committed claim. If that fails, it gives the lease back.
+func (svc *Service) Deliver(ctx context.Context, outcome dispatch.Outcome) (*PopAnswer, error) {
 	answer, err := svc.answer(pg.InHistory(ctx, outcome.Claim.Queue.History), outcome)
 	if (contract.IsUnavailable(err) || pg.HistoryEnded(err)) && !outcome.Claim.Leased {
 		return nil, contract.ErrResponseLost // the messages are consumed, so the call must not look as if nothing had happened
@@ -206,7 +207,7 @@ func (svc *popService) deliverClaim(ctx context.Context, outcome dispatch.Outcom
 }
 
 // openQueue finds or makes the queue and registers the group at its first pop.
-func (svc *popService) openQueue(ctx context.Context, req dispatch.Request) ([]*dispatch.ReadySet, error) {
+func (svc *Service) openQueue(ctx context.Context, req dispatch.Request) ([]*dispatch.ReadySet, error) {
 	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
 	if q := svc.catalog.Cached(key); q != nil {
 		if s := svc.watch.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
@@ -230,7 +231,7 @@ func (svc *popService) openQueue(ctx context.Context, req dispatch.Request) ([]*
 	return []*dispatch.ReadySet{set}, nil
 }
 
-func (svc *popService) openGroup(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
+func (svc *Service) openGroup(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
 	if s := svc.watch.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
 		return s, nil
 	}
@@ -263,7 +264,7 @@ func (svc *popService) openGroup(ctx context.Context, q *catalog.Queue, req disp
 
 // pin finds the queue and the partition of a pinned pop, which makes neither; with Wait it waits for the queue. No
 // sets mean that there was none.
-func (svc *popService) pin(ctx context.Context, call *dispatch.Call, req *dispatch.Request, deadline time.Time) ([]*dispatch.ReadySet, error) {
+func (svc *Service) pin(ctx context.Context, call *dispatch.Call, req *dispatch.Request, deadline time.Time) ([]*dispatch.ReadySet, error) {
 	setup, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 
@@ -294,20 +295,21 @@ func (svc *popService) pin(ctx context.Context, call *dispatch.Call, req *dispat
 	} else {
 		svc.startBefore(req)
 	}
-	call.StartAt(svc.start(&req.PopRequest, true))
+	call.StartAt(svc.StartOf(&req.PopRequest, true))
 	return []*dispatch.ReadySet{set}, nil
 }
 
-// startBefore is for a pop that came before the queue or partition was there: all that will be in it is new to the group.
-func (svc *popService) startBefore(req *dispatch.Request) {
-	if svc.start(&req.PopRequest, req.Pinned).Mode == pg.StartNew {
+// startBefore is for a pop that came before the queue or partition was there: all that will be in it is new to the
+// group.
+func (svc *Service) startBefore(req *dispatch.Request) {
+	if svc.StartOf(&req.PopRequest, req.Pinned).Mode == pg.StartNew {
 		req.SubscriptionMode, req.SubscriptionFrom = "all", ""
 	}
 }
 
 // pinnedSet is the set of a group that pops a single partition, which registers the group only with conflation,
 // or with key or message delivery.
-func (svc *popService) pinnedSet(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
+func (svc *Service) pinnedSet(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
 	if req.Conflates() || req.Mode() != contract.PerPartition {
 		return svc.openGroup(ctx, q, req)
 	}
@@ -317,7 +319,7 @@ func (svc *popService) pinnedSet(ctx context.Context, q *catalog.Queue, req disp
 	return svc.openPinned(ctx, q, req)
 }
 
-func (svc *popService) openPinned(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
+func (svc *Service) openPinned(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
 	name := req.Group
 	group, found, err := svc.db.FindGroup(ctx, q.ID, name)
 	if err == nil && !found {
@@ -350,7 +352,7 @@ func (svc *popService) openPinned(ctx context.Context, q *catalog.Queue, req dis
 }
 
 // openWithin is openQueue for a receive.
-func (svc *popService) openWithin(ctx context.Context, req *dispatch.Request) ([]*dispatch.ReadySet, error) {
+func (svc *Service) openWithin(ctx context.Context, req *dispatch.Request) ([]*dispatch.ReadySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 

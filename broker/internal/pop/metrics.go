@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"slices"
@@ -15,21 +15,21 @@ import (
 	"waggle/pg"
 )
 
-type popMetrics struct {
+type metrics struct {
 	pops        process.Counters
 	popMessages prometheus.Counter
 	// targeted counts the pops that name a partition, and wildcard the others.
 	targeted, wildcard atomic.Int64
 }
 
-func newPopMetrics(factory process.Metrics) *popMetrics {
-	return &popMetrics{
+func newMetrics(factory process.Metrics) *metrics {
+	return &metrics{
 		pops:        factory.Counters("pops_total", "Pops by outcome.", "result", "messages", "empty", "failed"),
 		popMessages: factory.Counter("pop_messages_total", "Messages delivered to consumers."),
 	}
 }
 
-func (m *popMetrics) popped(answer *PopAnswer, err error) {
+func (m *metrics) popped(answer *PopAnswer, err error) {
 	switch {
 	case err != nil:
 		m.pops["failed"].Inc()
@@ -43,8 +43,9 @@ func (m *popMetrics) popped(answer *PopAnswer, err error) {
 	}
 }
 
-// countDelivered counts the messages of a response, their age by the database's clock, the redeliveries, and the jobs that need no ack.
-func (svc *popService) countDelivered(q *catalog.Queue, req *dispatch.Request, parts []PopPart) {
+// countDelivered counts the messages of a response, their age by the database's clock, the redeliveries, and the jobs
+// that need no ack.
+func (svc *Service) countDelivered(q *catalog.Queue, req *dispatch.Request, parts []PopPart) {
 	q.Activity.CountPop()
 	now := svc.clock.Micros()
 
@@ -102,7 +103,7 @@ func linkPushes(tracing *process.Spans, pop trace.Span, outcome dispatch.Outcome
 }
 
 // popArrived counts a pop by whether it names its partition.
-func (m *popMetrics) popArrived(pinned bool) {
+func (m *metrics) popArrived(pinned bool) {
 	if pinned {
 		m.targeted.Add(1)
 	} else {
@@ -111,6 +112,6 @@ func (m *popMetrics) popArrived(pinned bool) {
 }
 
 // Arrivals counts the pops that named a partition, and those that did not.
-func (svc *popService) Arrivals() (targeted, wildcard int64) {
+func (svc *Service) Arrivals() (targeted, wildcard int64) {
 	return svc.metrics.targeted.Load(), svc.metrics.wildcard.Load()
 }

@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import "waggle/broker/internal/dispatch"
 
@@ -8,7 +8,7 @@ import "waggle/broker/internal/dispatch"
 // whose policy is another has another row, and claims that name the old one find no cursor.
 
 // nothing is the answer of a pop that found nothing: it is nil unless the group conflates or the request asks it to.
-func (svc *popService) nothing(req dispatch.Request, sets []*dispatch.ReadySet) *PopAnswer {
+func (svc *Service) nothing(req dispatch.Request, sets []*dispatch.ReadySet) *PopAnswer {
 	conflating := req.Conflates()
 	if len(sets) > 0 {
 		conflating = svc.watch.AllConflate(sets)
@@ -21,7 +21,7 @@ func (svc *popService) nothing(req dispatch.Request, sets []*dispatch.ReadySet) 
 
 // paused is the answer of a pop that came while pops are paused, which is told by what it asks for: the stored policy
 // is not read then.
-func (svc *popService) paused(req dispatch.Request) *PopAnswer {
+func (svc *Service) paused(req dispatch.Request) *PopAnswer {
 	if !req.Conflates() {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package broker
+package pop
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 )
 
 // answerMessages turns a claim with key or message delivery into a response. It is nil if the partitions are gone.
-func (svc *popService) answerMessages(ctx context.Context, job *dispatch.Claim) (*PopAnswer, error) {
+func (svc *Service) answerMessages(ctx context.Context, job *dispatch.Claim) (*PopAnswer, error) {
 	claimed := job.Messages()
 	var ids []int64
 	var runs [][]delivery.Delivered
