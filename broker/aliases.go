@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
+	"waggle/broker/internal/txn"
 )
 
 // OptionNotKnownError refuses options that a running broker would ignore.
@@ -129,3 +130,46 @@ type PopAnswer = pop.PopAnswer
 
 // PopPart has the messages of one partition, in offset order.
 type PopPart = pop.PopPart
+
+// AppendRequest holds accepted messages of any tenants and queues.
+type AppendRequest = txn.AppendRequest
+
+// Rider is a further write that commits or rolls back with a transaction.
+type Rider = txn.Rider
+
+// QueuesFullError means that Append stored nothing, because queues have reached their maxBytes.
+type QueuesFullError = txn.QueuesFullError
+
+// StreamQuery describes a stream query for RegisterStream.
+type StreamQuery = txn.StreamQuery
+
+// StreamRegistration is the result of RegisterStream.
+type StreamRegistration = txn.StreamRegistration
+
+// StateRow is one key of a query's state.
+type StateRow = txn.StateRow
+
+// StateRequest asks for rows of a query's state in one partition. Empty fields select all.
+type StateRequest = txn.StateRequest
+
+// Cycle is one step of a stream query on one partition: state, sink pushes and the source's ack in one transaction.
+type Cycle = txn.Cycle
+
+// StateOp stores a value under a key, or deletes the key when Value is nil.
+type StateOp = txn.StateOp
+
+// CycleAnswer is what a committed cycle did.
+type CycleAnswer = txn.CycleAnswer
+
+// CyclePush is what became of the items of one partition. Base is the offset of the first that was stored, -1 when all
+// were duplicates.
+type CyclePush = txn.CyclePush
+
+// Operation is one step of a transaction: a push, or an ack in the name of Group.
+type Operation = txn.Operation
+
+// Transaction is pushes and acks that happen together or not at all.
+type Transaction = txn.Transaction
+
+// OperationResult is the result of the operation at the same index. Duplicate marks a push that repeats the transaction ID of an earlier one in the same transaction, and has that one's MessageID.
+type OperationResult = txn.OperationResult

@@ -17,6 +17,7 @@ import (
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
+	"waggle/broker/internal/txn"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
@@ -50,7 +51,7 @@ type Broker struct {
 	watch        *dispatch.Dispatcher
 	acks         *ack.Service
 	pops         *pop.Service
-	transactions *txnService
+	transactions *txn.Service
 	manage       *manageService
 	topics       *topicService
 	sqs          *sqsService

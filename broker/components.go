@@ -13,6 +13,7 @@ import (
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/tail"
+	"waggle/broker/internal/txn"
 	"waggle/internal/domain/tally"
 )
 
@@ -24,7 +25,7 @@ type timings struct {
 	dispatch *dispatch.Timing
 	ack      *ack.Timing
 	pop      *pop.Timing
-	txn      *txnTiming
+	txn      *txn.Timing
 	manage   *manageTiming
 	topic    *topicTiming
 	sqs      *sqsTiming
@@ -38,7 +39,7 @@ func defaultTimings() timings {
 		dispatch: dispatch.DefaultTiming(),
 		ack:      ack.DefaultTiming(),
 		pop:      pop.DefaultTiming(),
-		txn:      defaultTxnTiming(),
+		txn:      txn.DefaultTiming(),
 		manage:   defaultManageTiming(),
 		topic:    defaultTopicTiming(),
 		sqs:      defaultSqsTiming(),
@@ -139,7 +140,7 @@ func (b *Broker) createServices() {
 		Delivery: b.delivery, Dispatcher: b.watch, Acks: b.acks, SubscriptionMode: config.SubscriptionMode,
 		Timing: b.timing.pop, Metrics: b.metrics,
 	})
-	b.transactions = newTxnComponent(txnConfig{
+	b.transactions = txn.New(txn.Config{
 		DB: b.db, Logger: config.Logger, Slots: b.slots, Clock: b.clock, Activities: b.activities,
 		Spans: b.spans, Catalog: b.catalog, Codec: b.codec, Delivery: b.delivery, Commits: b.commits,
 		Acks: b.acks, FloorRaised: config.FloorRaised, Timing: b.timing.txn, Metrics: b.metrics,

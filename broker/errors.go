@@ -4,6 +4,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/produce"
+	"waggle/broker/internal/txn"
 	"waggle/fault"
 )
 
@@ -75,3 +76,6 @@ var (
 	// ErrProducerEpoch means that a batch's producer has already written with a higher epoch.
 	ErrProducerEpoch = produce.ErrProducerEpoch
 )
+
+// ErrStateTooLarge says that more rows match than one answer holds.
+var ErrStateTooLarge = txn.ErrStateTooLarge

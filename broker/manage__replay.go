@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/txn"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/grant"
@@ -100,12 +101,12 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 		}
 		return err
 	}
-	if err := svc.transactions.Run(ctx, bundleSpec{Pushes: pushes, Also: takeLetter}); err != nil {
+	if err := svc.transactions.Run(ctx, txn.Bundle{Pushes: pushes, Also: takeLetter}); err != nil {
 		if errors.Is(err, contract.ErrNoDeadLetter) {
 			return Replayed{}, err
 		}
 		audit.NoteFailure(ctx, err)
-		return Replayed{}, svc.transactions.failure(err)
+		return Replayed{}, svc.transactions.Failure(err)
 	}
 	audit.CountCommitted(ctx, "deadLetters", 1)
 	pushes.Count()

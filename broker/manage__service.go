@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
+	"waggle/broker/internal/txn"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -48,7 +49,7 @@ type manageConfig struct {
 	// Pops registers groups and delivers messages.
 	Pops *pop.Service
 	// Transactions commits bundles.
-	Transactions *txnService
+	Transactions *txn.Service
 	// Timing is usually defaultManageTiming().
 	Timing *manageTiming
 }
@@ -68,7 +69,7 @@ type manageService struct {
 	commits      *commit.Service
 	watch        *dispatch.Dispatcher
 	pops         *pop.Service
-	transactions *txnService
+	transactions *txn.Service
 	timing       *manageTiming
 }
 

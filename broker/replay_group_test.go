@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/commit"
+	"waggle/broker/internal/txn"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -283,7 +284,7 @@ func TestAReplayCanBeAckedInATransaction(t *testing.T) {
 		ack := j.ackOf(j.take(0, 1, 0), 0, AckCompleted)
 
 		b := j.brokers[1]
-		work := bundleSpec{
+		work := txn.Bundle{
 			Pushes: b.commits.ItemPushes(DefaultTenant, "", nil, nil, commit.TxOptions{}),
 			Acks:   b.acks.NewTx(DefaultTenant, []AckItem{ack}, []string{"workers"}, nil),
 		}

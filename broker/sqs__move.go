@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/txn"
 	"waggle/pg"
 )
 
@@ -56,7 +57,7 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 
 	err = deletions.Authorize(ctx)
 	if err == nil {
-		err = svc.transactions.Run(ctx, bundleSpec{Pushes: pushes, Acks: deletions})
+		err = svc.transactions.Run(ctx, txn.Bundle{Pushes: pushes, Acks: deletions})
 	}
 	if rollback, ok := errors.AsType[*contract.Rollback](err); ok && rollback.Reason == contract.ReasonAckRejected {
 		return false, nil

@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/txn"
 	"waggle/pg"
 )
 
@@ -45,7 +46,7 @@ func (svc *sqsService) sendUnique(ctx context.Context, send *SQSSend, items []co
 	}
 
 	s.pushes = svc.commits.BatchPushes(s.resolve, commit.TxOptions{DropDuplicates: true})
-	err := svc.transactions.Run(ctx, bundleSpec{Pushes: s.pushes, Also: s.claimDigests, AttemptEnded: s.attemptEnded})
+	err := svc.transactions.Run(ctx, txn.Bundle{Pushes: s.pushes, Also: s.claimDigests, AttemptEnded: s.attemptEnded})
 	if err != nil && !errors.Is(err, errAllDuplicates) {
 		return err
 	}

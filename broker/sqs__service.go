@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
+	"waggle/broker/internal/txn"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/tally"
@@ -42,7 +43,7 @@ type sqsConfig struct {
 	// Pops registers groups and delivers messages.
 	Pops *pop.Service
 	// Transactions commits bundles.
-	Transactions *txnService
+	Transactions *txn.Service
 	// Manager changes queues.
 	Manager *manageService
 	// Timing is usually defaultSqsTiming().
@@ -62,7 +63,7 @@ type sqsService struct {
 	watch        *dispatch.Dispatcher
 	acks         *ack.Service
 	pops         *pop.Service
-	transactions *txnService
+	transactions *txn.Service
 	manage       *manageService
 	timing       *sqsTiming
 }

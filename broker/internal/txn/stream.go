@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"context"
@@ -33,13 +33,16 @@ var (
 
 // What a stream query is, what became of its registration, and a row of its state.
 type (
-	StreamQuery        = pg.StreamQuery
+	// StreamQuery describes a stream query for RegisterStream.
+	StreamQuery = pg.StreamQuery
+	// StreamRegistration is the result of RegisterStream.
 	StreamRegistration = pg.StreamRegistration
-	StateRow           = pg.StateRow
+	// StateRow is one key of a query's state.
+	StateRow = pg.StateRow
 )
 
-// RegisterStream makes or finds a stream query. ErrLimit when the tenant has too many.
-func (svc *txnService) RegisterStream(ctx context.Context, q StreamQuery, reset bool) (StreamRegistration, error) {
+// RegisterStream creates or finds a stream query. It returns ErrLimit if the tenant has too many.
+func (svc *Service) RegisterStream(ctx context.Context, q StreamQuery, reset bool) (StreamRegistration, error) {
 	patience := svc.timing.Database
 	if reset { // there may be millions of keys, and a client who leaves would find them again
 		ctx, patience = context.WithoutCancel(ctx), svc.timing.Reset
@@ -72,15 +75,17 @@ type StateRequest struct {
 	PartitionID string
 	Keys        []string
 	Prefix      string
-	RipeUpTo    *float64
+	// RipeUpTo selects the values whose member windowEnd is at most this.
+	RipeUpTo *float64
 }
 
-// StreamState returns the rows in the order of their keys' bytes. ErrNotFound when query or partition is not the tenant's.
-func (svc *txnService) StreamState(ctx context.Context, r StateRequest) ([]StateRow, error) {
+// StreamState returns the rows in the order of their keys' bytes. ErrNotFound when query or partition is not the
+// tenant's.
+func (svc *Service) StreamState(ctx context.Context, r StateRequest) ([]StateRow, error) {
 	return pg.Reloaded(ctx, svc.db, func(ctx context.Context) ([]StateRow, error) { return svc.streamState(ctx, r) })
 }
 
-func (svc *txnService) streamState(ctx context.Context, r StateRequest) ([]StateRow, error) {
+func (svc *Service) streamState(ctx context.Context, r StateRequest) ([]StateRow, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	query, owner, err := svc.streamPlace(ctx, r.Tenant, r.QueryID, r.PartitionID)
@@ -121,7 +126,7 @@ type streamSource struct {
 }
 
 // streamPlace resolves the IDs of a stream request. The partition must be the tenant's.
-func (svc *txnService) streamPlace(ctx context.Context, tenant uuid.UUID, queryID, partitionID string) (uuid.UUID, streamSource, error) {
+func (svc *Service) streamPlace(ctx context.Context, tenant uuid.UUID, queryID, partitionID string) (uuid.UUID, streamSource, error) {
 	query, err := uuid.Parse(queryID)
 	if err != nil {
 		return query, streamSource{}, contract.ErrNotFound
@@ -166,9 +171,9 @@ type CyclePush struct {
 	Base      int64
 }
 
-// Cycle commits all of c or nothing. ErrNotFound when query or partition is not the tenant's; a *Rollback says why nothing
-// was done.
-func (svc *txnService) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
+// Cycle commits all of c or nothing. ErrNotFound when query or partition is not the tenant's; a *Rollback says why
+// nothing was done.
+func (svc *Service) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	room, ok := svc.commits.Admit(ctx, commit.SizeOf(c.Pushes))
 	if !ok {
 		return CycleAnswer{}, &contract.Rollback{Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded}
@@ -177,7 +182,7 @@ func (svc *txnService) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 	return pg.Reloaded(ctx, svc.db, func(ctx context.Context) (CycleAnswer, error) { return svc.cycle(ctx, c) })
 }
 
-func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
+func (svc *Service) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	query, owner, err := svc.streamPlace(ctx, c.Tenant, c.QueryID, c.PartitionID)
 	if err != nil {
 		return CycleAnswer{}, err
@@ -215,11 +220,11 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 		tx.WriteState(query, owner.partition.ID, writes, deletes)
 		return nil
 	}
-	if err := svc.Run(ctx, bundleSpec{Pushes: pushes, Acks: source, Also: step}); err != nil {
+	if err := svc.Run(ctx, Bundle{Pushes: pushes, Acks: source, Also: step}); err != nil {
 		if errors.Is(err, contract.ErrNotFound) {
 			return CycleAnswer{}, contract.ErrNotFound
 		}
-		return CycleAnswer{}, svc.failure(err)
+		return CycleAnswer{}, svc.Failure(err)
 	}
 	pushes.Count()
 	svc.commits.CountResults(pushed)

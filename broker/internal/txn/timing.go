@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"time"
@@ -6,8 +6,8 @@ import (
 	"waggle/broker/internal/process"
 )
 
-// txnTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
-type txnTiming struct {
+// Timing has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type Timing struct {
 	// Database bounds ordinary database work.
 	Database time.Duration
 	// Reset bounds deleting the state of a stream query.
@@ -20,9 +20,9 @@ type txnTiming struct {
 	LockedFor time.Duration
 }
 
-// defaultTxnTiming returns the values for production.
-func defaultTxnTiming() *txnTiming {
-	return &txnTiming{
+// DefaultTiming returns the values for production.
+func DefaultTiming() *Timing {
+	return &Timing{
 		Database:    process.DatabaseTimeout,
 		Reset:       process.BulkTimeout,
 		Download:    10 * time.Second,

@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"context"
@@ -23,27 +23,29 @@ import (
 	"waggle/pg"
 )
 
-// bundleSpec describes a bundle: pushes, acks and further writes that commit together or not at all.
-type bundleSpec struct {
+// Bundle describes a bundle: pushes, acks and further writes that commit together or not at all.
+type Bundle struct {
 	// Pushes is required, but may have no items.
 	Pushes *commit.Tx
 	// Acks may be nil. The caller has authorized them.
 	Acks *ack.Tx
-	// Also, if set, runs in each attempt under all locks. Its error rolls the attempt back; contract.ErrRetry starts another.
+	// Also, if set, runs in each attempt under all locks. Its error rolls the attempt back; contract.ErrRetry starts
+	// another.
 	Also func(ctx context.Context, tx *pg.BundleTx) error
 	// AttemptEnded, if set, receives the result of each attempt.
 	AttemptEnded func(err error)
 }
 
-// Run commits the bundle and wakes the consumers. The context must be bound to a history, and cancelling it has no effect. Failure turns its error into one for clients.
-func (svc *txnService) Run(ctx context.Context, spec bundleSpec) error {
+// Run commits the bundle and wakes the consumers. The context must be bound to a history, and cancelling it has no
+// effect. Failure turns its error into one for clients.
+func (svc *Service) Run(ctx context.Context, spec Bundle) error {
 	return svc.newBundle(spec).run(ctx)
 }
 
-// bundle is a bundleSpec and the state of its attempts.
+// bundle is a Bundle and the state of its attempts.
 type bundle struct {
-	bundleSpec
-	svc *txnService
+	Bundle
+	svc *Service
 	// noWait, ignoreSizeLimit and prepare are those of AppendRequest.
 	noWait, ignoreSizeLimit bool
 	prepare                 func(*pgx.Batch)
@@ -57,11 +59,11 @@ type bundle struct {
 	lastError error
 }
 
-func (svc *txnService) newBundle(spec bundleSpec) *bundle {
+func (svc *Service) newBundle(spec Bundle) *bundle {
 	if spec.Acks == nil {
 		spec.Acks = svc.acks.NewTx(uuid.Nil, nil, nil, nil)
 	}
-	return &bundle{bundleSpec: spec, svc: svc}
+	return &bundle{Bundle: spec, svc: svc}
 }
 
 const bundleTries = 12
@@ -223,8 +225,9 @@ func (u *bundle) decide(ctx context.Context, tx *pg.BundleTx) error {
 	return nil
 }
 
-// failure sorts what ended a bundle: an unreachable database is an error of the call, everything else a rollback.
-func (svc *txnService) failure(err error) error {
+// Failure converts an error of Run for the client. An unavailable database or object store and a missing grant stay
+// errors of the request. Everything else becomes a *Rollback.
+func (svc *Service) Failure(err error) error {
 	var rollback *contract.Rollback
 	var closed *contract.SealedError
 	switch {

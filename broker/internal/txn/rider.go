@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"context"
@@ -8,7 +8,8 @@ import (
 
 // Rider is a further write that commits or rolls back with a transaction.
 type Rider interface {
-	// Apply runs after the partitions and cursors are locked, once for each attempt. It rejects the transaction with a *Rollback.
+	// Apply runs after the partitions and cursors are locked, once for each attempt. It rejects the transaction with a
+	// *Rollback.
 	Apply(context.Context, *pg.BundleTx) error
 	// Committed is called after the commit.
 	Committed()

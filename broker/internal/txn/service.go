@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"go.uber.org/zap"
@@ -12,8 +12,8 @@ import (
 	"waggle/pg"
 )
 
-// txnConfig has the dependencies of a Service. All are required unless their comment says otherwise.
-type txnConfig struct {
+// Config has the dependencies of a Service. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// Logger receives warnings and errors.
@@ -38,13 +38,14 @@ type txnConfig struct {
 	Acks *ack.Service
 	// FloorRaised is nil, or is called when the database refuses this build as too old.
 	FloorRaised func()
-	// Timing is usually defaultTxnTiming().
-	Timing *txnTiming
+	// Timing is usually DefaultTiming().
+	Timing *Timing
 	// Metrics registers the package's metrics.
 	Metrics process.Metrics
 }
 
-type txnService struct {
+// Service commits transactions. It is safe for concurrent use.
+type Service struct {
 	db          *pg.DB
 	log         *zap.Logger
 	slots       *process.Slots
@@ -57,14 +58,14 @@ type txnService struct {
 	commits     *commit.Service
 	acks        *ack.Service
 	floorRaised func()
-	timing      *txnTiming
+	timing      *Timing
 
-	metrics *txnMetrics
+	metrics *metrics
 }
 
-// newTxnComponent returns a service, which needs no shutdown of its own.
-func newTxnComponent(config txnConfig) *txnService {
-	return &txnService{
+// New returns a service, which needs no shutdown of its own.
+func New(config Config) *Service {
+	return &Service{
 		db:          config.DB,
 		log:         config.Logger,
 		slots:       config.Slots,
@@ -79,6 +80,6 @@ func newTxnComponent(config txnConfig) *txnService {
 		floorRaised: config.FloorRaised,
 		timing:      config.Timing,
 
-		metrics: newTxnMetrics(config.Metrics),
+		metrics: newMetrics(config.Metrics),
 	}
 }

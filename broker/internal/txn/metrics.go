@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"errors"
@@ -7,19 +7,19 @@ import (
 	"waggle/broker/internal/process"
 )
 
-type txnMetrics struct {
+type metrics struct {
 	transactions process.Counters
 }
 
-func newTxnMetrics(factory process.Metrics) *txnMetrics {
-	return &txnMetrics{
+func newMetrics(factory process.Metrics) *metrics {
+	return &metrics{
 		transactions: factory.Counters("transactions_total",
 			"Transactions by outcome.", "result", "committed", "rolled_back", "failed"),
 	}
 }
 
 // transacted counts a transaction by how it ended.
-func (m *txnMetrics) transacted(err error) {
+func (m *metrics) transacted(err error) {
 	var rollback *contract.Rollback
 	switch {
 	case err == nil:

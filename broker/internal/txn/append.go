@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"context"
@@ -29,21 +29,22 @@ type AppendRequest struct {
 	// Prepare, if set, adds statements to the first round trip of each attempt, after those that lock the partitions.
 	// Their results are there when Claim runs.
 	Prepare func(*pgx.Batch)
-	// Claim runs in the transaction, after the partitions are locked. It must fail if the messages have been appended before: that
-	// makes a retry safe. It may run several times. Its error rolls the transaction back and is returned by Append.
+	// Claim runs in the transaction, after the partitions are locked. It must fail if the messages have been appended
+	// before: that makes a retry safe. It may run several times. Its error rolls the transaction back and is returned
+	// by Append.
 	Claim func(context.Context, *pg.BundleTx) error
 }
 
-// Append stores the messages in one transaction, in order and under their own IDs. Queues that deduplicate drop the duplicates.
-// CauseOf classifies the error. The caller bounds the size of the request.
-func (svc *txnService) Append(ctx context.Context, request AppendRequest) error {
+// Append stores the messages in one transaction, in order and under their own IDs. Queues that deduplicate drop the
+// duplicates. CauseOf classifies the error. The caller bounds the size of the request.
+func (svc *Service) Append(ctx context.Context, request AppendRequest) error {
 	results := make([]commit.PushResult, len(request.Messages))
 	place := func(ctx context.Context) ([]*commit.Batch, error) {
 		return svc.commits.PlaceAccepted(ctx, request.Messages, results)
 	}
 	pushes := svc.commits.BatchPushes(place, commit.TxOptions{DropDuplicates: true, KeepDuplicates: request.KeepDuplicates})
 
-	u := svc.newBundle(bundleSpec{Pushes: pushes, Also: request.Claim})
+	u := svc.newBundle(Bundle{Pushes: pushes, Also: request.Claim})
 	u.noWait = request.NoWait
 	u.prepare = request.Prepare
 	u.ignoreSizeLimit = request.IgnoreSizeLimit
@@ -67,12 +68,13 @@ func (svc *txnService) Append(ctx context.Context, request AppendRequest) error 
 	return nil
 }
 
-// Reject stores a dead letter for a message that never entered the log. Repeating it with the same transaction ID stores no second one.
-func (svc *txnService) Reject(ctx context.Context, tenant uuid.UUID, item commit.PushItem, group, cause string) error {
+// Reject stores a dead letter for a message that never entered the log. Repeating it with the same transaction ID
+// stores no second one.
+func (svc *Service) Reject(ctx context.Context, tenant uuid.UUID, item commit.PushItem, group, cause string) error {
 	return svc.db.Reloading(ctx, func(ctx context.Context) error { return svc.reject(ctx, tenant, item, group, cause) })
 }
 
-func (svc *txnService) reject(ctx context.Context, tenant uuid.UUID, item commit.PushItem, group, cause string) error {
+func (svc *Service) reject(ctx context.Context, tenant uuid.UUID, item commit.PushItem, group, cause string) error {
 	// No append checks the queue's version here, so the cached options could miss that encryption has been enabled.
 	svc.catalog.Invalidate(catalog.QueueKey{Tenant: tenant, Name: item.Queue})
 	groups, err := svc.commits.PlaceAccepted(ctx, []commit.Accepted{{PushItem: item, Tenant: tenant}}, make([]commit.PushResult, 1))

@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"context"
@@ -28,8 +28,8 @@ type Transaction struct {
 	Riders []Rider
 }
 
-// OperationResult stands at the same index as its operation. Duplicate is a push that repeats the transaction id of an
-// earlier one of the same transaction, and carries its message id.
+// OperationResult is the result of the operation at the same index. Duplicate marks a push that repeats the transaction
+// ID of an earlier one in the same transaction, and has that one's MessageID.
 type OperationResult struct {
 	TransactionID string
 	MessageID     uuid.UUID
@@ -39,9 +39,9 @@ type OperationResult struct {
 	ResultStored bool
 }
 
-// Transact commits the operations in one transaction of the database and then wakes who waits for what was pushed. An
-// error of type *Rollback says why nothing was done; any other, that the database or a tiered body could not be read.
-func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
+// Transact commits the operations in one database transaction, and wakes the consumers. A *Rollback says why nothing
+// was applied. Other errors mean that a grant is missing, or that the database or the object store is unavailable.
+func (svc *Service) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
 	var items []commit.PushItem
 	var acks []ack.AckItem
 	var groups []string
@@ -60,7 +60,7 @@ func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]Operation
 	defer room.Release()
 
 	pushed := make([]commit.PushResult, len(items))
-	u := svc.newBundle(bundleSpec{
+	u := svc.newBundle(Bundle{
 		Pushes: svc.commits.ItemPushes(t.Tenant, t.ProducerSub, items, pushed, commit.TxOptions{}),
 		Acks:   svc.acks.NewTx(t.Tenant, acks, groups, t.RequiredLeases),
 		Also:   t.applyRiders,
@@ -75,7 +75,7 @@ func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]Operation
 		return u.run(ctx)
 	})
 	if err != nil {
-		err = svc.failure(err)
+		err = svc.Failure(err)
 		svc.metrics.transacted(err)
 		return nil, err
 	}
