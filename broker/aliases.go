@@ -6,6 +6,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/manage"
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
@@ -173,3 +174,56 @@ type Transaction = txn.Transaction
 
 // OperationResult is the result of the operation at the same index. Duplicate marks a push that repeats the transaction ID of an earlier one in the same transaction, and has that one's MessageID.
 type OperationResult = txn.OperationResult
+
+// ConfigureRequest creates a queue or changes its options. Options holds what the request sent: a nil value
+// sets an option back to its default, an absent key keeps it (or sets it back with Replace).
+type ConfigureRequest = manage.ConfigureRequest
+
+// ConfigureAnswer is the stored state after the call.
+type ConfigureAnswer = manage.ConfigureAnswer
+
+// DeclaredQueue is a queue's configuration.
+type DeclaredQueue = manage.DeclaredQueue
+
+// DeclaredGroup is a consumer group's configuration.
+type DeclaredGroup = manage.DeclaredGroup
+
+// GroupPreview is what ConfigureGroup would do.
+type GroupPreview = manage.GroupPreview
+
+// GroupSettings are the settings of one consumer group on one queue.
+type GroupSettings = manage.GroupSettings
+
+// InvalidFilterError refuses a group's topics or filter.
+type InvalidFilterError = manage.InvalidFilterError
+
+// ConfigureGroupRequest changes the settings that are not nil.
+type ConfigureGroupRequest = manage.ConfigureGroupRequest
+
+// SeekRequest moves the cursors of a group.
+type SeekRequest = manage.SeekRequest
+
+// GroupDeletion is what a deletion of a group removed.
+type GroupDeletion = manage.GroupDeletion
+
+// OpenMessageRef names an open message of a group with key or message delivery.
+type OpenMessageRef = manage.OpenMessageRef
+
+// ReplayRequest names a dead letter, by its own id or by its message. Queue and Partition, where they are not nil, say
+// where it goes instead of where it came from.
+type ReplayRequest = manage.ReplayRequest
+
+// Replayed describes a replayed dead letter. As and Offset are those of the message to be delivered. Duplicate says that an earlier replay had appended it.
+type Replayed = manage.Replayed
+
+// ReplayScope says who receives a replayed dead letter.
+type ReplayScope = manage.ReplayScope
+
+// ReplayManyRequest selects the dead letters of one queue.
+type ReplayManyRequest = manage.ReplayManyRequest
+
+// ReplayCounts is the result of ReplayMany.
+type ReplayCounts = manage.ReplayCounts
+
+// TraceRequest is an event that a client attaches to a message. Data is validated JSON.
+type TraceRequest = manage.TraceRequest

@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
+	"waggle/broker/internal/manage"
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
@@ -52,7 +53,7 @@ type Broker struct {
 	acks         *ack.Service
 	pops         *pop.Service
 	transactions *txn.Service
-	manage       *manageService
+	manage       *manage.Service
 	topics       *topicService
 	sqs          *sqsService
 }

@@ -8,6 +8,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
+	"waggle/broker/internal/manage"
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
@@ -26,7 +27,7 @@ type timings struct {
 	ack      *ack.Timing
 	pop      *pop.Timing
 	txn      *txn.Timing
-	manage   *manageTiming
+	manage   *manage.Timing
 	topic    *topicTiming
 	sqs      *sqsTiming
 }
@@ -40,7 +41,7 @@ func defaultTimings() timings {
 		ack:      ack.DefaultTiming(),
 		pop:      pop.DefaultTiming(),
 		txn:      txn.DefaultTiming(),
-		manage:   defaultManageTiming(),
+		manage:   manage.DefaultTiming(),
 		topic:    defaultTopicTiming(),
 		sqs:      defaultSqsTiming(),
 	}
@@ -145,7 +146,7 @@ func (b *Broker) createServices() {
 		Spans: b.spans, Catalog: b.catalog, Codec: b.codec, Delivery: b.delivery, Commits: b.commits,
 		Acks: b.acks, FloorRaised: config.FloorRaised, Timing: b.timing.txn, Metrics: b.metrics,
 	})
-	b.manage = newManageComponent(manageConfig{
+	b.manage = manage.New(manage.Config{
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints,
 		Slots: b.slots, Activities: b.activities, Limits: b.limits, Catalog: b.catalog, Codec: b.codec,
 		Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Pops: b.pops,

@@ -5,6 +5,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/manage"
 )
 
 // MaxRetryDelay is the longest time a failed message can be withheld.
@@ -65,4 +66,37 @@ const (
 	AckFailed    AckStatus = ack.AckFailed
 	AckRetry     AckStatus = ack.AckRetry
 	AckDLQ       AckStatus = ack.AckDLQ
+)
+
+const (
+	// CompactionStep is the migration that compaction needs.
+	CompactionStep = manage.CompactionStep
+	// CompactedCacheAge is how long a broker serves a segment of a compacted queue from its cache.
+	CompactedCacheAge = manage.CompactedCacheAge
+)
+
+// Limits of group settings.
+const (
+	// MaxOpenMessages is the default of GroupSettings.MaxOpen.
+	MaxOpenMessages = manage.MaxOpenMessages
+	// MaxReadAhead is the number of open messages from which that default stops partitions with many waiting ones.
+	MaxReadAhead = manage.MaxReadAhead
+	// MaxRatePerSecond is the highest rate limit.
+	MaxRatePerSecond = manage.MaxRatePerSecond
+)
+
+// The scopes of a replay.
+const (
+	// ScopeQueue appends the message to the log again, so that every group receives it.
+	ScopeQueue ReplayScope = manage.ScopeQueue
+	// ScopeGroup delivers the message only to the group that failed it.
+	ScopeGroup ReplayScope = manage.ScopeGroup
+)
+
+// Limits of replays.
+const (
+	// MaxReplayBatch is the most dead letters that one call of ReplayMany replays.
+	MaxReplayBatch = manage.MaxReplayBatch
+	// MaxPendingReplays is how many replayed messages of one group can be waiting to be settled.
+	MaxPendingReplays = manage.MaxPendingReplays
 )

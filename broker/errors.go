@@ -3,6 +3,7 @@ package broker
 import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/manage"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/txn"
 	"waggle/fault"
@@ -79,3 +80,21 @@ var (
 
 // ErrStateTooLarge says that more rows match than one answer holds.
 var ErrStateTooLarge = txn.ErrStateTooLarge
+
+// ErrDeliveryChange is wrapped by errors that refuse a change of mode because it would skip or repeat a message.
+var ErrDeliveryChange = manage.ErrDeliveryChange
+
+// ErrNoPartitions refuses a seek in a queue or partition that does not exist.
+var ErrNoPartitions = manage.ErrNoPartitions
+
+// ErrMessageLeased refuses to retry an open message while a consumer holds it.
+var ErrMessageLeased = manage.ErrMessageLeased
+
+// ErrKeyedMessages refuses a change of keyPartitions that would break the order of a key.
+var ErrKeyedMessages = manage.ErrKeyedMessages
+
+// ErrReplayRefused is wrapped by errors that refuse a replay because of the group's state. The dead letter is kept.
+var ErrReplayRefused = manage.ErrReplayRefused
+
+// ErrNoMessage says that there is no such message, or that it is not the tenant's.
+var ErrNoMessage = manage.ErrNoMessage

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/manage"
 	"waggle/pg"
 )
 
@@ -67,7 +68,7 @@ func TestWorkOnADeletedQueueSparesItsSuccessor(t *testing.T) {
 		require.Equal(t, 1, count(t, "dead_letter", "queue"))
 	})
 	t.Run("the deletion of dead letters", func(t *testing.T) {
-		create(t, "letters", deadLetterBatch)
+		create(t, "letters", manage.DeadLetterBatch)
 		create(t, "letters-next", 1)
 
 		_, err := b.DeleteDeadLetters(t.Context(), DefaultTenant, "letters", nil)

@@ -133,7 +133,7 @@ func (svc *sqsService) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode contr
 	if err := svc.RegisterSQSGroup(ctx, q, mode); err != nil {
 		return err
 	}
-	return svc.manage.seekSQSToEnd(ctx, q.queue)
+	return svc.manage.PurgeSQSGroup(ctx, q.queue)
 }
 
 func (svc *sqsService) chooseSQSMode(ctx context.Context, q *catalog.Queue, mode contract.Delivery) error {
@@ -157,7 +157,7 @@ func (svc *sqsService) writeSQSQueue(ctx context.Context, key catalog.QueueKey,
 		row.Options, err = document(row, created)
 		return row, err
 	}
-	row, err := svc.manage.writeQueue(ctx, catalog.NewRow(key), merge)
+	row, err := svc.manage.WriteQueue(ctx, catalog.NewRow(key), merge)
 	if err != nil {
 		return nil, contract.MarkUnreachable(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/manage"
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
@@ -45,7 +46,7 @@ type sqsConfig struct {
 	// Transactions commits bundles.
 	Transactions *txn.Service
 	// Manager changes queues.
-	Manager *manageService
+	Manager *manage.Service
 	// Timing is usually defaultSqsTiming().
 	Timing *sqsTiming
 }
@@ -64,7 +65,7 @@ type sqsService struct {
 	acks         *ack.Service
 	pops         *pop.Service
 	transactions *txn.Service
-	manage       *manageService
+	manage       *manage.Service
 	timing       *sqsTiming
 }
 

@@ -23,7 +23,7 @@ func TestSQSPurgeSparesANewerQueue(t *testing.T) {
 
 	require.ErrorIs(t, b.PurgeSQSQueue(t.Context(), old, PerMessage), ErrUnknownQueue)
 	// The queue can also be replaced between the purge's two steps.
-	require.ErrorIs(t, b.manage.seekSQSToEnd(t.Context(), row), ErrUnknownQueue)
+	require.ErrorIs(t, b.manage.PurgeSQSGroup(t.Context(), row), ErrUnknownQueue)
 
 	_, err = b.GroupSettings(t.Context(), DefaultTenant, "q", SQSGroup)
 	require.ErrorIs(t, err, ErrNotFound)

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/manage"
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/audit"
 	"waggle/internal/storage/migration"
@@ -104,7 +105,7 @@ func (svc *topicService) DeleteTopic(ctx context.Context, tenant uuid.UUID, topi
 	if !valid || !contract.ValidName(topic.Name) {
 		return false, nil
 	}
-	return svc.manage.deleteQueue(ctx, tenant, topic.Name, id)
+	return svc.manage.DeleteQueueRow(ctx, tenant, topic.Name, id)
 }
 
 // UnmarkTopic removes the mark that UseTopic sets, and reports whether the queue had it. It may return
@@ -190,7 +191,7 @@ func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
 		if err != nil {
 			return row, err
 		}
-		if err := checkKeyPartitions(ctx, tx, before, row.Options); err != nil {
+		if err := manage.CheckKeyPartitions(ctx, tx, before, row.Options); err != nil {
 			return row, err
 		}
 
@@ -199,14 +200,14 @@ func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
 				return row, err
 			}
 			validated = row
-			return row, errValidated
+			return row, manage.ErrValidated
 		}
 		return row, nil
 	}
 
 	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Name}
-	row, err := svc.manage.writeQueue(ctx, catalog.NewRow(key), merge)
-	if errors.Is(err, errValidated) {
+	row, err := svc.manage.WriteQueue(ctx, catalog.NewRow(key), merge)
+	if errors.Is(err, manage.ErrValidated) {
 		return svc.topicDetails(validated), nil
 	}
 	if err != nil {

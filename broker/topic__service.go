@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/logread"
+	"waggle/broker/internal/manage"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
@@ -49,7 +50,7 @@ type topicConfig struct {
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
 	// Manager changes queues.
-	Manager *manageService
+	Manager *manage.Service
 	// SafeFloor is the age from which Changed reports its safe point as degraded.
 	SafeFloor time.Duration
 	// Timing is usually defaultTopicTiming().
@@ -71,7 +72,7 @@ type topicService struct {
 	commits    *commit.Service
 	produces   *produce.Service
 	watch      *dispatch.Dispatcher
-	manage     *manageService
+	manage     *manage.Service
 	safeFloor  time.Duration
 	timing     *topicTiming
 }

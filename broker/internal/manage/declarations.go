@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"cmp"
@@ -44,7 +44,7 @@ func declaredQueue(row pg.Queue) DeclaredQueue {
 
 // DeclaredQueues returns a page of queues by name. It leaves out the options that Configure gives a new queue both with
 // and without the operator's defaults.
-func (svc *manageService) DeclaredQueues(ctx context.Context, tenant uuid.UUID, after string, limit int,
+func (svc *Service) DeclaredQueues(ctx context.Context, tenant uuid.UUID, after string, limit int,
 ) ([]DeclaredQueue, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
@@ -73,7 +73,7 @@ func newConfigured(defaults options.Defaults) pg.Queue {
 
 // PreviewQueue makes the checks of Configure for a request's Options, Namespace and Task, and stores nothing. The
 // caller will create earlier other queues first. before is also valid if the options are refused.
-func (svc *manageService) PreviewQueue(ctx context.Context, req ConfigureRequest, earlier int64,
+func (svc *Service) PreviewQueue(ctx context.Context, req ConfigureRequest, earlier int64,
 ) (before, after DeclaredQueue, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
@@ -120,7 +120,7 @@ func (svc *manageService) PreviewQueue(ctx context.Context, req ConfigureRequest
 }
 
 // admitPreviewed checks each option that changes alone, so that an error can name it.
-func (svc *manageService) admitPreviewed(ctx context.Context, sent map[string]any, before, after DeclaredQueue) error {
+func (svc *Service) admitPreviewed(ctx context.Context, sent map[string]any, before, after DeclaredQueue) error {
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
 		if before.Options[name] == after.Options[name] {
 			continue
@@ -140,17 +140,17 @@ func (svc *manageService) admitPreviewed(ctx context.Context, sent map[string]an
 	return nil
 }
 
-// tryKeyPartitions runs checkKeyPartitions in a transaction that it rolls back.
-func (svc *manageService) tryKeyPartitions(ctx context.Context, key catalog.QueueKey, document []byte) error {
+// tryKeyPartitions runs CheckKeyPartitions in a transaction that it rolls back.
+func (svc *Service) tryKeyPartitions(ctx context.Context, key catalog.QueueKey, document []byte) error {
 	try := func(tx pg.ConfigureTx, row pg.Queue, _ bool) (pg.Queue, error) {
-		if err := checkKeyPartitions(ctx, tx, row.Options, document); err != nil {
+		if err := CheckKeyPartitions(ctx, tx, row.Options, document); err != nil {
 			return row, err
 		}
-		return row, errValidated
+		return row, ErrValidated
 	}
 
 	_, err := svc.db.ConfigureWith(ctx, catalog.NewRow(key), try)
-	if errors.Is(err, errValidated) {
+	if errors.Is(err, ErrValidated) {
 		return nil
 	}
 	return err
@@ -177,7 +177,7 @@ func declaredSettings(stored pg.GroupSettings) GroupSettings {
 }
 
 // DeclaredGroups returns the groups that follow the given one, by queue and name.
-func (svc *manageService) DeclaredGroups(ctx context.Context, tenant uuid.UUID, queue, group string, limit int,
+func (svc *Service) DeclaredGroups(ctx context.Context, tenant uuid.UUID, queue, group string, limit int,
 ) ([]DeclaredGroup, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
@@ -206,7 +206,7 @@ type GroupPreview struct {
 
 // PreviewGroup makes the checks of ConfigureGroup, and stores nothing. The caller will create earlier other groups
 // first.
-func (svc *manageService) PreviewGroup(ctx context.Context, req ConfigureGroupRequest, earlier int64) (GroupPreview, error) {
+func (svc *Service) PreviewGroup(ctx context.Context, req ConfigureGroupRequest, earlier int64) (GroupPreview, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Register)
 	defer cancel()
 

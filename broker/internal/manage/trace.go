@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"waggle/pg"
 )
 
-// TraceRequest is what a client says of a message. PartitionID is text as the client sent it; Data is validated JSON.
+// TraceRequest is an event that a client attaches to a message. Data is validated JSON.
 type TraceRequest struct {
 	Tenant        uuid.UUID
 	PartitionID   string
@@ -20,15 +20,16 @@ type TraceRequest struct {
 	Group     string
 	EventType string
 	Data      []byte
-	Names     []string
+	// Names are labels by which the event can be found.
+	Names []string
 }
 
 // ErrNoMessage says that there is no such message, or that it is not the tenant's.
 var ErrNoMessage = errors.New("message not found")
 
-// Trace stores what a client says of a message, and returns the id of that. Only that the partition is the tenant's is
-// checked, not the message: it may be gone already.
-func (svc *manageService) Trace(ctx context.Context, req TraceRequest) (uuid.UUID, error) {
+// Trace stores a client's event for a message, and returns the event's ID. It checks only that the tenant owns the
+// partition, because the message may have been removed.
+func (svc *Service) Trace(ctx context.Context, req TraceRequest) (uuid.UUID, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 	wire, err := uuid.Parse(req.PartitionID)

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"cmp"
@@ -92,7 +92,7 @@ func (r *ReplayRequest) check() error {
 }
 
 // replayForGroup is Replay with ScopeGroup.
-func (svc *manageService) replayForGroup(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (Replayed, error) {
+func (svc *Service) replayForGroup(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (Replayed, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	if err := svc.db.RequireStep(ctx, migration.OpenMessages); err != nil {
@@ -121,7 +121,7 @@ func (svc *manageService) replayForGroup(ctx context.Context, tenant uuid.UUID, 
 // ReplayMany replays the oldest dead letters that match, for a few seconds at most. Call it again while some remain.
 // After an error, Replayed counts those that were replayed before it. The errors include ErrNotFound for the queue,
 // ErrReplayRefused, *InvalidOptionError and pg.ErrNotFinalized.
-func (svc *manageService) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts ReplayCounts, err error) {
+func (svc *Service) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts ReplayCounts, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
 	defer cancel()
 
@@ -147,7 +147,7 @@ func (svc *manageService) ReplayMany(ctx context.Context, r ReplayManyRequest) (
 }
 
 // selectLetters checks the request and finds its queue.
-func (svc *manageService) selectLetters(ctx context.Context, r *ReplayManyRequest) (pg.LetterFilter, error) {
+func (svc *Service) selectLetters(ctx context.Context, r *ReplayManyRequest) (pg.LetterFilter, error) {
 	selection := pg.LetterFilter{ErrorContains: r.ErrorContains, From: r.From, To: r.To}
 	if err := r.Scope.check(); err != nil {
 		return selection, err
@@ -176,7 +176,7 @@ func (svc *manageService) selectLetters(ctx context.Context, r *ReplayManyReques
 	return selection, nil
 }
 
-func (svc *manageService) replaySelected(ctx context.Context, r *ReplayManyRequest, selection pg.LetterFilter) (int, error) {
+func (svc *Service) replaySelected(ctx context.Context, r *ReplayManyRequest, selection pg.LetterFilter) (int, error) {
 	// Dead letters that their group cannot receive must not keep the others waiting. They are tried last, and give
 	// the reason why some remain.
 	ids, err := svc.db.PickReplayable(ctx, selection, r.Scope == ScopeGroup, r.Limit)
@@ -205,7 +205,7 @@ func (svc *manageService) replaySelected(ctx context.Context, r *ReplayManyReque
 }
 
 // replayNextForQueue appends the first of the dead letters, unless it is gone.
-func (svc *manageService) replayNextForQueue(ctx context.Context, tenant uuid.UUID, ids []int64,
+func (svc *Service) replayNextForQueue(ctx context.Context, tenant uuid.UUID, ids []int64,
 ) (replayed int, rest []int64, err error) {
 	_, err = svc.Replay(ctx, ReplayRequest{Tenant: tenant, ID: strconv.FormatInt(ids[0], 10)})
 	switch {
@@ -218,7 +218,7 @@ func (svc *manageService) replayNextForQueue(ctx context.Context, tenant uuid.UU
 }
 
 // replayNextForGroups replays as many of the dead letters as fit one transaction.
-func (svc *manageService) replayNextForGroups(ctx context.Context, key catalog.QueueKey, queue int64, ids []int64,
+func (svc *Service) replayNextForGroups(ctx context.Context, key catalog.QueueKey, queue int64, ids []int64,
 ) (replayed int, rest []int64, err error) {
 	letters, err := svc.db.ReplayLetters(ctx, queue, ids, replayBytes)
 	if err != nil || len(letters) == 0 {
@@ -231,7 +231,7 @@ func (svc *manageService) replayNextForGroups(ctx context.Context, key catalog.Q
 }
 
 // makeReplays turns dead letters into replays, and tells their groups' consumers.
-func (svc *manageService) makeReplays(ctx context.Context, key catalog.QueueKey, queue int64, letters []pg.ReplayLetter) (int, error) {
+func (svc *Service) makeReplays(ctx context.Context, key catalog.QueueKey, queue int64, letters []pg.ReplayLetter) (int, error) {
 	for i := range letters {
 		l := &letters[i]
 		if l.Payload == nil {
@@ -279,7 +279,7 @@ func replayRefusal(result *pg.GroupReplays) error {
 }
 
 // announceReplays wakes waiting pops. If it fails, the next poll finds the replays.
-func (svc *manageService) announceReplays(ctx context.Context, key catalog.QueueKey, queue int64, groups map[string]int64) {
+func (svc *Service) announceReplays(ctx context.Context, key catalog.QueueKey, queue int64, groups map[string]int64) {
 	for name, id := range groups {
 		if !pg.TracksMessages(id) {
 			continue

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -11,8 +11,9 @@ import (
 	"waggle/pg"
 )
 
-// replayQueue returns where a dead letter is replayed to. That of a destination goes to its retry queue, which no other group consumes.
-func (svc *manageService) replayQueue(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (string, error) {
+// replayQueue returns where a dead letter is replayed to. That of a destination goes to its retry queue, which no other
+// group consumes.
+func (svc *Service) replayQueue(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (string, error) {
 	suffix := ".retry." + letter.Group
 	if !strings.HasPrefix(letter.Group, contract.DestinationGroup) || strings.HasSuffix(letter.Queue, suffix) {
 		return letter.Queue, nil

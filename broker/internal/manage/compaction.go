@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -18,7 +18,7 @@ const (
 )
 
 // admitCompaction refuses to enable compaction before its migration. The other two options do nothing alone.
-func (svc *manageService) admitCompaction(ctx context.Context, sent map[string]any) error {
+func (svc *Service) admitCompaction(ctx context.Context, sent map[string]any) error {
 	if sent["compaction"] != true {
 		return nil
 	}

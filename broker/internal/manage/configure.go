@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 	"waggle/pg"
 )
 
-// Configure creates a queue or changes its options. Other brokers are told, and find out by themselves at their next
-// use of the queue in any case: every append and claim carries the version it was made for.
-func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (ConfigureAnswer, error) {
+// Configure creates a queue or changes its options. They apply on every broker at once, because each append and claim
+// checks their version.
+func (svc *Service) Configure(ctx context.Context, req ConfigureRequest) (ConfigureAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	if !contract.ValidName(req.Queue) {
@@ -33,7 +33,7 @@ func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (
 	fresh.Namespace, fresh.Task = "", ""
 	var ignored []string
 	var before []byte
-	row, err := svc.writeQueue(ctx, fresh, func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
+	row, err := svc.WriteQueue(ctx, fresh, func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
 		if req.CreateOnly && !created {
 			return stored, contract.ErrQueueExists
 		}
@@ -56,7 +56,7 @@ func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (
 		if err != nil {
 			return stored, err
 		}
-		return stored, checkKeyPartitions(ctx, tx, before, stored.Options)
+		return stored, CheckKeyPartitions(ctx, tx, before, stored.Options)
 	})
 	if err != nil {
 		return ConfigureAnswer{}, contract.MarkUnreachable(err)
@@ -70,7 +70,7 @@ func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (
 }
 
 // admitConfigured counts a queue that a configure is about to make.
-func (svc *manageService) admitConfigured(ctx context.Context, key catalog.QueueKey) error {
+func (svc *Service) admitConfigured(ctx context.Context, key catalog.QueueKey) error {
 	q, err := svc.catalog.Find(pg.InHistory(ctx, 0), key) // the caller does not rely on the row
 	if err != nil || q != nil {
 		return err
@@ -78,9 +78,9 @@ func (svc *manageService) admitConfigured(ctx context.Context, key catalog.Queue
 	return svc.limits.Admit(ctx, key.Tenant, pg.TenantCounts{Queues: 1})
 }
 
-// DeleteQueue removes a queue with all it holds; its segments are purged later. Dead letters go first and in batches, because
-// what comes then locks the queue, its partitions and their cursors: a failure leaves the queue, with fewer of them.
-func (svc *manageService) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
+// DeleteQueue deletes a queue and its contents; the leader frees the space later. It first deletes the dead letters in
+// batches, to keep the final transaction short, so a failure may leave the queue with fewer of them.
+func (svc *Service) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
 	ctx = pg.OneHistory(ctx)
 	if !contract.ValidName(name) {
 		return false, nil
@@ -89,11 +89,11 @@ func (svc *manageService) DeleteQueue(ctx context.Context, tenant uuid.UUID, nam
 	if err != nil {
 		return false, err
 	}
-	return svc.deleteQueue(ctx, tenant, name, row)
+	return svc.DeleteQueueRow(ctx, tenant, name, row)
 }
 
-// deleteQueue spares a queue whose row ID is not only.
-func (svc *manageService) deleteQueue(ctx context.Context, tenant uuid.UUID, name string, only int64) (existed bool, err error) {
+// DeleteQueueRow is DeleteQueue for the row with the ID only. It spares a newer queue of the same name.
+func (svc *Service) DeleteQueueRow(ctx context.Context, tenant uuid.UUID, name string, only int64) (existed bool, err error) {
 	if _, err := svc.deleteDeadLetters(ctx, pg.QueueName{Tenant: tenant, Name: name}, only, nil); err != nil {
 		return false, err
 	}
@@ -142,12 +142,12 @@ type ConfigureAnswer struct {
 	Warnings []string
 }
 
-// errValidated rolls back a request that only validates.
-var errValidated = errors.New("validated")
+// ErrValidated rolls back a request that only validates.
+var ErrValidated = errors.New("validated")
 
 // cancelHeldTimers removes the delayed SQS messages of a queue that has just been deleted. No new ones can be stored.
 // A failure does not undo the deletion: the leader drops the remaining timers when they are due.
-func (svc *manageService) cancelHeldTimers(ctx context.Context, name pg.QueueName, queue int64) {
+func (svc *Service) cancelHeldTimers(ctx context.Context, name pg.QueueName, queue int64) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 

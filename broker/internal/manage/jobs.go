@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 )
 
 // InspectJob returns where a job stands. The context must be bound to the history in which the place was read.
-func (svc *manageService) InspectJob(ctx context.Context, job jobinfo.Place) (jobinfo.Standing, error) {
+func (svc *Service) InspectJob(ctx context.Context, job jobinfo.Place) (jobinfo.Standing, error) {
 	at := store.Place{Partition: job.Partition, Offset: job.Offset}
 	standing, err := svc.groupOfJob(ctx, job).Inspect(ctx, at)
 	return standing, contract.MarkUnreachable(err)
@@ -19,13 +19,13 @@ func (svc *manageService) InspectJob(ctx context.Context, job jobinfo.Place) (jo
 
 // CancelJob keeps a job from being delivered again. The state is empty if there is no such message. It needs
 // migration 23, and a context as for InspectJob.
-func (svc *manageService) CancelJob(ctx context.Context, job jobinfo.Place) (jobinfo.State, error) {
+func (svc *Service) CancelJob(ctx context.Context, job jobinfo.Place) (jobinfo.State, error) {
 	at := store.Place{Partition: job.Partition, Offset: job.Offset}
 	state, err := svc.groupOfJob(ctx, job).Cancel(ctx, at, job.TransactionID)
 	return state, contract.MarkUnreachable(err)
 }
 
-func (svc *manageService) groupOfJob(ctx context.Context, job jobinfo.Place) *delivery.Group {
+func (svc *Service) groupOfJob(ctx context.Context, job jobinfo.Place) *delivery.Group {
 	ref := delivery.GroupRef{ID: job.Group, Queue: job.Queue, Name: job.GroupName, History: pg.HistoryOf(ctx)}
 	return svc.delivery.Group(ref)
 }

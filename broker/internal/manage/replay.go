@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -32,7 +32,8 @@ type ReplayRequest struct {
 	Scope ReplayScope
 }
 
-// Replayed is a dead letter that is a message again. Duplicate says that an earlier replay had written it.
+// Replayed describes a replayed dead letter. As and Offset are those of the message to be delivered. Duplicate says
+// that an earlier replay had appended it.
 type Replayed struct {
 	ID            int64
 	Queue         string
@@ -51,7 +52,7 @@ type Replayed struct {
 //
 // With ScopeGroup nothing is appended, and the result describes the original message. Its errors then include
 // ErrReplayRefused and pg.ErrNotFinalized.
-func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err error) {
+func (svc *Service) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err error) {
 	ctx = pg.OneHistory(ctx)
 	if err := r.check(); err != nil {
 		return Replayed{}, err
@@ -124,7 +125,7 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 
 // markCopy names the original in the copy of a job, so that a batch counts only one of them. The messages of a queue
 // without jobs keep their headers.
-func (svc *manageService) markCopy(ctx context.Context, letter *pg.ListedDeadLetter, item *commit.PushItem) error {
+func (svc *Service) markCopy(ctx context.Context, letter *pg.ListedDeadLetter, item *commit.PushItem) error {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	hasJobs, err := store.HasGroups(ctx, svc.db, letter.QueueID)
@@ -152,7 +153,7 @@ func (svc *manageService) markCopy(ctx context.Context, letter *pg.ListedDeadLet
 	return nil
 }
 
-func (svc *manageService) findLetter(ctx context.Context, r ReplayRequest) (*pg.ListedDeadLetter, error) {
+func (svc *Service) findLetter(ctx context.Context, r ReplayRequest) (*pg.ListedDeadLetter, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	id, err := strconv.ParseInt(r.ID, 10, 64)
@@ -175,7 +176,7 @@ func (svc *manageService) findLetter(ctx context.Context, r ReplayRequest) (*pg.
 }
 
 // newestLetter finds the dead letter of a message.
-func (svc *manageService) newestLetter(ctx context.Context, r ReplayRequest) (int64, error) {
+func (svc *Service) newestLetter(ctx context.Context, r ReplayRequest) (int64, error) {
 	wire, err := uuid.Parse(r.PartitionID)
 	if err != nil {
 		return 0, contract.ErrNoDeadLetter

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"cmp"
@@ -29,16 +29,16 @@ type OpenMessageRef struct {
 
 // RetryOpenMessage ends the message's retry delay. It returns ErrNotFound if the message is not open, and
 // ErrMessageLeased while a consumer holds it.
-func (svc *manageService) RetryOpenMessage(ctx context.Context, ref OpenMessageRef) error {
+func (svc *Service) RetryOpenMessage(ctx context.Context, ref OpenMessageRef) error {
 	return svc.ackOpenMessage(ctx, ref, "job.retry", delivery.Ack{Verdict: delivery.Retry, OnlyWaiting: true})
 }
 
 // DeadLetterOpenMessage dead-letters the message, even if it is leased. It returns ErrNotFound if it is not open.
-func (svc *manageService) DeadLetterOpenMessage(ctx context.Context, ref OpenMessageRef) error {
+func (svc *Service) DeadLetterOpenMessage(ctx context.Context, ref OpenMessageRef) error {
 	return svc.ackOpenMessage(ctx, ref, "job.dead-letter", delivery.Ack{Verdict: delivery.DeadLetter})
 }
 
-func (svc *manageService) ackOpenMessage(ctx context.Context, ref OpenMessageRef, action string, ack delivery.Ack) error {
+func (svc *Service) ackOpenMessage(ctx context.Context, ref OpenMessageRef, action string, ack delivery.Ack) error {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"time"
@@ -6,8 +6,8 @@ import (
 	"waggle/broker/internal/process"
 )
 
-// manageTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
-type manageTiming struct {
+// Timing has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type Timing struct {
 	// Database bounds ordinary database work.
 	Database time.Duration
 	// Bulk bounds a request that changes every cursor of a group, or many dead letters.
@@ -20,9 +20,9 @@ type manageTiming struct {
 	Replay time.Duration
 }
 
-// defaultManageTiming returns the values for production.
-func defaultManageTiming() *manageTiming {
-	return &manageTiming{
+// DefaultTiming returns the values for production.
+func DefaultTiming() *Timing {
+	return &Timing{
 		Database: process.DatabaseTimeout,
 		Bulk:     process.BulkTimeout,
 		Register: process.RegisterTimeout,

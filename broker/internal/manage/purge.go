@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -12,11 +12,11 @@ import (
 	"waggle/pg"
 )
 
-// PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters and the
-// deduplication window stay. Pending replays become dead letters again. Delayed SQS messages are removed too.
-// SQS sends can use the deduplication IDs of the removed messages again.
-// It returns ErrNotFound if there is no such queue.
-func (svc *manageService) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (_ int64, err error) {
+// PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters
+// and the deduplication window stay. Pending replays become dead letters again. Delayed SQS messages are removed too.
+// SQS sends can use the deduplication IDs of the removed messages again. It returns ErrNotFound if there is no such
+// queue.
+func (svc *Service) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (_ int64, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Purge)
 	defer cancel()
 	if !contract.ValidName(name) {

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -17,7 +17,7 @@ const sqsFIFOSuffix = ".fifo"
 // forgetSkippedSends runs forgetSQSSends for the messages that a seek of all of SQSGroup has passed. A seek of one
 // partition counts as deleting them instead, because the other partitions still hold their messages. So does a seek to
 // an offset: `waggle copy` passes settled messages that way.
-func (svc *manageService) forgetSkippedSends(ctx context.Context, seek pg.Seek, queueID int64) error {
+func (svc *Service) forgetSkippedSends(ctx context.Context, seek pg.Seek, queueID int64) error {
 	if seek.Group != contract.SQSGroup || seek.Partition != nil || seek.Offset != nil {
 		return nil
 	}
@@ -34,7 +34,7 @@ func (svc *manageService) forgetSkippedSends(ctx context.Context, seek pg.Seek, 
 // protocols keep their deduplication window.
 //
 // Call it after discarding the messages, so that none is newer than the time, and also if only some were discarded.
-func (svc *manageService) forgetSQSSends(ctx context.Context, key catalog.QueueKey, queueID int64, before *time.Time) error {
+func (svc *Service) forgetSQSSends(ctx context.Context, key catalog.QueueKey, queueID int64, before *time.Time) error {
 	if !strings.HasSuffix(key.Name, sqsFIFOSuffix) {
 		return nil
 	}
@@ -55,7 +55,9 @@ func (svc *manageService) forgetSQSSends(ctx context.Context, key catalog.QueueK
 	return nil
 }
 
-func (svc *manageService) seekSQSToEnd(ctx context.Context, q *catalog.Queue) error {
+// PurgeSQSGroup moves the SQS group past all messages of exactly this queue row, and frees their deduplication IDs. It
+// returns ErrUnknownQueue if the row is gone.
+func (svc *Service) PurgeSQSGroup(ctx context.Context, q *catalog.Queue) error {
 	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History), svc.timing.Bulk)
 	defer cancel()
 

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -22,20 +22,20 @@ type SeekRequest struct {
 	Group string
 	// Partition limits the seek to one partition.
 	Partition *string
-	// ToEnd means behind everything there is, else before the first segment that is not older than At.
+	// ToEnd skips all messages. Otherwise the group continues with the first one that was appended at or after At.
 	ToEnd bool
 	At    time.Time
-	// Offset, if set, is the next message to deliver, and replaces ToEnd and At. It is limited to the end of the partition.
+	// Offset, if set, is the next message to deliver, and replaces ToEnd and At. It is limited to the end of the
+	// partition.
 	Offset *int64
 }
 
-// ErrNoPartitions says that there is nothing whose cursors could be moved: no such queue, or no such partition.
+// ErrNoPartitions refuses a seek in a queue or partition that does not exist.
 var ErrNoPartitions = errors.New("queue not found or has no partitions")
 
-// Seek moves the group's cursors, backwards or forwards, and says how many. Leases on them end; their acks are refused
-// from then on, because the cursor's row no longer has the lease. A group that never popped gets its cursors by this,
-// and keeps them when its first pop registers it.
-func (svc *manageService) Seek(ctx context.Context, req SeekRequest) (cursors int, err error) {
+// Seek moves a group's cursors in either direction, and returns their number. Their leases end. A group that has never
+// popped keeps these positions when it registers.
+func (svc *Service) Seek(ctx context.Context, req SeekRequest) (cursors int, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
 	defer cancel()
 	if req.Group == "" {
@@ -65,7 +65,7 @@ func (svc *manageService) Seek(ctx context.Context, req SeekRequest) (cursors in
 }
 
 // admitSought counts a group that a seek is about to make.
-func (svc *manageService) admitSought(ctx context.Context, req SeekRequest) error {
+func (svc *Service) admitSought(ctx context.Context, req SeekRequest) error {
 	q, err := svc.catalog.Find(ctx, catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	if err != nil {
 		return contract.ReadFailure(err)
@@ -86,13 +86,13 @@ func (svc *manageService) admitSought(ctx context.Context, req SeekRequest) erro
 // GroupDeletion is what a deletion of a group removed.
 type GroupDeletion struct {
 	Cursors int
-	// Registration says that the group itself is gone, not only where it stood.
+	// Registration says that the group itself was deleted, not only its cursors.
 	Registration bool
 }
 
-// DeleteGroup removes where the group stands, in one queue or in all of the tenant's, and with registration set also
-// what its first pop fixed. A group that there is not is no error. Each queue is a transaction of its own.
-func (svc *manageService) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
+// DeleteGroup deletes a group's cursors in one queue, or in all if queue is nil. With registration, it also deletes the
+// group and its settings. Each queue has its own transaction. A missing group is no error.
+func (svc *Service) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
 	defer cancel()
 	if !contract.ValidName(group) || queue != nil && !contract.ValidName(*queue) {
@@ -124,9 +124,9 @@ func (svc *manageService) DeleteGroup(ctx context.Context, tenant uuid.UUID, gro
 	return out, nil
 }
 
-// Resubscribe changes where the group begins in partitions that it has no cursor in, in every queue that it is
-// registered for, and counts those. It moves no cursor: whoever makes one reads the row.
-func (svc *manageService) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (queues int, err error) {
+// Resubscribe sets where a group starts in partitions in which it has no cursor yet. It moves no cursor, and returns
+// the number of queues in which the group is registered.
+func (svc *Service) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (queues int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	if !contract.ValidName(group) {

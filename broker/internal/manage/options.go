@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -22,9 +22,9 @@ import (
 var ErrKeyedMessages = errors.New("keyPartitions cannot change while the queue holds keyed messages: " +
 	"wait for retention, run `waggle queue purge`, or use a new queue")
 
-// checkKeyPartitions refuses a new options document that would move retained keys to other partitions, or hide
+// CheckKeyPartitions refuses a new options document that would move retained keys to other partitions, or hide
 // partitions from Kafka clients.
-func checkKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []byte) error {
+func CheckKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []byte) error {
 	old, _ := options.Parse(before) // unreadable options count as defaults, as in the catalog
 	changed, _ := options.Parse(after)
 	if old.Topic() && changed.KeyPartitions < old.KeyPartitions {
@@ -47,9 +47,9 @@ func checkKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []
 	return err
 }
 
-// admitOptions refuses options that a live broker does not know. One that starts later is the operator's matter: the option
-// survives it, and finalize shuts it out.
-func (svc *manageService) admitOptions(ctx context.Context, sent map[string]any) error {
+// admitOptions refuses options that a live broker does not know. One that starts later is the operator's matter: the
+// option survives it, and finalize shuts it out.
+func (svc *Service) admitOptions(ctx context.Context, sent map[string]any) error {
 	if err := svc.admitCompaction(ctx, sent); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (svc *manageService) admitOptions(ctx context.Context, sent map[string]any)
 }
 
 // admitSizeLimit refuses a limit while brokers that would ignore it may run.
-func (svc *manageService) admitSizeLimit(ctx context.Context, sent map[string]any) error {
+func (svc *Service) admitSizeLimit(ctx context.Context, sent map[string]any) error {
 	if !options.SetsLimit(sent) {
 		return nil
 	}
@@ -116,7 +116,7 @@ var registryPoll = retry.Policy{Initial: 200 * time.Millisecond, Max: 200 * time
 
 // admitStorage refuses storage=tiered before its migration. Just after it, it waits for the heartbeats with which
 // running brokers name their object stores.
-func (svc *manageService) admitStorage(ctx context.Context, sent map[string]any) error {
+func (svc *Service) admitStorage(ctx context.Context, sent map[string]any) error {
 	if sent["storage"] != objectref.StorageTiered {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (svc *manageService) admitStorage(ctx context.Context, sent map[string]any)
 }
 
 // previewStorage runs catalog.ChangeStorage, if the request concerns it, in a transaction that it rolls back.
-func (svc *manageService) previewStorage(ctx context.Context, req ConfigureRequest, before, after DeclaredQueue) error {
+func (svc *Service) previewStorage(ctx context.Context, req ConfigureRequest, before, after DeclaredQueue) error {
 	sets := func(name string, value any) bool {
 		return before.Options[name] != value && after.Options[name] == value
 	}
@@ -160,10 +160,10 @@ func (svc *manageService) previewStorage(ctx context.Context, req ConfigureReque
 		if _, err := catalog.ChangeStorage(ctx, tx, stored, row); err != nil {
 			return row, err
 		}
-		return row, errValidated
+		return row, ErrValidated
 	}
 	_, err := svc.db.ConfigureWith(ctx, catalog.NewRow(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}), try)
-	if errors.Is(err, errValidated) {
+	if errors.Is(err, ErrValidated) {
 		return nil
 	}
 	return err

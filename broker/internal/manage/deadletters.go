@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -10,11 +10,11 @@ import (
 	"waggle/pg"
 )
 
-// deadLetterBatch bounds how many dead letters one transaction removes.
-const deadLetterBatch = 10_000
+// DeadLetterBatch bounds how many dead letters one transaction removes.
+const DeadLetterBatch = 10_000
 
-// DeleteMessage removes the dead letters of a message and counts them. What stands in the log cannot be removed.
-func (svc *manageService) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionID, transactionID string) (letters int64, err error) {
+// DeleteMessage deletes the dead letters of a message, and returns their number. The message stays in the log.
+func (svc *Service) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionID, transactionID string) (letters int64, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 	wire, err := uuid.Parse(partitionID)
@@ -33,9 +33,9 @@ func (svc *manageService) DeleteMessage(ctx context.Context, tenant uuid.UUID, p
 	return letters, contract.MarkUnreachable(err)
 }
 
-// DeleteDeadLetters removes the dead letters of a queue, of one group where it is given, and counts them. It is done in
-// batches: what a failure leaves is there for the next call.
-func (svc *manageService) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
+// DeleteDeadLetters deletes a queue's dead letters, or only one group's, and returns their number. It works in batches;
+// after a failure, call it again.
+func (svc *Service) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
 	ctx = pg.OneHistory(ctx)
 	if !contract.ValidName(queue) {
 		return 0, nil
@@ -58,7 +58,7 @@ const noRow = -1
 
 // currentRow returns the row ID that a queue has now, or noRow. Work that takes several transactions names that row,
 // because the queue may be deleted and created again between them.
-func (svc *manageService) currentRow(ctx context.Context, name pg.QueueName) (int64, error) {
+func (svc *Service) currentRow(ctx context.Context, name pg.QueueName) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Bulk)
 	defer cancel()
 
@@ -69,7 +69,7 @@ func (svc *manageService) currentRow(ctx context.Context, name pg.QueueName) (in
 	return rows[0].ID, nil
 }
 
-func (svc *manageService) deleteDeadLetters(ctx context.Context, name pg.QueueName, row int64, group *string,
+func (svc *Service) deleteDeadLetters(ctx context.Context, name pg.QueueName, row int64, group *string,
 ) (letters int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Bulk)
 	defer cancel()
@@ -80,9 +80,9 @@ func (svc *manageService) deleteDeadLetters(ctx context.Context, name pg.QueueNa
 	defer func() { work.End(ctx, err) }()
 
 	for {
-		n, err := svc.db.DeleteDeadLettersOfRow(ctx, name, row, group, deadLetterBatch)
+		n, err := svc.db.DeleteDeadLettersOfRow(ctx, name, row, group, DeadLetterBatch)
 		letters += n
-		if err != nil || n < deadLetterBatch {
+		if err != nil || n < DeadLetterBatch {
 			return letters, contract.MarkUnreachable(err)
 		}
 	}

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"go.uber.org/zap"
@@ -18,8 +18,8 @@ import (
 	"waggle/pg"
 )
 
-// manageConfig has the dependencies of a Service. All are required unless their comment says otherwise.
-type manageConfig struct {
+// Config has the dependencies of a Service. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// IDs converts row IDs to and from the IDs that clients see.
@@ -50,11 +50,12 @@ type manageConfig struct {
 	Pops *pop.Service
 	// Transactions commits bundles.
 	Transactions *txn.Service
-	// Timing is usually defaultManageTiming().
-	Timing *manageTiming
+	// Timing is usually DefaultTiming().
+	Timing *Timing
 }
 
-type manageService struct {
+// Service carries out administrative requests. It is safe for concurrent use.
+type Service struct {
 	db           *pg.DB
 	ids          *wireid.Codec
 	log          *zap.Logger
@@ -70,12 +71,12 @@ type manageService struct {
 	watch        *dispatch.Dispatcher
 	pops         *pop.Service
 	transactions *txn.Service
-	timing       *manageTiming
+	timing       *Timing
 }
 
-// newManageComponent returns a service, which needs no shutdown of its own.
-func newManageComponent(config manageConfig) *manageService {
-	return &manageService{
+// New returns a service, which needs no shutdown of its own.
+func New(config Config) *Service {
+	return &Service{
 		db:           config.DB,
 		ids:          config.IDs,
 		log:          config.Logger,

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"cmp"
@@ -98,7 +98,7 @@ var ErrDeliveryChange = pg.ErrDeliveryChange
 
 // ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker. Its errors
 // include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
-func (svc *manageService) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
+func (svc *Service) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Register)
 	defer cancel()
 
@@ -118,7 +118,7 @@ func (svc *manageService) ConfigureGroup(ctx context.Context, req ConfigureGroup
 }
 
 // admitGroupSettings refuses invalid values, and settings whose migration is missing.
-func (svc *manageService) admitGroupSettings(ctx context.Context, req *ConfigureGroupRequest) error {
+func (svc *Service) admitGroupSettings(ctx context.Context, req *ConfigureGroupRequest) error {
 	if err := req.check(); err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func groupSettingsError(err error) error {
 	return contract.MarkUnreachable(err)
 }
 
-func (svc *manageService) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequest) (pg.Group, error) {
+func (svc *Service) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequest) (pg.Group, error) {
 	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
 	queues, err := svc.catalog.Ensure(ctx, []catalog.QueueKey{key})
 	if err != nil {
@@ -306,7 +306,7 @@ var (
 )
 
 // GroupSettings returns ErrNotFound if the queue or the group does not exist. The group is empty for queue mode.
-func (svc *manageService) GroupSettings(ctx context.Context, tenant uuid.UUID, queue, group string) (GroupSettings, error) {
+func (svc *Service) GroupSettings(ctx context.Context, tenant uuid.UUID, queue, group string) (GroupSettings, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 
@@ -318,7 +318,7 @@ func (svc *manageService) GroupSettings(ctx context.Context, tenant uuid.UUID, q
 }
 
 // findGroup reads a queue and one of its groups from the database, or returns ErrNotFound.
-func (svc *manageService) findGroup(ctx context.Context, tenant uuid.UUID, queueName, name string) (int64, pg.Group, error) {
+func (svc *Service) findGroup(ctx context.Context, tenant uuid.UUID, queueName, name string) (int64, pg.Group, error) {
 	if !contract.ValidName(queueName) || !contract.ValidName(name) {
 		return 0, pg.Group{}, contract.ErrNotFound
 	}

@@ -1,4 +1,4 @@
-package broker
+package manage
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"waggle/pg"
 )
 
-// writeQueue is pg.DB.ConfigureWith with an entry in the audit trail. All protocols change options through it.
-func (svc *manageService) writeQueue(ctx context.Context, queue pg.NewQueue,
+// WriteQueue is pg.DB.ConfigureWith with an entry in the audit trail. All protocols change options through it.
+func (svc *Service) WriteQueue(ctx context.Context, queue pg.NewQueue,
 	merge func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error),
 ) (pg.Queue, error) {
 	var change audit.Change
