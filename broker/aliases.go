@@ -10,6 +10,7 @@ import (
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
+	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
 )
 
@@ -227,3 +228,67 @@ type ReplayCounts = manage.ReplayCounts
 
 // TraceRequest is an event that a client attaches to a message. Data is validated JSON.
 type TraceRequest = manage.TraceRequest
+
+// TopicRequest creates or changes a topic.
+type TopicRequest = topic.TopicRequest
+
+// ChangedEntry asks which partitions of a queue were written to at or after Since, by name, after the one named After.
+type ChangedEntry = topic.ChangedEntry
+
+// ChangedAnswer answers the entry at the same index. More says that further partitions follow.
+type ChangedAnswer = topic.ChangedAnswer
+
+// ChangedPartition is a partition that was written to. Last is its newest offset, Start the lowest retained one.
+type ChangedPartition = topic.ChangedPartition
+
+// Changes is the result of Changed. No write from before Safe can still become visible. Degraded says that a long transaction holds Safe back.
+type Changes = topic.Changes
+
+// FetchRequest reads logs by offset, without a cursor. It waits up to MaxWait until MinBytes of payload are there.
+type FetchRequest = topic.FetchRequest
+
+// FetchEntry asks for records of one partition from Offset on, as many as fit MaxBytes of payload, but one at least.
+type FetchEntry = topic.FetchEntry
+
+// FetchProblem says why an entry brought nothing.
+type FetchProblem = topic.FetchProblem
+
+// Fetched answers an entry at the same index. High is the offset that the next record will get, Start the lowest retained
+// one; they are equal when nothing is retained.
+type Fetched = topic.Fetched
+
+// FetchedRecord is a message and its place.
+type FetchedRecord = topic.FetchedRecord
+
+// TopicSummary is what Kafka clients learn of a queue from Metadata.
+type TopicSummary = topic.TopicSummary
+
+// TopicDetails is a topic with its queue's options.
+type TopicDetails = topic.TopicDetails
+
+// TopicPartition names a partition as the Kafka protocol does.
+type TopicPartition = topic.TopicPartition
+
+// OffsetQuery asks for the ends of a partition.
+type OffsetQuery = topic.OffsetQuery
+
+// TopicOffsets answers an OffsetQuery.
+type TopicOffsets = topic.TopicOffsets
+
+// TopicLookup is Broker.UseTopic or Broker.PeekTopic.
+type TopicLookup = topic.TopicLookup
+
+// Topic is a queue as the Kafka protocol sees it.
+type Topic = topic.Topic
+
+// TopicFetch reads partitions by offset, for the Kafka protocol.
+type TopicFetch = topic.TopicFetch
+
+// TopicFetchEntry asks for the records of one partition.
+type TopicFetchEntry = topic.TopicFetchEntry
+
+// TopicLog answers a TopicFetchEntry.
+type TopicLog = topic.TopicLog
+
+// LogRun is the records of a segment from the position From on. Its memory is shared, and must not be modified.
+type LogRun = topic.LogRun

@@ -18,6 +18,7 @@ import (
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
+	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
@@ -54,7 +55,7 @@ type Broker struct {
 	pops         *pop.Service
 	transactions *txn.Service
 	manage       *manage.Service
-	topics       *topicService
+	topics       *topic.Service
 	sqs          *sqsService
 }
 

@@ -14,6 +14,7 @@ import (
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/tail"
+	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
 	"waggle/internal/domain/tally"
 )
@@ -28,7 +29,7 @@ type timings struct {
 	pop      *pop.Timing
 	txn      *txn.Timing
 	manage   *manage.Timing
-	topic    *topicTiming
+	topic    *topic.Timing
 	sqs      *sqsTiming
 }
 
@@ -42,7 +43,7 @@ func defaultTimings() timings {
 		pop:      pop.DefaultTiming(),
 		txn:      txn.DefaultTiming(),
 		manage:   manage.DefaultTiming(),
-		topic:    defaultTopicTiming(),
+		topic:    topic.DefaultTiming(),
 		sqs:      defaultSqsTiming(),
 	}
 }
@@ -152,7 +153,7 @@ func (b *Broker) createServices() {
 		Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Pops: b.pops,
 		Transactions: b.transactions, Timing: b.timing.manage,
 	})
-	b.topics = newTopicComponent(topicConfig{
+	b.topics = topic.New(topic.Config{
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Hints: config.Hints, Slots: b.slots,
 		Activities: b.activities, Limits: b.limits, Alarms: b.alarms, Catalog: b.catalog, Codec: b.codec,
 		Logs: b.watch.Logs(), Commits: b.commits, Produces: b.produces, Dispatcher: b.watch, Manager: b.manage,

@@ -6,6 +6,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/manage"
+	"waggle/broker/internal/topic"
 )
 
 // MaxRetryDelay is the longest time a failed message can be withheld.
@@ -100,3 +101,23 @@ const (
 	// MaxPendingReplays is how many replayed messages of one group can be waiting to be settled.
 	MaxPendingReplays = manage.MaxPendingReplays
 )
+
+// MaxTopicPartitions is the highest keyPartitions.
+const MaxTopicPartitions = topic.MaxTopicPartitions
+
+// EndOfLog makes DeleteRecords delete everything below the offset of the next record.
+const EndOfLog = topic.EndOfLog
+
+// Per-entry fetch errors, as reported to HTTP clients.
+const (
+	UnknownTopic     FetchProblem = topic.UnknownTopic
+	OffsetOutOfRange FetchProblem = topic.OffsetOutOfRange
+	// LogDiverged means that the log has lost records that the reader has seen, and may have reused their offsets.
+	// Fetched.Next is where to read again.
+	LogDiverged FetchProblem = topic.LogDiverged
+	// StorageError means that the next record is in the object store, and cannot be read. Fetched.Cause says why.
+	StorageError FetchProblem = topic.StorageError
+)
+
+// MaxTopicFetchBytes bounds the records of one FetchTopics call, apart from a single larger record.
+const MaxTopicFetchBytes = topic.MaxTopicFetchBytes

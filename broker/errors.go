@@ -5,6 +5,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/manage"
 	"waggle/broker/internal/produce"
+	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
 	"waggle/fault"
 )
@@ -98,3 +99,18 @@ var ErrReplayRefused = manage.ErrReplayRefused
 
 // ErrNoMessage says that there is no such message, or that it is not the tenant's.
 var ErrNoMessage = manage.ErrNoMessage
+
+// ErrTopicExists refuses to create a topic whose name a queue already has.
+var ErrTopicExists = topic.ErrTopicExists
+
+// ErrTopicInUse refuses to remove the mark of a queue that has Kafka offsets or recent Kafka producers.
+var ErrTopicInUse = topic.ErrTopicInUse
+
+// ErrMessageDelivery refuses Kafka offsets to a group with key or message delivery.
+var ErrMessageDelivery = topic.ErrMessageDelivery
+
+// ErrUnreadable means that a stored segment is corrupt, or that this broker lacks its key or cannot read its object.
+var ErrUnreadable = topic.ErrUnreadable
+
+// ErrOffsetOutOfRange means that an offset is below the start of its log, or beyond the end.
+var ErrOffsetOutOfRange = topic.ErrOffsetOutOfRange

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/topic"
 	"waggle/pg"
 )
 
@@ -139,4 +140,9 @@ func (b *Broker) Produce(ctx context.Context, request ProduceRequest) ([]Produce
 // Its errors are those of Produce.
 func (b *Broker) EncodeProduce(ctx context.Context, request ProduceRequest) ([][]pg.Append, pg.History, error) {
 	return b.produces.EncodeProduce(ctx, request)
+}
+
+// DefaultTopicPartitions returns the keyPartitions of a queue whose stored options have none.
+func DefaultTopicPartitions() int {
+	return topic.DefaultTopicPartitions()
 }

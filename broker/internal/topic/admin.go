@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"context"
@@ -44,7 +44,7 @@ type TopicRequest struct {
 }
 
 // TopicDefaults returns the options that a new topic starts with.
-func (svc *topicService) TopicDefaults() (contract.Options, error) {
+func (svc *Service) TopicDefaults() (contract.Options, error) {
 	document, err := svc.newTopicDocument()
 	if err != nil {
 		return contract.Options{}, err
@@ -58,7 +58,7 @@ func (svc *topicService) TopicDefaults() (contract.Options, error) {
 }
 
 // CreateTopic creates a marked queue. Of racing calls, all but one return ErrTopicExists.
-func (svc *topicService) CreateTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
+func (svc *Service) CreateTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
 	ctx = pg.OneHistory(ctx)
 	if !contract.ValidName(req.Name) {
 		return TopicDetails{}, contract.ErrName
@@ -84,7 +84,7 @@ func (svc *topicService) CreateTopic(ctx context.Context, req TopicRequest) (Top
 }
 
 // AlterTopic changes the options of a queue and marks it. It returns ErrUnknownTopic rather than create the queue.
-func (svc *topicService) AlterTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
+func (svc *Service) AlterTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
 	ctx = pg.OneHistory(ctx)
 	if !contract.ValidName(req.Name) {
 		return TopicDetails{}, contract.ErrUnknownTopic
@@ -99,7 +99,7 @@ func (svc *topicService) AlterTopic(ctx context.Context, req TopicRequest) (Topi
 }
 
 // DeleteTopic is DeleteQueue for a topic that has just been read. It spares a newer queue of the same name.
-func (svc *topicService) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic TopicSummary) (existed bool, err error) {
+func (svc *Service) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic TopicSummary) (existed bool, err error) {
 	ctx = pg.OneHistory(ctx)
 	id, valid := svc.ids.OpenQueue(topic.ID)
 	if !valid || !contract.ValidName(topic.Name) {
@@ -110,7 +110,7 @@ func (svc *topicService) DeleteTopic(ctx context.Context, tenant uuid.UUID, topi
 
 // UnmarkTopic removes the mark that UseTopic sets, and reports whether the queue had it. It may return
 // ErrUnknownTopic, ErrTopicInUse or ErrNotFinalized. A client that still uses the queue marks it again.
-func (svc *topicService) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name string) (removed bool, err error) {
+func (svc *Service) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name string) (removed bool, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 	if !contract.ValidName(name) {
@@ -178,7 +178,7 @@ func withoutMark(ctx context.Context, tx pg.ConfigureTx, document []byte) ([]byt
 }
 
 // writeTopic applies a request to the options document that base returns, in one transaction.
-func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
+func (svc *Service) writeTopic(ctx context.Context, req TopicRequest,
 	base func(stored []byte, created bool) ([]byte, error),
 ) (TopicDetails, error) {
 	var validated pg.Queue
@@ -252,7 +252,7 @@ func (req TopicRequest) apply(document []byte) ([]byte, error) {
 }
 
 // newTopicDocument returns the operator's defaults, with a default partition that Kafka clients can see.
-func (svc *topicService) newTopicDocument() ([]byte, error) {
+func (svc *Service) newTopicDocument() ([]byte, error) {
 	options := svc.catalog.Defaults().Under(map[string]any{options.DefaultPartitionOption: "0"})
 	document, _, err := contract.MergeOptions([]byte("{}"), false, false, options)
 	return document, err

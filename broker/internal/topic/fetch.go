@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"bytes"
@@ -52,8 +52,8 @@ const (
 	StorageError FetchProblem = "STORAGE_ERROR"
 )
 
-// Fetched answers an entry at the same index. High is the offset that the next record will get, Start the lowest retained
-// one; they are equal when nothing is retained.
+// Fetched answers an entry at the same index. High is the offset that the next record will get, Start the lowest
+// retained one; they are equal when nothing is retained.
 type Fetched struct {
 	Records []FetchedRecord
 	High    int64
@@ -89,7 +89,7 @@ var fetchProblems = map[logread.Problem]FetchProblem{
 // Fetch answers every entry. Records are in offset order without gaps, but for what retention or compaction
 // took. The memory of the answer is shared with other readers; release must be called once it has been written.
 // If every entry would get StorageError, Fetch fails instead, so that a reader of one partition cannot overlook it.
-func (svc *topicService) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched, release func(), err error) {
+func (svc *Service) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched, release func(), err error) {
 	n := len(req.Entries)
 	if n == 0 {
 		req.MaxWait = 0

@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"context"
@@ -47,7 +47,7 @@ type TopicOffsets struct {
 }
 
 // TopicOffsets answers each query at the same index, from the database. It marks no queue.
-func (svc *topicService) TopicOffsets(ctx context.Context, tenant uuid.UUID, queries []OffsetQuery) ([]TopicOffsets, error) {
+func (svc *Service) TopicOffsets(ctx context.Context, tenant uuid.UUID, queries []OffsetQuery) ([]TopicOffsets, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 
@@ -56,7 +56,7 @@ func (svc *topicService) TopicOffsets(ctx context.Context, tenant uuid.UUID, que
 	})
 }
 
-func (svc *topicService) topicOffsets(ctx context.Context, tenant uuid.UUID, queries []OffsetQuery) ([]TopicOffsets, error) {
+func (svc *Service) topicOffsets(ctx context.Context, tenant uuid.UUID, queries []OffsetQuery) ([]TopicOffsets, error) {
 	partitions := make([]TopicPartition, len(queries))
 	for i := range queries {
 		partitions[i] = queries[i].TopicPartition
@@ -109,7 +109,7 @@ type knownPartitions struct {
 }
 
 // lookUpTopics calls lookup for each topic, at most twice however many of its partitions are unknown.
-func (svc *topicService) lookUpTopics(ctx context.Context, lookup TopicLookup, tenant uuid.UUID, list []TopicPartition,
+func (svc *Service) lookUpTopics(ctx context.Context, lookup TopicLookup, tenant uuid.UUID, list []TopicPartition,
 ) (knownPartitions, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
@@ -144,7 +144,7 @@ func (svc *topicService) lookUpTopics(ctx context.Context, lookup TopicLookup, t
 }
 
 // checkTopic compares the queue that the database found for the k-th known partition with that of the catalog.
-func (svc *topicService) checkTopic(known knownPartitions, k int, state pg.LogState) error {
+func (svc *Service) checkTopic(known knownPartitions, k int, state pg.LogState) error {
 	if state.Queue == known.queues[k] {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"context"
@@ -81,7 +81,7 @@ type LogRun struct {
 
 // FetchTopics answers each entry at the same index. Unless it fails, the caller must call release once it has written
 // the records.
-func (svc *topicService) FetchTopics(ctx context.Context, request TopicFetch) (logs []TopicLog, release func(), err error) {
+func (svc *Service) FetchTopics(ctx context.Context, request TopicFetch) (logs []TopicLog, release func(), err error) {
 	logs = make([]TopicLog, len(request.Entries))
 	partitions := make([]TopicPartition, len(request.Entries))
 	for i := range request.Entries {
@@ -120,7 +120,7 @@ func (svc *topicService) FetchTopics(ctx context.Context, request TopicFetch) (l
 }
 
 // FetchMemoryScarce reports whether a fetch is waiting for the memory that other fetches hold.
-func (svc *topicService) FetchMemoryScarce() bool { return svc.logs.MemoryScarce() }
+func (svc *Service) FetchMemoryScarce() bool { return svc.logs.MemoryScarce() }
 
 // read returns the request for the known partitions. It does not wait if there are others.
 func (f *TopicFetch) read(known knownPartitions, maxWait time.Duration) logread.Request {
@@ -141,7 +141,7 @@ func (f *TopicFetch) read(known knownPartitions, maxWait time.Duration) logread.
 }
 
 // topicUnreadable logs a segment that cannot be decoded. The records before it are delivered first.
-func (svc *topicService) topicUnreadable(key catalog.QueueKey, log *TopicLog, err error) {
+func (svc *Service) topicUnreadable(key catalog.QueueKey, log *TopicLog, err error) {
 	err = svc.codec.Report(&catalog.Queue{QueueKey: key}, err)
 	_, logged := errors.AsType[*contract.SealedError](err)
 	if _, isTiered := errors.AsType[*objectread.Error](err); isTiered {

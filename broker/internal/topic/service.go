@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"time"
@@ -19,8 +19,8 @@ import (
 	"waggle/pg"
 )
 
-// topicConfig has the dependencies of a Service. All are required unless their comment says otherwise.
-type topicConfig struct {
+// Config has the dependencies of a Service. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// IDs converts row IDs to and from the IDs that clients see.
@@ -53,11 +53,12 @@ type topicConfig struct {
 	Manager *manage.Service
 	// SafeFloor is the age from which Changed reports its safe point as degraded.
 	SafeFloor time.Duration
-	// Timing is usually defaultTopicTiming().
-	Timing *topicTiming
+	// Timing is usually DefaultTiming().
+	Timing *Timing
 }
 
-type topicService struct {
+// Service serves topics and reads by offset. It is safe for concurrent use.
+type Service struct {
 	db         *pg.DB
 	ids        *wireid.Codec
 	log        *zap.Logger
@@ -74,12 +75,12 @@ type topicService struct {
 	watch      *dispatch.Dispatcher
 	manage     *manage.Service
 	safeFloor  time.Duration
-	timing     *topicTiming
+	timing     *Timing
 }
 
-// newTopicComponent returns a service, which needs no shutdown of its own.
-func newTopicComponent(config topicConfig) *topicService {
-	return &topicService{
+// New returns a service, which needs no shutdown of its own.
+func New(config Config) *Service {
+	return &Service{
 		db:         config.DB,
 		ids:        config.IDs,
 		log:        config.Logger,

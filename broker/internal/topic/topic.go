@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 //
 // It never creates a queue. The answer may come from the cache, but is read again unless it has more than partition
 // partitions. It returns ErrUnknownTopic if there is no such queue or partition.
-func (svc *topicService) UseTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
+func (svc *Service) UseTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
 	q, err := pg.Reloaded(ctx, svc.db, func(ctx context.Context) (*catalog.Queue, error) {
 		key := catalog.QueueKey{Tenant: tenant, Name: name}
 		if q := svc.catalog.Cached(key); q != nil && time.Since(q.ReadAt) > svc.timing.MarkAge {
@@ -35,7 +35,7 @@ func (svc *topicService) UseTopic(ctx context.Context, tenant uuid.UUID, name st
 }
 
 // PeekTopic is UseTopic for requests that must not mark the queue.
-func (svc *topicService) PeekTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
+func (svc *Service) PeekTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
 	if partition < 0 || !contract.ValidName(name) {
 		return Topic{}, contract.ErrUnknownTopic
 	}
@@ -61,7 +61,7 @@ type TopicLookup func(ctx context.Context, tenant uuid.UUID, name string, partit
 
 // TopicSettings returns Options.TopicSettings of a partition's queue, or ErrUnknownTopic. Unless reload is set, it
 // answers from the cache if it can, without checking the partition.
-func (svc *topicService) TopicSettings(ctx context.Context, tenant uuid.UUID, at TopicPartition, reload bool) (string, error) {
+func (svc *Service) TopicSettings(ctx context.Context, tenant uuid.UUID, at TopicPartition, reload bool) (string, error) {
 	key := catalog.QueueKey{Tenant: tenant, Name: at.Topic}
 	if q := svc.catalog.Cached(key); q != nil && !reload {
 		return q.Options.TopicSettings(), nil
@@ -91,7 +91,7 @@ type Topic struct {
 }
 
 // AnnounceProduced wakes the consumers of a partition on all brokers, and counts records that the caller has appended.
-func (svc *topicService) AnnounceProduced(tenant uuid.UUID, at TopicPartition, records int) {
+func (svc *Service) AnnounceProduced(tenant uuid.UUID, at TopicPartition, records int) {
 	partition := strconv.Itoa(at.Partition)
 	svc.watch.HandleWake(&tenant, at.Topic, partition)
 	svc.commits.Announce(catalog.QueueKey{Tenant: tenant, Name: at.Topic}, partition, records)

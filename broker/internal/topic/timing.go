@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"time"
@@ -6,8 +6,8 @@ import (
 	"waggle/broker/internal/process"
 )
 
-// topicTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
-type topicTiming struct {
+// Timing has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type Timing struct {
 	// Database bounds ordinary database work.
 	Database time.Duration
 	// DeleteGroup bounds deleting the cursors of a Kafka group.
@@ -18,9 +18,9 @@ type topicTiming struct {
 	MaxFetchWait time.Duration
 }
 
-// defaultTopicTiming returns the values for production.
-func defaultTopicTiming() *topicTiming {
-	return &topicTiming{
+// DefaultTiming returns the values for production.
+func DefaultTiming() *Timing {
+	return &Timing{
 		Database:     process.DatabaseTimeout,
 		DeleteGroup:  process.BulkTimeout,
 		MarkAge:      time.Minute,

@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"context"
@@ -35,7 +35,7 @@ type TopicDetails struct {
 }
 
 // FindTopics returns those of the tenant's named queues that exist, by name.
-func (svc *topicService) FindTopics(ctx context.Context, tenant uuid.UUID, names []string) (map[string]TopicDetails, error) {
+func (svc *Service) FindTopics(ctx context.Context, tenant uuid.UUID, names []string) (map[string]TopicDetails, error) {
 	var wanted []pg.QueueName
 	for _, name := range names {
 		if contract.ValidName(name) {
@@ -59,7 +59,7 @@ func (svc *topicService) FindTopics(ctx context.Context, tenant uuid.UUID, names
 }
 
 // FindTopicsByID returns those of the tenant's queues that have one of the opaque IDs, by ID.
-func (svc *topicService) FindTopicsByID(ctx context.Context, tenant uuid.UUID, ids []uuid.UUID,
+func (svc *Service) FindTopicsByID(ctx context.Context, tenant uuid.UUID, ids []uuid.UUID,
 ) (map[uuid.UUID]TopicDetails, error) {
 	var wanted []int64
 	for _, id := range ids {
@@ -87,7 +87,7 @@ func (svc *topicService) FindTopicsByID(ctx context.Context, tenant uuid.UUID, i
 }
 
 // ListTopics returns up to limit of the tenant's queues whose names Kafka allows. Marked queues come first.
-func (svc *topicService) ListTopics(ctx context.Context, tenant uuid.UUID, limit int) ([]TopicSummary, error) {
+func (svc *Service) ListTopics(ctx context.Context, tenant uuid.UUID, limit int) ([]TopicSummary, error) {
 	rows, err := svc.db.ListTopics(ctx, tenant, limit)
 	if err != nil {
 		return nil, contract.MarkUnreachable(err)
@@ -101,7 +101,7 @@ func (svc *topicService) ListTopics(ctx context.Context, tenant uuid.UUID, limit
 	return topics, nil
 }
 
-func (svc *topicService) topicDetails(row pg.Queue) TopicDetails {
+func (svc *Service) topicDetails(row pg.Queue) TopicDetails {
 	options, _ := options.Parse(row.Options) // unreadable options count as defaults, as in the catalog
 	summary := TopicSummary{
 		Name:       row.Name,

@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"context"
@@ -18,7 +18,7 @@ type ChangedEntry struct {
 	Limit int
 }
 
-// ChangedAnswer stands at the index of its entry. More says that there are partitions after the last one.
+// ChangedAnswer answers the entry at the same index. More says that further partitions follow.
 type ChangedAnswer struct {
 	Problem    FetchProblem
 	Partitions []ChangedPartition
@@ -33,16 +33,16 @@ type ChangedPartition struct {
 	WrittenAt time.Time
 }
 
-// Changes answers all entries. What is asked next time since Safe misses nothing: no write from before it can still become
-// visible. Degraded says that a transaction that has been open for long holds it back.
+// Changes is the result of Changed. No write from before Safe can still become visible. Degraded says that a long
+// transaction holds Safe back.
 type Changes struct {
 	Safe     time.Time
 	Degraded bool
 	Entries  []ChangedAnswer
 }
 
-// Changed reads the safe point first, so that it bounds what the reads after it may have missed.
-func (svc *topicService) Changed(ctx context.Context, tenant uuid.UUID, entries []ChangedEntry) (Changes, error) {
+// Changed lists the partitions that were written since a time. Pass the result's Safe as the next Since.
+func (svc *Service) Changed(ctx context.Context, tenant uuid.UUID, entries []ChangedEntry) (Changes, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 	safe, age, err := svc.db.SafePointAge(ctx)
@@ -73,7 +73,7 @@ func (svc *topicService) Changed(ctx context.Context, tenant uuid.UUID, entries 
 	return out, nil
 }
 
-func (svc *topicService) changedIn(ctx context.Context, queue int64, entry *ChangedEntry, answer *ChangedAnswer) error {
+func (svc *Service) changedIn(ctx context.Context, queue int64, entry *ChangedEntry, answer *ChangedAnswer) error {
 	after := entry.After
 	if after != nil {
 		storable := contract.CleanText(*after)

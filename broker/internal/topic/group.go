@@ -1,4 +1,4 @@
-package broker
+package topic
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func DefaultTopicPartitions() int { return options.Default.KeyPartitions }
 // group's row, which it does not register. Numbers that the topic does not have are ignored.
 //
 // It reads the queue again, and otherwise is like UseTopic. It may also return ErrLimit or ErrMessageDelivery.
-func (svc *topicService) AddTopicGroup(ctx context.Context, tenant uuid.UUID, name, group string, numbers []int32,
+func (svc *Service) AddTopicGroup(ctx context.Context, tenant uuid.UUID, name, group string, numbers []int32,
 ) (Topic, error) {
 	ctx = pg.OneHistory(ctx)
 	key := catalog.QueueKey{Tenant: tenant, Name: name}
@@ -48,7 +48,7 @@ func (svc *topicService) AddTopicGroup(ctx context.Context, tenant uuid.UUID, na
 
 // DeleteTopicGroup is DeleteGroup for Kafka clients: it keeps the positions that other protocols use, and their group.
 // It reports whether it has deleted anything. The caller checks the grants.
-func (svc *topicService) DeleteTopicGroup(ctx context.Context, tenant uuid.UUID, name, group string) (bool, error) {
+func (svc *Service) DeleteTopicGroup(ctx context.Context, tenant uuid.UUID, name, group string) (bool, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.DeleteGroup)
 	defer cancel()
 
@@ -67,7 +67,7 @@ func (svc *topicService) DeleteTopicGroup(ctx context.Context, tenant uuid.UUID,
 	return changed, nil
 }
 
-func (svc *topicService) pinTopicGroup(ctx context.Context, tenant uuid.UUID, queueID int64, name string) error {
+func (svc *Service) pinTopicGroup(ctx context.Context, tenant uuid.UUID, queueID int64, name string) error {
 	group, found, err := svc.db.FindGroup(ctx, queueID, name)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (svc *topicService) pinTopicGroup(ctx context.Context, tenant uuid.UUID, qu
 	return err
 }
 
-func (svc *topicService) addTopicPartitions(ctx context.Context, tenant uuid.UUID, q *catalog.Queue, numbers []int32) error {
+func (svc *Service) addTopicPartitions(ctx context.Context, tenant uuid.UUID, q *catalog.Queue, numbers []int32) error {
 	var keys []catalog.PartitionKey
 	for _, number := range slices.Compact(slices.Sorted(slices.Values(numbers))) {
 		if number >= 0 && int(number) < q.Options.KeyPartitions {
