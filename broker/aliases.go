@@ -10,6 +10,7 @@ import (
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
+	"waggle/broker/internal/sqs"
 	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
 )
@@ -292,3 +293,38 @@ type TopicLog = topic.TopicLog
 
 // LogRun is the records of a segment from the position From on. Its memory is shared, and must not be modified.
 type LogRun = topic.LogRun
+
+// SQSChange is what an SQS action stores in a queue's options.
+type SQSChange = sqs.SQSChange
+
+// SQSHandleChange deletes a received message, or changes when it becomes visible again. With PerMessage delivery, both
+// also work after the lease has expired, until the message is received again.
+type SQSHandleChange = sqs.SQSHandleChange
+
+// SQSOutcome is what became of an SQSHandleChange.
+type SQSOutcome = sqs.SQSOutcome
+
+// SQSCounts are the numbers that SQS's GetQueueAttributes reports.
+type SQSCounts = sqs.SQSCounts
+
+// SQSMove moves received messages to a dead-letter queue.
+type SQSMove = sqs.SQSMove
+
+// SQSQueue is one version of a queue, for the SQS protocol. The calls that take one never create a queue. Sends and
+// receives take effect only if the version is still current, so what a caller decides from it cannot be outdated.
+type SQSQueue = sqs.SQSQueue
+
+// SQSReceive asks for messages of the group SQSGroup, which starts at the oldest message.
+type SQSReceive = sqs.SQSReceive
+
+// SQSMessage is one delivery of a message.
+type SQSMessage = sqs.SQSMessage
+
+// SQSReceived is the result of a receive. Call Release or GiveBack when the response has been written or has failed.
+type SQSReceived = sqs.SQSReceived
+
+// SQSSend holds messages for one version of a queue.
+type SQSSend = sqs.SQSSend
+
+// SQSSent is the result of the item at the same index.
+type SQSSent = sqs.SQSSent

@@ -17,6 +17,7 @@ import (
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
+	"waggle/broker/internal/sqs"
 	"waggle/broker/internal/tail"
 	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
@@ -56,7 +57,7 @@ type Broker struct {
 	transactions *txn.Service
 	manage       *manage.Service
 	topics       *topic.Service
-	sqs          *sqsService
+	sqs          *sqs.Service
 }
 
 // New starts a broker's background work. Close ends it.

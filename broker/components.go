@@ -13,6 +13,7 @@ import (
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/rounds"
+	"waggle/broker/internal/sqs"
 	"waggle/broker/internal/tail"
 	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
@@ -30,7 +31,7 @@ type timings struct {
 	txn      *txn.Timing
 	manage   *manage.Timing
 	topic    *topic.Timing
-	sqs      *sqsTiming
+	sqs      *sqs.Timing
 }
 
 func defaultTimings() timings {
@@ -44,7 +45,7 @@ func defaultTimings() timings {
 		txn:      txn.DefaultTiming(),
 		manage:   manage.DefaultTiming(),
 		topic:    topic.DefaultTiming(),
-		sqs:      defaultSqsTiming(),
+		sqs:      sqs.DefaultTiming(),
 	}
 }
 
@@ -159,7 +160,7 @@ func (b *Broker) createServices() {
 		Logs: b.watch.Logs(), Commits: b.commits, Produces: b.produces, Dispatcher: b.watch, Manager: b.manage,
 		SafeFloor: config.SafeFloor, Timing: b.timing.topic,
 	})
-	b.sqs = newSqsComponent(sqsConfig{
+	b.sqs = sqs.New(sqs.Config{
 		DB: b.db, IDs: config.IDs, Keys: config.Keys, Slots: b.slots, Tally: b.tally, Limits: b.limits,
 		Catalog: b.catalog, Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Acks: b.acks,
 		Pops: b.pops, Transactions: b.transactions, Manager: b.manage, Timing: b.timing.sqs,

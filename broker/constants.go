@@ -6,6 +6,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/manage"
+	"waggle/broker/internal/sqs"
 	"waggle/broker/internal/topic"
 )
 
@@ -121,3 +122,22 @@ const (
 
 // MaxTopicFetchBytes bounds the records of one FetchTopics call, apart from a single larger record.
 const MaxTopicFetchBytes = topic.MaxTopicFetchBytes
+
+// The outcomes. Only SQSChanged has changed the message.
+const (
+	// SQSChanged: the message was deleted, or has its new deadline.
+	SQSChanged = sqs.SQSChanged
+	// SQSExpired: the message is visible again, and has not been received since. With PerMessage delivery, this means
+	// that the group may lease no more messages.
+	SQSExpired = sqs.SQSExpired
+	// SQSSuperseded: the message has been received again.
+	SQSSuperseded = sqs.SQSSuperseded
+	// SQSAlreadyDeleted: the message was settled before.
+	SQSAlreadyDeleted = sqs.SQSAlreadyDeleted
+	// SQSTooLate: the new deadline would be more than 12 hours after the receive.
+	SQSTooLate = sqs.SQSTooLate
+	// SQSGroupDeleted: the handle's consumer group no longer exists. The queue may not either.
+	SQSGroupDeleted = sqs.SQSGroupDeleted
+	// SQSForeign: the handle was not issued for this queue.
+	SQSForeign = sqs.SQSForeign
+)

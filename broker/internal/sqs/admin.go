@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"context"
@@ -34,7 +34,7 @@ func (q SQSQueue) EverCompacted() bool { return q.queue.Options.EverCompacted() 
 
 // CreateSQSQueue creates a queue with the operator's defaults and the change, and registers SQSGroup in the given
 // mode. If the queue exists, it changes nothing and returns false.
-func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name string, change SQSChange, mode contract.Delivery,
+func (svc *Service) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name string, change SQSChange, mode contract.Delivery,
 ) (created bool, err error) {
 	if !contract.ValidName(name) {
 		return false, contract.ErrName
@@ -78,7 +78,7 @@ func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, nam
 // AlterSQSQueue changes a queue. It returns ErrUnknownQueue rather than create one. The function gets the current
 // options and the text of the object "sqs". It runs under the queue's lock, perhaps several times, and its error is
 // returned unchanged.
-func (svc *sqsService) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name string,
+func (svc *Service) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name string,
 	edit func(options contract.Options, settings string) (SQSChange, error),
 ) error {
 	if !contract.ValidName(name) {
@@ -106,7 +106,7 @@ func (svc *sqsService) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name
 }
 
 // RegisterSQSGroup registers SQSGroup from the oldest message. A group that already has a mode keeps it.
-func (svc *sqsService) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode contract.Delivery) error {
+func (svc *Service) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode contract.Delivery) error {
 	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), svc.timing.Register)
 	defer cancel()
 
@@ -129,14 +129,14 @@ func (svc *sqsService) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode co
 // PurgeSQSQueue registers SQSGroup like RegisterSQSGroup, and moves it past all messages, including leased ones.
 // Their deduplication IDs can be used again. It returns ErrUnknownQueue if the queue has been deleted, even if a newer
 // one has its name.
-func (svc *sqsService) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode contract.Delivery) error {
+func (svc *Service) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode contract.Delivery) error {
 	if err := svc.RegisterSQSGroup(ctx, q, mode); err != nil {
 		return err
 	}
 	return svc.manage.PurgeSQSGroup(ctx, q.queue)
 }
 
-func (svc *sqsService) chooseSQSMode(ctx context.Context, q *catalog.Queue, mode contract.Delivery) error {
+func (svc *Service) chooseSQSMode(ctx context.Context, q *catalog.Queue, mode contract.Delivery) error {
 	ctx = pg.InHistory(ctx, q.History)
 	err := svc.slots.ForQueue(ctx, q.Activity, func() error {
 		_, err := svc.pops.ChooseMode(ctx, q, contract.SQSGroup, mode, pg.Start{Mode: pg.StartAll})
@@ -149,7 +149,7 @@ func (svc *sqsService) chooseSQSMode(ctx context.Context, q *catalog.Queue, mode
 }
 
 // writeSQSQueue stores the options that document returns, in one transaction, and tells the peers.
-func (svc *sqsService) writeSQSQueue(ctx context.Context, key catalog.QueueKey,
+func (svc *Service) writeSQSQueue(ctx context.Context, key catalog.QueueKey,
 	document func(row pg.Queue, created bool) ([]byte, error),
 ) (*catalog.Queue, error) {
 	ctx = pg.OneHistory(ctx)

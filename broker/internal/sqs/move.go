@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"context"
@@ -28,7 +28,7 @@ type SQSMove struct {
 
 // MoveSQS appends the messages to the target and deletes them from the source, in one transaction. They keep their IDs
 // and are not deduplicated. It reports false if their lease has ended, and returns ErrUnknownQueue without a target.
-func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, err error) {
+func (svc *Service) MoveSQS(ctx context.Context, move SQSMove) (moved bool, err error) {
 	source := move.Source.queue
 	ctx = pg.InHistory(ctx, source.History)
 	acks := make([]ack.AckItem, len(move.Messages))
@@ -73,7 +73,7 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 }
 
 // placeMoved encodes the messages for the target's current version.
-func (svc *sqsService) placeMoved(ctx context.Context, move *SQSMove, results []commit.PushResult) ([]*commit.Batch, error) {
+func (svc *Service) placeMoved(ctx context.Context, move *SQSMove, results []commit.PushResult) ([]*commit.Batch, error) {
 	target, err := svc.catalog.Find(ctx, catalog.QueueKey{Tenant: move.Source.Tenant(), Name: move.Target})
 	if err != nil {
 		return nil, err

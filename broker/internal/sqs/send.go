@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"context"
@@ -36,7 +36,7 @@ type SQSSent struct {
 
 // SendSQS stores the items, those of one partition all or none. It never uses the spool. ctx bounds only the wait for
 // room.
-func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
+func (svc *Service) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 	results := make([]commit.PushResult, len(send.Items))
 	ctx = pg.InHistory(ctx, send.Queue.History())
 	err := changedWithHistory(svc.sendSQS(ctx, &send, results))
@@ -62,7 +62,7 @@ func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 	return sent
 }
 
-func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []commit.PushResult) error {
+func (svc *Service) sendSQS(ctx context.Context, send *SQSSend, results []commit.PushResult) error {
 	room, admitted := svc.commits.Admit(ctx, commit.SizeOf(send.Items))
 	if !admitted {
 		return contract.ErrOverloaded
@@ -86,7 +86,7 @@ func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []com
 // ReservePartitions creates those of the queue's partitions that are missing, so that a tenant limit refuses a message
 // when it is accepted rather than when it is appended. It may return ErrQueueChanged if the queue has been deleted.
 // It also refuses a full queue.
-func (svc *sqsService) ReservePartitions(ctx context.Context, q SQSQueue, names []string) error {
+func (svc *Service) ReservePartitions(ctx context.Context, q SQSQueue, names []string) error {
 	if err := svc.commits.CheckRoom(q.queue, contract.ErrQueueChanged); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"context"
@@ -52,7 +52,7 @@ const (
 
 // ChangeSQS applies the changes in order, and returns their outcomes at the same indexes. It uses only the identity of
 // q, which need not be current. It returns ErrQueueChanged if that identity is from a past history of the database.
-func (svc *sqsService) ChangeSQS(ctx context.Context, q SQSQueue, changes []SQSHandleChange) ([]SQSOutcome, error) {
+func (svc *Service) ChangeSQS(ctx context.Context, q SQSQueue, changes []SQSHandleChange) ([]SQSOutcome, error) {
 	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), svc.timing.Database)
 	defer cancel()
 
@@ -98,7 +98,7 @@ func (g *groupChanges) add(index int, change SQSHandleChange, receipt wireid.Rec
 	})
 }
 
-func (svc *sqsService) changeInGroup(ctx context.Context, q *catalog.Queue, id int64, g *groupChanges, outcomes []SQSOutcome) error {
+func (svc *Service) changeInGroup(ctx context.Context, q *catalog.Queue, id int64, g *groupChanges, outcomes []SQSOutcome) error {
 	for _, i := range g.indexes {
 		outcomes[i] = SQSGroupDeleted
 	}
@@ -127,7 +127,7 @@ func (svc *sqsService) changeInGroup(ctx context.Context, q *catalog.Queue, id i
 }
 
 // countDeletes adds the deleted messages to the metrics of acks.
-func (svc *sqsService) countDeletes(q *catalog.Queue, changes []SQSHandleChange, outcomes []SQSOutcome) {
+func (svc *Service) countDeletes(q *catalog.Queue, changes []SQSHandleChange, outcomes []SQSOutcome) {
 	var deleted int64
 	for i, outcome := range outcomes {
 		if changes[i].Delete && outcome == SQSChanged {

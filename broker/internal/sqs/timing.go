@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"time"
@@ -6,17 +6,17 @@ import (
 	"waggle/broker/internal/process"
 )
 
-// sqsTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
-type sqsTiming struct {
+// Timing has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type Timing struct {
 	// Database bounds ordinary database work.
 	Database time.Duration
 	// Register bounds a request that may register the SQS group.
 	Register time.Duration
 }
 
-// defaultSqsTiming returns the values for production.
-func defaultSqsTiming() *sqsTiming {
-	return &sqsTiming{
+// DefaultTiming returns the values for production.
+func DefaultTiming() *Timing {
+	return &Timing{
 		Database: process.DatabaseTimeout,
 		Register: process.RegisterTimeout,
 	}

@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"context"
@@ -64,7 +64,7 @@ func (r *SQSReceived) GiveBack() { pop.GiveBack(r.answer) }
 
 // ReceiveSQS leases messages. It returns nil if there are none. Its errors include ErrQueueChanged, ErrInFlightLimit
 // and *DeliveryMismatchError.
-func (svc *sqsService) ReceiveSQS(ctx context.Context, receive SQSReceive) (*SQSReceived, error) {
+func (svc *Service) ReceiveSQS(ctx context.Context, receive SQSReceive) (*SQSReceived, error) {
 	q := receive.Queue.queue
 	visit := svc.tally.Enter(q.TallyGroup(contract.SQSGroup), tally.Sender(ctx))
 	defer visit.Leave()

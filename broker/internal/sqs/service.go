@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"waggle/broker/internal/ack"
@@ -17,8 +17,8 @@ import (
 	"waggle/pg"
 )
 
-// sqsConfig has the dependencies of a Service. All are required unless their comment says otherwise.
-type sqsConfig struct {
+// Config has the dependencies of a Service. All are required unless their comment says otherwise.
+type Config struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// IDs converts row IDs to and from the IDs that clients see.
@@ -47,11 +47,12 @@ type sqsConfig struct {
 	Transactions *txn.Service
 	// Manager changes queues.
 	Manager *manage.Service
-	// Timing is usually defaultSqsTiming().
-	Timing *sqsTiming
+	// Timing is usually DefaultTiming().
+	Timing *Timing
 }
 
-type sqsService struct {
+// Service serves the SQS front end. It is safe for concurrent use.
+type Service struct {
 	db           *pg.DB
 	ids          *wireid.Codec
 	keys         *seal.Keyring
@@ -66,12 +67,12 @@ type sqsService struct {
 	pops         *pop.Service
 	transactions *txn.Service
 	manage       *manage.Service
-	timing       *sqsTiming
+	timing       *Timing
 }
 
-// newSqsComponent returns a service, which needs no shutdown of its own.
-func newSqsComponent(config sqsConfig) *sqsService {
-	return &sqsService{
+// New returns a service, which needs no shutdown of its own.
+func New(config Config) *Service {
+	return &Service{
 		db:           config.DB,
 		ids:          config.IDs,
 		keys:         config.Keys,

@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"context"
@@ -22,7 +22,7 @@ func (q SQSQueue) CountQuery(withTimers bool) pg.SQSCountQuery {
 type SQSCounts = pg.SQSCounts
 
 // CountSQSMessages returns nil if the queue has no SQSGroup, and ErrUnknownQueue if it does not exist.
-func (svc *sqsService) CountSQSMessages(ctx context.Context, tenant uuid.UUID, name string) (*SQSCounts, error) {
+func (svc *Service) CountSQSMessages(ctx context.Context, tenant uuid.UUID, name string) (*SQSCounts, error) {
 	q, err := svc.RefreshSQSQueue(ctx, tenant, name)
 	if err != nil || !svc.db.HasStep(migration.SQS) {
 		return nil, err

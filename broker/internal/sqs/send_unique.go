@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"context"
@@ -37,7 +37,7 @@ type uniqueSend struct {
 	results   []commit.PushResult
 }
 
-func (svc *sqsService) sendUnique(ctx context.Context, send *SQSSend, items []commit.PushItem, results []commit.PushResult) error {
+func (svc *Service) sendUnique(ctx context.Context, send *SQSSend, items []commit.PushItem, results []commit.PushResult) error {
 	q := send.Queue.queue
 	s := &uniqueSend{commits: svc.commits, queue: q, producerSub: send.ProducerSub, items: items, originals: map[uuid.UUID]uuid.UUID{}}
 	for _, id := range send.UniqueIDs {

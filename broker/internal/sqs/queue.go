@@ -1,4 +1,4 @@
-package broker
+package sqs
 
 import (
 	"context"
@@ -39,13 +39,13 @@ func (q SQSQueue) Options() contract.Options { return contract.Options(q.queue.O
 func (q SQSQueue) Settings() string { return q.queue.Options.SQS() }
 
 // CachedSQSQueue returns the version that this broker last saw, which may be outdated or deleted.
-func (svc *sqsService) CachedSQSQueue(tenant uuid.UUID, name string) (q SQSQueue, cached bool) {
+func (svc *Service) CachedSQSQueue(tenant uuid.UUID, name string) (q SQSQueue, cached bool) {
 	q.queue = svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: name})
 	return q, q.queue != nil
 }
 
 // RefreshSQSQueue reads the current version from the database, or returns ErrUnknownQueue.
-func (svc *sqsService) RefreshSQSQueue(ctx context.Context, tenant uuid.UUID, name string) (SQSQueue, error) {
+func (svc *Service) RefreshSQSQueue(ctx context.Context, tenant uuid.UUID, name string) (SQSQueue, error) {
 	if !contract.ValidName(name) {
 		return SQSQueue{}, contract.ErrUnknownQueue
 	}
