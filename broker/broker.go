@@ -85,5 +85,5 @@ func (b *Broker) forget() {
 	b.watch.Reset()
 }
 
-// Drain lets parked pops go, spread over the given time, and makes new ones park for a second at most.
+// Drain ends the waiting pops, spread over the given time. Later pops wait for a second at most.
 func (b *Broker) Drain(spread time.Duration) { b.watch.Drain(spread) }

@@ -21,20 +21,20 @@ import (
 	"waggle/pg"
 )
 
-// Config is what a broker is made of. Hints may be nil: then it has no peers to tell.
+// Config has a broker's dependencies and limits. DB, IDs and Logger are required.
 type Config struct {
 	DB  *pg.DB
 	IDs *wireid.Codec
-	// Keys encrypt the payloads of queues that want it. Nil has none: pushes to such queues fail, and what others have
-	// encrypted stays closed.
-	Keys  *seal.Keyring
+	// Keys encrypt the queues that require it. With nil, pushes to those fail, and their messages cannot be read.
+	Keys *seal.Keyring
+	// Hints notifies the peers. It is nil without a mesh.
 	Hints Hints
-	// Interested is told of queues whose wakes begin to do something here, before anybody waits for them. It must not
-	// block. Nil tells nobody.
+	// Interested is nil, or is called when this broker begins to need a queue's wakes. It must not block.
 	Interested func(tenant uuid.UUID, queue string)
 	Logger     *zap.Logger
+	// Registerer receives the metrics, unless it is nil.
 	Registerer prometheus.Registerer
-	// Lanes is how many flushes of this broker may be in flight.
+	// Lanes is the number of group-commit workers for pushes and acks. The default is 2.
 	Lanes int
 	// SubscriptionMode is how a group starts whose first pop does not say.
 	SubscriptionMode string

@@ -9,7 +9,7 @@ import (
 	"waggle/internal/domain/jobinfo"
 )
 
-// Ack says what became of messages, set by set: sets are independent, and each is one offset commit on its cursor.
+// Ack applies the items, and returns their results at the same indexes. Those with the same partition and lease commit together, and independently of the others.
 func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
 	return b.acks.Ack(ctx, tenant, group, items)
 }
@@ -34,25 +34,22 @@ func (b *Broker) AckAndPop(ctx context.Context, group string, items []AckItem, r
 	return b.pops.AckAndPop(ctx, group, items, req)
 }
 
-// GiveBack ends the answer's lease without charge: its client was gone before the first byte.
+// GiveBack releases a response and its lease, because its client left before the first byte. The delivery does not count.
 func (b *Broker) GiveBack(answer *PopAnswer) {
 	pop.GiveBack(answer)
 }
 
-// Pop claims messages, or waits for some with Wait. A nil answer means that there was nothing: no such answer is
-// given without a look at the database that began after the call. If ctx ends during an AutoAck claim, Pop waits for
-// that claim and returns its messages.
+// Pop leases messages, or waits for some with Wait. A nil answer means that a database read which began after the call found none. If ctx ends during an AutoAck claim, Pop waits for that claim and returns its messages.
 func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, err error) {
 	return b.pops.Pop(ctx, req)
 }
 
-// PausePops lets no pop have anything, or ends that. Parked pops stay with their clients: an answer at once would only
-// make these ask again at once.
+// PausePops stops or resumes all deliveries of this broker. Long polls keep waiting meanwhile.
 func (b *Broker) PausePops(on bool) {
 	b.watch.Pause(on)
 }
 
-// PopsPaused tells whether pops are kept empty.
+// PopsPaused reports whether all deliveries are paused.
 func (b *Broker) PopsPaused() bool {
 	return b.watch.PopsPaused()
 }

@@ -11,37 +11,32 @@ func (b *Broker) HandlePushWake(wake PushWake) {
 	b.watch.HandlePushWake(wake)
 }
 
-// HandleWake takes a hint of another broker. Without a tenant it counts for every tenant that has the queue; without a
-// partition, for the whole queue. Over-waking costs an empty look.
+// HandleWake takes a peer's notice that a partition may have messages. A nil tenant means every tenant with that queue, and an empty partition the whole queue. A needless wake costs one empty claim or poll.
 func (b *Broker) HandleWake(tenant *uuid.UUID, queue, partition string) {
 	b.watch.HandleWake(tenant, queue, partition)
 }
 
-// HandleCursorsMoved looks at once whether the cursors of the group, or with an empty name of any group of the queue,
-// were moved: their generation tells. Nobody needs the look while nobody is parked here.
+// HandleCursorsMoved takes a peer's notice of a seek or a deletion, and polls if pops are waiting. An empty group means any group of the queue.
 func (b *Broker) HandleCursorsMoved(tenant *uuid.UUID, queue, group string) {
 	b.watch.HandleCursorsMoved(tenant, queue, group)
 }
 
-// HandleInvalidation drops what is remembered of a queue's options, and looks whether its cursors were moved.
+// HandleInvalidation takes a peer's notice that a queue has changed. It evicts the cached options, and polls if pops are waiting.
 func (b *Broker) HandleInvalidation(tenant *uuid.UUID, queue string) {
 	b.watch.HandleInvalidation(tenant, queue)
 }
 
-// Repair makes up for hints that may have been lost.
+// Repair polls the database soon, because notifications may have been lost.
 func (b *Broker) Repair() {
 	b.watch.Repair()
 }
 
-// EachInterest calls yield with every queue whose wakes do something here: there is a ready set, or a pop waits for the
-// queue to appear, or a fetch reads it.
+// EachInterest calls yield for each queue whose wakes this broker needs, because it has recent pops or fetches for it.
 func (b *Broker) EachInterest(yield func(tenant uuid.UUID, queue string)) {
 	b.watch.EachInterest(yield)
 }
 
-// InterestAnnounced makes up for what other brokers did not tell because they did not know yet that this one is
-// interested: a look finds what was pushed, and the leases in young sets are tried, which may have ended. Whoever is
-// about to wait at a young set needs the look as well.
+// InterestAnnounced catches up once the peers know of a new interest. It polls for their earlier pushes, and checks the leases that they may have released.
 func (b *Broker) InterestAnnounced() {
 	b.watch.InterestAnnounced()
 }

@@ -9,25 +9,22 @@ import (
 	"waggle/internal/domain/jobinfo"
 )
 
-// Configure creates a queue or changes its options. Other brokers are told, and find out by themselves at their next
-// use of the queue in any case: every append and claim carries the version it was made for.
+// Configure creates a queue or changes its options. They apply on every broker at once, because each append and claim checks their version.
 func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (ConfigureAnswer, error) {
 	return b.manage.Configure(ctx, req)
 }
 
-// DeleteQueue removes a queue with all it holds; its segments are purged later. Dead letters go first and in batches, because
-// what comes then locks the queue, its partitions and their cursors: a failure leaves the queue, with fewer of them.
+// DeleteQueue deletes a queue and its contents; the leader frees the space later. It first deletes the dead letters in batches, to keep the final transaction short, so a failure may leave the queue with fewer of them.
 func (b *Broker) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
 	return b.manage.DeleteQueue(ctx, tenant, name)
 }
 
-// DeleteMessage removes the dead letters of a message and counts them. What stands in the log cannot be removed.
+// DeleteMessage deletes the dead letters of a message, and returns their number. The message stays in the log.
 func (b *Broker) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionID, transactionID string) (letters int64, err error) {
 	return b.manage.DeleteMessage(ctx, tenant, partitionID, transactionID)
 }
 
-// DeleteDeadLetters removes the dead letters of a queue, of one group where it is given, and counts them. It is done in
-// batches: what a failure leaves is there for the next call.
+// DeleteDeadLetters deletes a queue's dead letters, or only one group's, and returns their number. It works in batches; after a failure, call it again.
 func (b *Broker) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
 	return b.manage.DeleteDeadLetters(ctx, tenant, queue, group)
 }
@@ -69,21 +66,17 @@ func (b *Broker) GroupSettings(ctx context.Context, tenant uuid.UUID, queue, gro
 	return b.manage.GroupSettings(ctx, tenant, queue, group)
 }
 
-// Seek moves the group's cursors, backwards or forwards, and says how many. Leases on them end; their acks are refused
-// from then on, because the cursor's row no longer has the lease. A group that never popped gets its cursors by this,
-// and keeps them when its first pop registers it.
+// Seek moves a group's cursors in either direction, and returns their number. Their leases end. A group that has never popped keeps these positions when it registers.
 func (b *Broker) Seek(ctx context.Context, req SeekRequest) (cursors int, err error) {
 	return b.manage.Seek(ctx, req)
 }
 
-// DeleteGroup removes where the group stands, in one queue or in all of the tenant's, and with registration set also
-// what its first pop fixed. A group that there is not is no error. Each queue is a transaction of its own.
+// DeleteGroup deletes a group's cursors in one queue, or in all if queue is nil. With registration, it also deletes the group and its settings. Each queue has its own transaction. A missing group is no error.
 func (b *Broker) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
 	return b.manage.DeleteGroup(ctx, tenant, group, queue, registration)
 }
 
-// Resubscribe changes where the group begins in partitions that it has no cursor in, in every queue that it is
-// registered for, and counts those. It moves no cursor: whoever makes one reads the row.
+// Resubscribe sets where a group starts in partitions in which it has no cursor yet. It moves no cursor, and returns the number of queues in which the group is registered.
 func (b *Broker) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (queues int, err error) {
 	return b.manage.Resubscribe(ctx, tenant, group, at)
 }
@@ -135,8 +128,7 @@ func (b *Broker) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts Re
 	return b.manage.ReplayMany(ctx, r)
 }
 
-// Trace stores what a client says of a message, and returns the id of that. Only that the partition is the tenant's is
-// checked, not the message: it may be gone already.
+// Trace stores a client's event for a message, and returns the event's ID. It checks only that the tenant owns the partition, because the message may have been removed.
 func (b *Broker) Trace(ctx context.Context, req TraceRequest) (uuid.UUID, error) {
 	return b.manage.Trace(ctx, req)
 }

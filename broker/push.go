@@ -25,8 +25,7 @@ func (b *Broker) CheckLanes(ctx context.Context) error {
 	return b.commits.CheckLanes(ctx)
 }
 
-// Push stores the items, each (queue, partition) group of them whole or not at all, and answers at the same indexes.
-// It returns when every group is on disk, refused or failed; the context only bounds the wait for room.
+// Push stores the items, and returns their results at the same indexes. The items of one partition are stored all or none. Push returns when each is durable or has failed; ctx bounds only the wait for admission capacity.
 func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string, items []PushItem) []PushResult {
 	return b.commits.Push(ctx, tenant, producerSub, items)
 }

@@ -8,28 +8,28 @@ import (
 	"waggle/internal/domain/tally"
 )
 
-// LeasedTo says who was given the lease, if this broker gave it and still knows.
+// LeasedTo returns who received a lease, if this broker granted it and still has it cached.
 func (b *Broker) LeasedTo(lease uuid.UUID) (consumer Consumer, known bool) {
 	holder, known := b.leases.HolderOf(lease)
 	return holder.Consumer, known
 }
 
-// Totals returns them.
+// Totals returns the counts of requests and messages since the start.
 func (b *Broker) Totals() Totals {
 	return b.activities.Totals()
 }
 
-// GiveBackActivity adds what could not be written, so that the next call returns it again.
+// GiveBackActivity restores counts that could not be stored, so that they are reported again.
 func (b *Broker) GiveBackActivity(lost []QueueActivity) {
 	b.activities.GiveBackActivity(lost)
 }
 
-// TakeCounts is how many flushes the database did not take, and how many transactions it did, since the last call.
+// TakeCounts returns the numbers of failed flushes and of committed transactions since the last call.
 func (b *Broker) TakeCounts() (failures, transactions int64) {
 	return b.activities.TakeCounts()
 }
 
-// GiveBackCounts adds what could not be written, so that the next call returns it again.
+// GiveBackCounts restores a result of TakeCounts that could not be stored.
 func (b *Broker) GiveBackCounts(failures, transactions int64) {
 	b.activities.GiveBackCounts(failures, transactions)
 }
@@ -53,8 +53,7 @@ func (b *Broker) Batching() Batching {
 // Tally returns the sheet on which this broker counts the jobs and workers of each group.
 func (b *Broker) Tally() *tally.Sheet { return b.tally }
 
-// TakeActivity returns what was done for queues since the last call, and how many consumers are parked now. Queues for
-// which nothing was done are left out.
+// TakeActivity returns the counts of each active queue since the last call, and its waiting pops.
 func (b *Broker) TakeActivity() []QueueActivity {
 	return b.activities.Take(b.watch.WaitingByQueue())
 }
@@ -77,13 +76,12 @@ func (b *Broker) TouchPartitions(ids []int64) {
 // HighestMaxOpen returns how many open messages of one group fit in this broker's memory. It replaces a higher maxOpen.
 func (b *Broker) HighestMaxOpen() int { return b.delivery.HighestMaxOpen() }
 
-// ParkedByName counts the pops that wait, by the names of their queues, those of all tenants together.
+// ParkedByName counts the waiting pops by queue name, over all tenants.
 func (b *Broker) ParkedByName() map[string]int64 {
 	return b.watch.ParkedByName()
 }
 
-// Consumers says how many pops of a group wait here for messages of a queue, and whether the group has popped from it here
-// in the last minute: for so long its ready set is kept.
+// Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last minute.
 func (b *Broker) Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error) {
 	return b.watch.Consumers(ctx, tenant, queue, group)
 }

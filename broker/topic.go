@@ -35,7 +35,7 @@ func (b *Broker) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name string)
 	return b.topics.UnmarkTopic(ctx, tenant, name)
 }
 
-// Changed reads the safe point first, so that it bounds what the reads after it may have missed.
+// Changed lists the partitions that were written since a time. Pass the result's Safe as the next Since.
 func (b *Broker) Changed(ctx context.Context, tenant uuid.UUID, entries []ChangedEntry) (Changes, error) {
 	return b.topics.Changed(ctx, tenant, entries)
 }

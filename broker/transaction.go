@@ -17,7 +17,7 @@ func (b *Broker) Reject(ctx context.Context, tenant uuid.UUID, item PushItem, gr
 	return b.transactions.Reject(ctx, tenant, item, group, cause)
 }
 
-// RegisterStream makes or finds a stream query. ErrLimit when the tenant has too many.
+// RegisterStream creates or finds a stream query. It returns ErrLimit if the tenant has too many.
 func (b *Broker) RegisterStream(ctx context.Context, q StreamQuery, reset bool) (StreamRegistration, error) {
 	return b.transactions.RegisterStream(ctx, q, reset)
 }
@@ -33,8 +33,7 @@ func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	return b.transactions.Cycle(ctx, c)
 }
 
-// Transact commits the operations in one transaction of the database and then wakes who waits for what was pushed. An
-// error of type *Rollback says why nothing was done; any other, that the database or a tiered body could not be read.
+// Transact commits the operations in one database transaction, and wakes the consumers. A *Rollback says why nothing was applied. Other errors mean that a grant is missing, or that the database or the object store is unavailable.
 func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
 	return b.transactions.Transact(ctx, t)
 }
