@@ -48,12 +48,12 @@ func (f *autoAckFixture) fill(queue string) PopRequest {
 
 // claiming returns the number of parked pops with a claim in flight.
 func (f *autoAckFixture) claiming() int {
-	inFlight, _ := f.broker.watch.Claims()
+	inFlight, _ := f.broker.dispatcher.Claims()
 	return inFlight
 }
 
 // expecting returns the number of calls that count as waiting for new queues.
-func (f *autoAckFixture) expecting() int { return f.broker.watch.Stats().Expecting }
+func (f *autoAckFixture) expecting() int { return f.broker.dispatcher.Stats().Expecting }
 
 // holdClaim parks a pop, and holds back the first statement with this prefix that is sent during its claim.
 func (f *autoAckFixture) holdClaim(req PopRequest, prefix string) (got <-chan *PopAnswer, release func()) {
@@ -88,7 +88,7 @@ func TestAnAutoAckClaimOutlivesItsReadySet(t *testing.T) {
 			req := f.fill("q")
 
 			got, release := f.holdClaim(req, statement)
-			f.broker.watch.Reset()
+			f.broker.dispatcher.Reset()
 			release()
 
 			require.Equal(t, numbers(1, 2), payloads(<-got))
@@ -108,7 +108,7 @@ func TestAnAutoAckPopWaitsOnIfItsSetIsDroppedDuringAnEmptyClaim(t *testing.T) {
 	require.Equal(t, numbers(1, 3), payloads(f.pop(f.addAt(f.database.URL, quiet), rest)))
 
 	got, release := f.holdClaim(req, committingStatements[PerPartition])
-	f.broker.watch.Reset()
+	f.broker.dispatcher.Reset()
 	release()
 
 	f.await("the pop to wait again", func() bool { return f.broker.Parked() == 1 })
@@ -123,7 +123,7 @@ func TestAnAutoAckPopBeginsAgainIfItsSetIsDroppedBeforeItsClaimIsSent(t *testing
 	gotFirst, release := f.holdClaim(first, committingStatements[PerPartition])
 	gotSecond := f.park(f.broker, second)
 	f.await("the second claim to wait for the lane", func() bool { return f.claiming() == 2 })
-	f.broker.watch.Reset()
+	f.broker.dispatcher.Reset()
 	release()
 
 	require.Equal(t, numbers(1, 2), payloads(<-gotFirst))
@@ -158,14 +158,14 @@ func TestALateAutoAckPopWithoutAClaimIsATimeout(t *testing.T) {
 
 	// No claim is made while unwritten responses fill their memory.
 	limit := int64(f.broker.config.AnswerBytes)
-	f.broker.watch.ReserveResponse(limit)
+	f.broker.dispatcher.ReserveResponse(limit)
 	late := req
 	late.Wait, late.Timeout = true, time.Millisecond
 	_, err := f.broker.Pop(t.Context(), late)
 	require.True(t, contract.IsUnavailable(err), "%v", err)
 	require.Equal(t, fault.DatabaseTimeout, CauseOf(err).Reason)
 
-	f.broker.watch.ReleaseResponse(limit)
+	f.broker.dispatcher.ReleaseResponse(limit)
 	require.Equal(t, numbers(1, 2), payloads(f.pop(f.broker, req)))
 }
 
@@ -201,7 +201,7 @@ func TestAPopThatLosesItsSetTwiceLeavesNothingBehind(t *testing.T) {
 	got := f.park(f.broker, req)
 
 	for range 2 {
-		f.broker.watch.Reset()
+		f.broker.dispatcher.Reset()
 		f.await("the pop to wait again", func() bool { return f.broker.Parked() == 1 })
 	}
 

@@ -17,7 +17,7 @@ import (
 func (tb *testBundle) stopPeriodicPolls(brokers ...*Broker) {
 	tb.t.Helper()
 	for _, b := range brokers {
-		b.watch.StopPeriodicPolls()
+		b.dispatcher.StopPeriodicPolls()
 	}
 }
 
@@ -58,10 +58,10 @@ func (tb *testBundle) claim(b *Broker, req PopRequest) dispatch.Outcome {
 	req.Group = cmp.Or(req.Group, QueueMode)
 	q, err := b.catalog.Find(tb.t.Context(), catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 	require.NoError(tb.t, err)
-	sets := []*dispatch.ReadySet{b.watch.FindRegistered(q, req.Group)}
+	sets := []*dispatch.ReadySet{b.dispatcher.FindRegistered(q, req.Group)}
 
 	call := dispatch.NewCall(dispatch.Request{PopRequest: req}, time.Now(), nil)
-	outcome, err := b.watch.Serve(tb.t.Context(), call, sets, time.Now())
+	outcome, err := b.dispatcher.Serve(tb.t.Context(), call, sets, time.Now())
 	require.NoError(tb.t, err)
 	require.NotNil(tb.t, outcome.Claim)
 	return outcome

@@ -33,7 +33,7 @@ type Broker struct {
 	metrics process.Metrics
 
 	// The components share these.
-	crew       *process.Tasks
+	tasks      *process.Tasks
 	slots      *process.Slots
 	clock      *process.Clock
 	activities *process.Activities
@@ -51,7 +51,7 @@ type Broker struct {
 	delivery     *delivery.Engine
 	commits      *commit.Service
 	produces     *produce.Service
-	watch        *dispatch.Dispatcher
+	dispatcher   *dispatch.Dispatcher
 	acks         *ack.Service
 	pops         *pop.Service
 	transactions *txn.Service
@@ -66,10 +66,10 @@ func New(config Config) *Broker { return newWithTiming(config, defaultTimings())
 // Close ends waiting pops, waits for the flushes in flight, and stops. Later requests fail.
 func (b *Broker) Close() {
 	b.db.OnMoved(func() {})
-	b.watch.Drain(0)
-	b.crew.Cancel()
+	b.dispatcher.Drain(0)
+	b.tasks.Cancel()
 	b.commits.Stop()
-	b.crew.Wait()
+	b.tasks.Wait()
 }
 
 // forget drops everything that was learned from another history of the database.
@@ -82,8 +82,8 @@ func (b *Broker) forget() {
 	b.commits.Reset()
 	b.activities.Reset()
 	b.tally.Reset()
-	b.watch.Reset()
+	b.dispatcher.Reset()
 }
 
 // Drain ends the waiting pops, spread over the given time. Later pops wait for a second at most.
-func (b *Broker) Drain(spread time.Duration) { b.watch.Drain(spread) }
+func (b *Broker) Drain(spread time.Duration) { b.dispatcher.Drain(spread) }

@@ -60,8 +60,9 @@ func newWithTiming(config Config, timing timings) *Broker {
 	b.startProcess()
 	b.createCaches()
 	b.startDelivery(hasMesh)
-	b.createServices()
+	b.createServices(hasMesh)
 
+	b.dispatcher.Start(b.commits.SubmitClaim, b.topics.Logs())
 	b.db.OnMoved(b.forget)
 	return b
 }
@@ -71,11 +72,11 @@ func (b *Broker) startProcess() {
 	conns := int(b.db.Pool().Config().MaxConns)
 
 	b.metrics = process.Metrics{Registerer: config.Registerer}
-	b.crew = process.NewTasks()
-	b.slots = process.NewSlots(b.db, b.crew, config.Lanes, b.timing.process)
-	b.clock = process.NewClock(b.db, b.crew, config.Logger, b.timing.process)
+	b.tasks = process.NewTasks()
+	b.slots = process.NewSlots(b.db, b.tasks, config.Lanes, b.timing.process)
+	b.clock = process.NewClock(b.db, b.tasks, config.Logger, b.timing.process)
 	b.activities = process.NewActivities(max(conns/2, 1))
-	b.touched = process.NewTouched(b.db, b.crew, b.timing.process)
+	b.touched = process.NewTouched(b.db, b.tasks, b.timing.process)
 	b.tally = &tally.Sheet{}
 	b.spans = process.NewSpans(config.Tracer)
 	b.limits = newLimiter(b.db, config.Limits)
@@ -87,8 +88,8 @@ func (b *Broker) createCaches() {
 	b.tail = tail.New(config.TailBytes, b.db.IsCurrent)
 	b.leases = leasecache.New(config.LeaseBytes, b.metrics)
 	b.catalog = catalog.New(catalog.Config{
-		DB: b.db, IDs: config.IDs, Logger: config.Logger, Slots: b.slots, Activities: b.activities,
-		Limits: b.limits, Segments: b.tail, QueueDefaults: config.QueueDefaults, Metrics: b.metrics,
+		DB: b.db, IDs: config.IDs, Logger: config.Logger, Slots: b.slots, Activities: b.activities, Limits: b.limits,
+		Segments: b.tail, QueueDefaults: config.QueueDefaults, Metrics: b.metrics,
 	})
 	b.codec = codec.New(codec.Config{
 		Logger: config.Logger, Keys: config.Keys, Alarms: b.alarms, Segments: b.tail, Metrics: b.metrics,
@@ -99,70 +100,68 @@ func (b *Broker) createCaches() {
 func (b *Broker) startDelivery(hasMesh bool) {
 	config := &b.config
 	b.delivery = rounds.New(rounds.Config{
-		DB: b.db, Keys: config.Keys, Objects: config.Objects, Tasks: b.crew, Slots: b.slots, Clock: b.clock,
+		DB: b.db, Keys: config.Keys, Objects: config.Objects, Tasks: b.tasks, Slots: b.slots, Clock: b.clock,
 		Segments: b.tail, Codec: b.codec, FloorRaised: config.FloorRaised, Metrics: b.metrics,
 		CacheBytes: config.OpenMessageBytes, TrimInterval: rounds.DefaultTrimInterval,
-		RoundEnded: func(event *delivery.Event) { b.watch.RoundEnded(event) },
+		RoundEnded: func(event *delivery.Event) { b.dispatcher.RoundEnded(event) },
 	})
-	b.watch = dispatch.New(dispatch.Config{
-		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.crew,
-		Slots: b.slots, Clock: b.clock, Activities: b.activities, Touched: b.touched, Tally: b.tally,
-		Spans: b.spans, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,
-		Delivery: b.delivery, Interested: config.Interested, HasMesh: hasMesh,
-		Reserves: config.WakePushed != nil, Autopilot: config.Autopilot, AnswerBytes: config.AnswerBytes,
-		FetchBytes: config.FetchBytes, Timing: b.timing.dispatch, Metrics: b.metrics,
+	b.dispatcher = dispatch.New(dispatch.Config{
+		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
+		Clock: b.clock, Activities: b.activities, Touched: b.touched, Tally: b.tally, Spans: b.spans,
+		Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases, Delivery: b.delivery,
+		Interested: config.Interested, HasMesh: hasMesh, Reserves: config.WakePushed != nil,
+		Autopilot: config.Autopilot, AnswerBytes: config.AnswerBytes, Timing: b.timing.dispatch, Metrics: b.metrics,
 	})
 	b.commits = commit.New(commit.Config{
-		DB: b.db, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints, Tasks: b.crew, Slots: b.slots,
+		DB: b.db, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
 		Clock: b.clock, Activities: b.activities, Spans: b.spans, Catalog: b.catalog, Segments: b.tail,
-		Codec: b.codec, Dispatcher: b.watch, PushesFailFast: config.PushesFailFast,
+		Codec: b.codec, Dispatcher: b.dispatcher, PushesFailFast: config.PushesFailFast,
 		FloorRaised: config.FloorRaised, WakePushed: config.WakePushed, WakeTraced: config.WakeTraced,
 		Timing: b.timing.commit, Metrics: b.metrics, Lanes: config.Lanes, DedupBytes: config.DedupBytes,
 		PushBytes: config.PushBytes,
 	})
-	b.watch.Start(b.commits.SubmitClaim)
 }
 
-func (b *Broker) createServices() {
+func (b *Broker) createServices(hasMesh bool) {
 	config := &b.config
 	b.produces = produce.New(produce.Config{
-		DB: b.db, Slots: b.slots, Catalog: b.catalog, Codec: b.codec, Commits: b.commits,
-		Timing: b.timing.produce, Tasks: b.crew,
+		DB: b.db, Slots: b.slots, Catalog: b.catalog, Codec: b.codec, Commits: b.commits, Timing: b.timing.produce,
+		Tasks: b.tasks,
 	})
 	b.acks = ack.New(ack.Config{
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints,
-		Tasks: b.crew, Slots: b.slots, Activities: b.activities, Touched: b.touched, Tally: b.tally,
-		Spans: b.spans, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,
-		Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Timing: b.timing.ack,
-		Metrics: b.metrics,
+		Tasks: b.tasks, Slots: b.slots, Activities: b.activities, Touched: b.touched, Tally: b.tally, Spans: b.spans,
+		Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases, Delivery: b.delivery,
+		Commits: b.commits, Dispatcher: b.dispatcher, Timing: b.timing.ack, Metrics: b.metrics,
 	})
 	b.pops = pop.New(pop.Config{
-		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.crew,
-		Slots: b.slots, Clock: b.clock, Touched: b.touched, Tally: b.tally, Spans: b.spans, Limits: b.limits,
-		Alarms: b.alarms, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,
-		Delivery: b.delivery, Dispatcher: b.watch, Acks: b.acks, SubscriptionMode: config.SubscriptionMode,
-		Timing: b.timing.pop, Metrics: b.metrics,
+		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
+		Clock: b.clock, Touched: b.touched, Tally: b.tally, Spans: b.spans, Limits: b.limits, Alarms: b.alarms,
+		Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases, Delivery: b.delivery,
+		Dispatcher: b.dispatcher, Acks: b.acks, SubscriptionMode: config.SubscriptionMode, Timing: b.timing.pop,
+		Metrics: b.metrics,
 	})
 	b.transactions = txn.New(txn.Config{
-		DB: b.db, Logger: config.Logger, Slots: b.slots, Clock: b.clock, Activities: b.activities,
-		Spans: b.spans, Catalog: b.catalog, Codec: b.codec, Delivery: b.delivery, Commits: b.commits,
-		Acks: b.acks, FloorRaised: config.FloorRaised, Timing: b.timing.txn, Metrics: b.metrics,
+		DB: b.db, Logger: config.Logger, Slots: b.slots, Clock: b.clock, Activities: b.activities, Spans: b.spans,
+		Catalog: b.catalog, Codec: b.codec, Delivery: b.delivery, Commits: b.commits, Acks: b.acks,
+		FloorRaised: config.FloorRaised, Timing: b.timing.txn, Metrics: b.metrics,
 	})
 	b.manage = manage.New(manage.Config{
-		DB: b.db, IDs: config.IDs, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints,
-		Slots: b.slots, Activities: b.activities, Limits: b.limits, Catalog: b.catalog, Codec: b.codec,
-		Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Pops: b.pops,
-		Transactions: b.transactions, Timing: b.timing.manage,
+		DB: b.db, IDs: config.IDs, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints, Slots: b.slots,
+		Activities: b.activities, Limits: b.limits, Catalog: b.catalog, Codec: b.codec, Delivery: b.delivery,
+		Commits: b.commits, Dispatcher: b.dispatcher, Pops: b.pops, Transactions: b.transactions,
+		Timing: b.timing.manage,
 	})
 	b.topics = topic.New(topic.Config{
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Hints: config.Hints, Slots: b.slots,
 		Activities: b.activities, Limits: b.limits, Alarms: b.alarms, Catalog: b.catalog, Codec: b.codec,
-		Logs: b.watch.Logs(), Commits: b.commits, Produces: b.produces, Dispatcher: b.watch, Manager: b.manage,
+		Segments: b.tail, Objects: config.Objects, FetchBytes: config.FetchBytes, HasMesh: hasMesh,
+		Commits: b.commits, Produces: b.produces, Dispatcher: b.dispatcher, Manager: b.manage,
 		SafeFloor: config.SafeFloor, Timing: b.timing.topic,
 	})
 	b.sqs = sqs.New(sqs.Config{
 		DB: b.db, IDs: config.IDs, Keys: config.Keys, Slots: b.slots, Tally: b.tally, Limits: b.limits,
-		Catalog: b.catalog, Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Acks: b.acks,
+		Catalog: b.catalog, Delivery: b.delivery, Commits: b.commits, Dispatcher: b.dispatcher, Acks: b.acks,
 		Pops: b.pops, Transactions: b.transactions, Manager: b.manage, Timing: b.timing.sqs,
 	})
 }

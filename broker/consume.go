@@ -46,16 +46,16 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 
 // PausePops stops or resumes all deliveries of this broker. Long polls keep waiting meanwhile.
 func (b *Broker) PausePops(on bool) {
-	b.watch.Pause(on)
+	b.dispatcher.Pause(on)
 }
 
 // PopsPaused reports whether all deliveries are paused.
 func (b *Broker) PopsPaused() bool {
-	return b.watch.PopsPaused()
+	return b.dispatcher.PopsPaused()
 }
 
 // FilterVersion returns a text that changes with the filter of a pop's group. It is a hint from the caches that the pop
 // has used. It is empty without a filter, and for destinations, which check their filters themselves.
 func (b *Broker) FilterVersion(req *PopRequest) string {
-	return b.watch.FilterVersion(req)
+	return b.dispatcher.FilterVersion(req)
 }

@@ -76,7 +76,7 @@ func TestALookMissesNoPartition(t *testing.T) {
 	}, hangLimit, 10*time.Millisecond)
 	require.NotNil(t, answer)
 	require.Eventually(t, func() bool {
-		entries := b.watch.Stats().Entries
+		entries := b.dispatcher.Stats().Entries
 		return entries == partitions+1
 	}, 20*time.Second, 10*time.Millisecond)
 }

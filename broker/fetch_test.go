@@ -120,7 +120,7 @@ func TestFetchWaits(t *testing.T) {
 		tb.push(pusher, "q", "p", 1+i, 2+i)
 		require.Len(t, (<-answered)[0].Records, 1)
 	}
-	tb.await("the subscriptions to be evicted", func() bool { return len(a.watch.Logs().Queues()) == 0 })
+	tb.await("the subscriptions to be evicted", func() bool { return len(a.topics.Logs().Queues()) == 0 })
 	// A problem is told at once, and so is that nothing was asked.
 	began = time.Now()
 	tb.fetch(a, FetchRequest{MaxWait: time.Minute, MinBytes: 1, Entries: []FetchEntry{{Queue: "none", Partition: "p"}}})
@@ -261,5 +261,5 @@ func TestASmallAnswerHoldsLittleMemoryAndAsksForNoWakes(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(release)
 	}
-	require.Empty(t, b.watch.Logs().Queues())
+	require.Empty(t, b.topics.Logs().Queues())
 }

@@ -478,7 +478,7 @@ func TestASeekIsSeenByAPopThatDoesNotWait(t *testing.T) {
 		answer := tb.pop(b, pop)
 		require.Equal(t, numbers(0, 2), payloads(answer))
 		tb.ackAll(a, "g", answer)
-		b.watch.Reset()
+		b.dispatcher.Reset()
 		require.Nil(t, tb.pop(b, pop))
 	}
 }

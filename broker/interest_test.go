@@ -66,7 +66,7 @@ func TestABrokerSaysWhichWakesItWants(t *testing.T) {
 	})
 	require.NotZero(t, heard.times("read"))
 
-	b.watch.Reset()
+	b.dispatcher.Reset()
 	require.Empty(t, each())
 }
 
@@ -82,7 +82,7 @@ func TestAnAnnouncedInterestTriesLeasesAgain(t *testing.T) {
 	first.Batch = 1
 	taken := tb.pop(a, first)
 	parked := tb.park(b, request("q"))
-	tb.await("the lease to be seen", func() bool { return b.watch.Stats().Leased == 1 })
+	tb.await("the lease to be seen", func() bool { return b.dispatcher.Stats().Leased == 1 })
 	tb.ackAll(a, "", taken)
 	b.InterestAnnounced()
 	require.NotNil(t, <-parked)

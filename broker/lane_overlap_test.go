@@ -50,7 +50,7 @@ func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
 
 	j.sendVia(1, "q", "-")
 	go b.Close()
-	<-b.crew.Context().Done()
+	<-b.tasks.Context().Done()
 	release()
 	require.Equal(t, Queued, (<-pushed)[0].Status)
 	require.Equal(t, Queued, (<-pushed)[0].Status, "a broker that closes still stores what waits")
@@ -64,12 +64,12 @@ func TestAQuietPartitionIsAppendedToWithoutALookup(t *testing.T) {
 
 	j.sendVia(1, "p", "a")
 	j.poll()
-	require.EqualValues(t, 1, b.watch.NewestOffset(p, longWait))
+	require.EqualValues(t, 1, b.dispatcher.NewestOffset(p, longWait))
 
 	j.sendVia(1, "p", strings.Repeat("-", 256))
 	j.poll()
-	require.EqualValues(t, 257, b.watch.NewestOffset(p, longWait))
-	require.EqualValues(t, -1, b.watch.NewestOffset(p, -time.Second), "the poll is too old")
+	require.EqualValues(t, 257, b.dispatcher.NewestOffset(p, longWait))
+	require.EqualValues(t, -1, b.dispatcher.NewestOffset(p, -time.Second), "the poll is too old")
 }
 
 func TestAnOverlappingFlushGivesUpOnALockedGroup(t *testing.T) {

@@ -31,7 +31,7 @@ func TestLateWriterIsDeliveredAfterPollsPassedIt(t *testing.T) {
 		select partition_id, 1, clock_timestamp(), 1, size, format, ids, body from waggle.segment returning created_at`).Scan(&stamp))
 	awaitPassed := func(b *Broker) {
 		require.Eventually(t, func() bool {
-			return b.watch.Stats().SafePoint.After(stamp.Add(time.Second))
+			return b.dispatcher.Stats().SafePoint.After(stamp.Add(time.Second))
 		}, time.Minute, 50*time.Millisecond)
 	}
 	req := request("running")

@@ -535,7 +535,7 @@ func shorterDelay(t *testing.T, told bool) {
 		got <- answer
 	}()
 	require.Eventually(t, func() bool {
-		return here.watch.Stats().Delayed > 0
+		return here.dispatcher.Stats().Delayed > 0
 	}, 30*time.Second, time.Millisecond)
 	tb.configure(there, "q", map[string]any{"delayedProcessing": int64(0)})
 	if told {

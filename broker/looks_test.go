@@ -417,11 +417,11 @@ func TestAGroupWaitsUntilItsPopIsAnswered(t *testing.T) {
 	require.Eventually(t, func() bool { return b.Parked() == 0 }, 30*time.Second, time.Millisecond)
 	q, err := b.catalog.Reload(t.Context(), b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"}).ID)
 	require.NoError(t, err)
-	require.True(t, b.watch.Expected(q, "g", ""), "whoever comes now decides no less for the group")
-	require.False(t, b.watch.Expected(q, "another", ""))
+	require.True(t, b.dispatcher.Expected(q, "g", ""), "whoever comes now decides no less for the group")
+	require.False(t, b.dispatcher.Expected(q, "another", ""))
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Equal(t, numbers(0, 1), payloads(<-got))
-	require.False(t, b.watch.Expected(q, "g", ""))
+	require.False(t, b.dispatcher.Expected(q, "g", ""))
 }
 
 // A queue may be made, and what is remembered of it may become worthless, while a discovery waits for the database.

@@ -360,7 +360,7 @@ func TestDelayedPartitionReturnsAfterItsEntryWasPruned(t *testing.T) {
 		set created_at = now() - case base_offset when 0 then interval '3h' else interval '7198.5s' end) select 0`)
 	j.take(0, 1, 0)
 
-	b.watch.Prune(time.Now().Add(2 * b.timing.dispatch.PruneAge))
+	b.dispatcher.Prune(time.Now().Add(2 * b.timing.dispatch.PruneAge))
 	j.await(0)(1)
 }
 

@@ -69,7 +69,7 @@ func TestAFailedReadAfterAnAutoAckClaimIsAnUnknownOutcome(t *testing.T) {
 		outcome := j.claim(b, req)
 
 		// Neither the partition's name nor its segment is cached any longer.
-		b.watch.Poll()
+		b.dispatcher.Poll()
 		b.catalog.Reset()
 		b.tail.Clear()
 		for i := range outcome.Results {

@@ -146,10 +146,10 @@ func TestWhatExpiredIsGivenBeforeWhatIsRecalled(t *testing.T) {
 
 // recallCounter returns a function that counts the partitions claimed from the cache since its last call.
 func recallCounter(b *Broker) func() int {
-	last := b.watch.Stats().CachedClaims
+	last := b.dispatcher.Stats().CachedClaims
 	return func() int {
 		before := last
-		last = b.watch.Stats().CachedClaims
+		last = b.dispatcher.Stats().CachedClaims
 		return last - before
 	}
 }

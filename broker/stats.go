@@ -40,12 +40,12 @@ func (b *Broker) FlushTouched(ctx context.Context) error {
 }
 
 // Parked is the number of pops that wait.
-func (b *Broker) Parked() int { return b.watch.Waiting() }
+func (b *Broker) Parked() int { return b.dispatcher.Waiting() }
 
 // Batching reports how requests have shared flushes since the start.
 func (b *Broker) Batching() Batching {
 	batching := b.commits.Batching()
-	batching.FillWaits, batching.FillWait = b.watch.FillWaits()
+	batching.FillWaits, batching.FillWait = b.dispatcher.FillWaits()
 	batching.Targeted, batching.Wildcard = b.pops.Arrivals()
 	return batching
 }
@@ -55,14 +55,14 @@ func (b *Broker) Tally() *tally.Sheet { return b.tally }
 
 // TakeActivity returns the counts of each active queue since the last call, and its waiting pops.
 func (b *Broker) TakeActivity() []QueueActivity {
-	return b.activities.Take(b.watch.WaitingByQueue())
+	return b.activities.Take(b.dispatcher.WaitingByQueue())
 }
 
 // NoteRemoved counts the messages of a queue that retention took away, and closes those that were open.
 func (b *Broker) NoteRemoved(queue, expired, completed, evicted, steps int64) {
 	b.activities.Of(queue).CountRemoved(expired, completed, evicted, steps)
 	if expired+evicted > 0 {
-		b.watch.DropRemovedSoon(queue)
+		b.dispatcher.DropRemovedSoon(queue)
 	}
 }
 
@@ -78,10 +78,10 @@ func (b *Broker) HighestMaxOpen() int { return b.delivery.HighestMaxOpen() }
 
 // ParkedByName counts the waiting pops by queue name, over all tenants.
 func (b *Broker) ParkedByName() map[string]int64 {
-	return b.watch.ParkedByName()
+	return b.dispatcher.ParkedByName()
 }
 
 // Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last minute.
 func (b *Broker) Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error) {
-	return b.watch.Consumers(ctx, tenant, queue, group)
+	return b.dispatcher.Consumers(ctx, tenant, queue, group)
 }

@@ -137,7 +137,7 @@ func TestAStoreOutageCostsNoPopAMessageOrAnAttempt(t *testing.T) {
 		require.EqualValues(t, -1, c.committed(c.writer, "q", "p", group), group)
 
 		c.store.Fail(nil)
-		c.reader.watch.ResumeStalled()
+		c.reader.dispatcher.ResumeStalled()
 		answer := c.pop(c.reader, req)
 		require.Equal(t, numbers(form.first, 3), payloads(answer), group)
 		require.Equal(t, 1, answer.Parts[0].Attempt, group)
@@ -258,7 +258,7 @@ func TestTheDeliveryLimitCountsOnlyReadableDeliveries(t *testing.T) {
 		c.beginOutage()
 		c.requireFailure(request("q"), fault.ObjectStoreUnavailable)
 		c.store.Fail(nil)
-		c.reader.watch.ResumeStalled()
+		c.reader.dispatcher.ResumeStalled()
 	}
 
 	require.Zero(t, c.letters())

@@ -79,7 +79,7 @@ func TestAnAckAppliesAlthoughItsPopCannotRead(t *testing.T) {
 		require.Equal(t, fault.ObjectStoreUnavailable, CauseOf(err).Reason, group)
 
 		c.store.Fail(nil)
-		c.reader.watch.ResumeStalled()
+		c.reader.dispatcher.ResumeStalled()
 		require.Equal(t, numbers(1, 2), payloads(c.pop(c.reader, req)), group)
 	}
 }

@@ -84,7 +84,7 @@ func (j *jobs) rest() {
 }
 
 func isClaiming(b *Broker) bool {
-	inFlight, owed := b.watch.Claims()
+	inFlight, owed := b.dispatcher.Claims()
 	return inFlight+owed > 0
 }
 

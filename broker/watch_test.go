@@ -15,7 +15,7 @@ func TestAPopGivesUpWhatIsNotThere(t *testing.T) {
 	tb.push(b, "q", "p", 0, 1)
 	tb.ackAll(b, "", tb.pop(b, request("q")))
 	q := b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"})
-	b.watch.Appended(q, b.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: "p"}), 1000, 1000, nil)
+	b.dispatcher.Appended(q, b.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: "p"}), 1000, 1000, nil)
 	require.Nil(t, tb.pop(b, request("q")), "it would claim the partition again and again")
 	tb.push(b, "q", "p", 1, 2)
 	require.Equal(t, numbers(1, 2), payloads(tb.pop(b, request("q"))))

@@ -369,7 +369,7 @@ func (svc *Service) finishSlow(s *ackSet, cursor pg.Cursor, d ackrule.Decision, 
 	svc.conflated(s.queue, stateOf(cursor), d)
 	if d.Release {
 		svc.leases.End(cursor.Lease, cursor.ID)
-		svc.watch.Released(s.queue, s.partition, cursor.Group, cursor.Generation, d.Committed, d.Signalled)
+		svc.dispatcher.Released(s.queue, s.partition, cursor.Group, cursor.Generation, d.Committed, d.Signalled)
 		// Others may have pops parked that know this lease only as one to wait for.
 		svc.hints.Wake(s.queue.Tenant, s.queue.Name, s.partition.Name)
 	}

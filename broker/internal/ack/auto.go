@@ -41,7 +41,7 @@ func (svc *Service) Complete(lease uuid.UUID, held []leasecache.Part) (lost []le
 			inDoubt = inDoubt || a.err != nil
 			continue
 		}
-		if svc.watch.Released(h.Queue, h.Partition, h.GroupID, h.Generation, h.Last, false) {
+		if svc.dispatcher.Released(h.Queue, h.Partition, h.GroupID, h.Generation, h.Last, false) {
 			svc.hints.Wake(h.Queue.Tenant, h.Queue.Name, h.Partition.Name)
 		}
 	}
@@ -50,7 +50,7 @@ func (svc *Service) Complete(lease uuid.UUID, held []leasecache.Part) (lost []le
 
 // hasPassed looks whether an ack whose answer was lost has moved the cursor: then nobody else gets what is held.
 func (svc *Service) hasPassed(h *leasecache.Part) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(svc.crew.Context()), svc.timing.Database)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(svc.tasks.Context()), svc.timing.Database)
 	defer cancel()
 	found, err := svc.db.PeekCursors(ctx, []int64{h.Queue.ID}, []int64{h.Partition.ID}, h.GroupName)
 	return err == nil && found[0].ID == h.Cursor && found[0].Committed >= h.Last

@@ -233,7 +233,7 @@ func (svc *Service) finishFast(j *fastAck, items []AckItem, results []AckResult)
 	if j.job.PassedOn {
 		return // somebody here has the partition again
 	}
-	if svc.watch.Released(j.set.queue, j.set.partition, j.cursor.Group, j.cursor.Generation, d.Committed, false) {
+	if svc.dispatcher.Released(j.set.queue, j.set.partition, j.cursor.Group, j.cursor.Generation, d.Committed, false) {
 		// Others may have pops parked that know this lease only as one to wait for.
 		svc.hints.Wake(j.set.queue.Tenant, j.set.queue.Name, j.set.partition.Name)
 	}

@@ -69,7 +69,7 @@ type Service struct {
 	log        *zap.Logger
 	objects    *objectread.Reader
 	hints      contract.Hints
-	crew       *process.Tasks
+	tasks      *process.Tasks
 	slots      *process.Slots
 	activities *process.Activities
 	touched    *process.Touched
@@ -81,7 +81,7 @@ type Service struct {
 	leases     *leasecache.Cache
 	delivery   *delivery.Engine
 	commits    *commit.Service
-	watch      *dispatch.Dispatcher
+	dispatcher *dispatch.Dispatcher
 	timing     *Timing
 
 	metrics *metrics
@@ -97,7 +97,7 @@ func New(config Config) *Service {
 		log:        config.Logger,
 		objects:    config.Objects,
 		hints:      config.Hints,
-		crew:       config.Tasks,
+		tasks:      config.Tasks,
 		slots:      config.Slots,
 		activities: config.Activities,
 		touched:    config.Touched,
@@ -109,7 +109,7 @@ func New(config Config) *Service {
 		leases:     config.Leases,
 		delivery:   config.Delivery,
 		commits:    config.Commits,
-		watch:      config.Dispatcher,
+		dispatcher: config.Dispatcher,
 		timing:     config.Timing,
 
 		metrics: newMetrics(config.Metrics),

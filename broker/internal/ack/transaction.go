@@ -360,7 +360,7 @@ func (s *bundleSet) publish(svc *Service) {
 		return
 	}
 	svc.leases.End(s.cursor.Lease, s.cursor.ID)
-	svc.watch.Released(s.queue, s.partition, s.cursor.Group, s.cursor.Generation, d.Committed, d.Signalled)
+	svc.dispatcher.Released(s.queue, s.partition, s.cursor.Group, s.cursor.Generation, d.Committed, d.Signalled)
 	// Others may have pops parked that know this lease only as one to wait for.
 	svc.hints.Wake(s.queue.Tenant, s.queue.Name, s.partition.Name)
 }

@@ -98,10 +98,10 @@ func (f *flight) prepare() {
 		f.parts = append(f.parts, p)
 	}
 	if len(settled) > 0 {
-		f.l.svc.crew.Go(func() { f.l.confirm(settled) })
+		f.l.svc.tasks.Go(func() { f.l.confirm(settled) })
 	}
 	if len(lookups) > 0 {
-		f.l.svc.crew.Go(func() { f.l.lookUp(lookups) })
+		f.l.svc.tasks.Go(func() { f.l.lookUp(lookups) })
 	}
 }
 
@@ -120,8 +120,8 @@ func (f *flight) placeMoved() {
 	if len(moved) == 0 {
 		return
 	}
-	f.l.svc.crew.Go(func() {
-		ctx, cancel := context.WithTimeout(f.l.svc.crew.Context(), f.l.svc.timing.Database)
+	f.l.svc.tasks.Go(func() {
+		ctx, cancel := context.WithTimeout(f.l.svc.tasks.Context(), f.l.svc.timing.Database)
 		defer cancel()
 		f.l.svc.placeAllAgain(ctx, moved)
 	})
@@ -321,7 +321,7 @@ func (f *flight) returned(again []*Batch, moved []*part) {
 		f.l.again(again)
 	}
 	if len(moved) > 0 {
-		f.l.svc.crew.Go(func() { f.l.resolveAgain(moved) })
+		f.l.svc.tasks.Go(func() { f.l.resolveAgain(moved) })
 	}
 }
 
@@ -356,7 +356,7 @@ func (f *flight) sendAlone(p *part) {
 	l := f.l
 	l.suspend(p.partition)
 	l.svc.metrics.soloFlushes.Inc()
-	l.svc.crew.Go(func() {
+	l.svc.tasks.Go(func() {
 		l.svc.slots.AcquireSolo()
 		defer l.svc.slots.ReleaseSolo()
 		alone := newFlight(l)

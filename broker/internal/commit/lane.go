@@ -134,7 +134,7 @@ func (l *lane) claim(j Claim) {
 		return
 	}
 	if len(j.Rows()) > MaxSharedClaim {
-		l.svc.crew.Go(func() { l.claimWide(j) }) // the crew ends after the lane
+		l.svc.tasks.Go(func() { l.claimWide(j) }) // the crew ends after the lane
 	} else {
 		l.claims = append(l.claims, j)
 	}
@@ -147,7 +147,7 @@ func (l *lane) claim(j Claim) {
 func (l *lane) claimWide(j Claim) {
 	l.svc.slots.AcquireWide()
 	defer l.svc.slots.ReleaseWide()
-	if l.svc.crew.Context().Err() != nil {
+	if l.svc.tasks.Context().Err() != nil {
 		l.svc.dispatcher.ClaimFailed(j, contract.ErrClosed)
 		return
 	}
@@ -316,8 +316,8 @@ func (l *lane) deliver(f *flight) {
 	}
 	started := time.Now()
 	l.svc.metrics.flushing(f)
-	span := f.startSpan(l.svc.crew.Context(), l.svc.spans)
-	ctx := l.svc.crew.Context()
+	span := f.startSpan(l.svc.tasks.Context(), l.svc.spans)
+	ctx := l.svc.tasks.Context()
 	if l != l.svc.claims {
 		ctx = l.svc.pushContext()
 	}

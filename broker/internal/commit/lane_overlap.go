@@ -32,7 +32,7 @@ func (l *lane) overlap(f *flight) bool {
 
 	f.solo = true
 	l.suspend(f.parts[0].partition)
-	l.svc.crew.Go(func() {
+	l.svc.tasks.Go(func() {
 		defer l.overlapping.RUnlock()
 		defer l.svc.slots.ReleaseSolo()
 		f.assemble()
@@ -47,7 +47,7 @@ func (l *lane) reserveOverlap() bool {
 		return false
 	}
 
-	if l.svc.crew.Context().Err() == nil && l.svc.slots.TryAcquireSolo() {
+	if l.svc.tasks.Context().Err() == nil && l.svc.slots.TryAcquireSolo() {
 		return true
 	}
 	l.overlapping.RUnlock()

@@ -11,9 +11,9 @@ import (
 // pushContext is the parent context of statements that pushes wait for.
 func (svc *Service) pushContext() context.Context {
 	if svc.pushesFailFast {
-		return pg.FailFast(svc.crew.Context())
+		return pg.FailFast(svc.tasks.Context())
 	}
-	return svc.crew.Context()
+	return svc.tasks.Context()
 }
 
 // FailingFast reports whether pushes have stopped waiting for the database while other requests still wait.

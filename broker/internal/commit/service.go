@@ -70,7 +70,7 @@ type Service struct {
 	log            *zap.Logger
 	keys           *seal.Keyring
 	hints          contract.Hints
-	crew           *process.Tasks
+	tasks          *process.Tasks
 	slots          *process.Slots
 	clock          *process.Clock
 	activities     *process.Activities
@@ -103,7 +103,7 @@ func New(config Config) *Service {
 		log:            config.Logger,
 		keys:           config.Keys,
 		hints:          config.Hints,
-		crew:           config.Tasks,
+		tasks:          config.Tasks,
 		slots:          config.Slots,
 		clock:          config.Clock,
 		activities:     config.Activities,
@@ -128,11 +128,11 @@ func New(config Config) *Service {
 	svc.claims = newLane(svc, 0)
 	config.Metrics.Gauge("dedup_window_bytes", "Size of the deduplication cache in bytes.", svc.windowBytes)
 
-	svc.crew.Go(svc.claims.run)
+	svc.tasks.Go(svc.claims.run)
 	for _, l := range svc.lanes {
-		svc.crew.Go(l.run)
+		svc.tasks.Go(l.run)
 	}
-	svc.crew.Every(svc.timing.EvictInterval, func(time.Time) { svc.EvictIdle() })
+	svc.tasks.Every(svc.timing.EvictInterval, func(time.Time) { svc.EvictIdle() })
 	return svc
 }
 

@@ -30,65 +30,24 @@ type Piloted struct {
 	FillWait   time.Duration
 }
 
-const (
-	// pilotBatch is the batch of the autopilot's choice; partitions are what it varies.
-	pilotBatch = 200
-	// pilotWeight is the share of the newest claim in what is remembered of them.
-	pilotWeight = 0.2
-	// pilotMemory is for how long a consumer counts that has just left, and will likely be back.
-	pilotMemory = time.Second
-	// maxPilotBacklog cuts what one partition counts, so that a deep one is soon forgotten.
-	maxPilotBacklog = 2 * pilotBatch
-)
-
-// pace is what claims of a set have lately been like; guarded by watch.mu.
-type pace struct {
-	backlog float64 // records that a claimed partition had
-	width   float64 // partitions that a claim got
-	// holders is how many claims made here still hold leases, held how many entries they hold.
-	holders int
-	held    int
-	// busiest is the most consumers that were seen at once since the given time, and a while before.
-	busiest, before int
-	since           time.Time
-}
-
-func (p *pace) saw(backlog int64, partitions int) {
-	mix := func(old *float64, now float64) {
-		if *old == 0 {
-			*old = now
-			return
-		}
-		*old += pilotWeight * (now - *old)
-	}
-	mix(&p.backlog, float64(min(backlog/int64(partitions), maxPilotBacklog)))
-	mix(&p.width, float64(partitions))
-}
-
-// grown notes how many consumers there are now, and returns how many there were at once of late.
-func (p *pace) grown(consumers int, now time.Time) int {
-	if now.Sub(p.since) >= pilotMemory {
-		p.before, p.busiest, p.since = p.busiest, 0, now
-	}
-	p.busiest = max(p.busiest, consumers)
-	return max(p.busiest, p.before)
-}
+// pilotBatch is the batch of the autopilot's choice; partitions are what it varies.
+const pilotBatch = 200
 
 // hold notes that the entry is leased to the claim; become ends that.
 func (e *readyEntry) hold(j *Claim) {
 	e.holder = j
-	e.set.pace.held++
+	e.set.held++
 	if j.held++; j.held == 1 {
-		e.set.pace.holders++
+		e.set.holders++
 	}
 }
 
 func (e *readyEntry) letGo() {
 	if j := e.holder; j != nil {
 		e.holder = nil
-		e.set.pace.held--
+		e.set.held--
 		if j.held--; j.held == 0 {
-			e.set.pace.holders--
+			e.set.holders--
 		}
 	}
 }
@@ -98,14 +57,14 @@ func (e *readyEntry) letGo() {
 // they hold.
 func (s *ReadySet) share() int {
 	taken := len(s.leased) + len(s.claiming)
-	foreign := len(s.leased) - s.pace.held
-	consumers := s.parked.Len() + s.pace.holders + int(float64(foreign)/max(s.pace.width, 1)+0.5)
-	consumers = s.pace.grown(max(consumers, 1), time.Now())
+	foreign := len(s.leased) - s.held
+	consumers := s.parked.Len() + s.holders + int(float64(foreign)/s.pace.Width()+0.5)
+	consumers = s.pace.Peak(max(consumers, 1), time.Now())
 	return min(max((s.ready.Len()+s.suspects.Len()+taken)/consumers, 1), maxCandidates)
 }
 
 // pilot returns the choice for a pop of the set: as many partitions as fill the batch, within the consumer's share.
-// Called with watch.mu held.
+// Called with Dispatcher.mu held.
 func (s *ReadySet) pilot(batch int) (partitions int) { return max(s.filling(batch, s.share()), 1) }
 
 // filling is how many of the partitions that come first fill the batch, by what is known of them, and no more than
@@ -123,7 +82,7 @@ func (s *ReadySet) filling(batch, most int) (partitions int) {
 		case e.next >= 0 && e.newest >= e.next:
 			filled += float64(e.newest - e.next + 1)
 		default:
-			filled += max(s.pace.backlog, 1)
+			filled += s.pace.Backlog()
 		}
 		partitions++
 	}
@@ -136,8 +95,8 @@ func (c *Call) asksPilot(mode AutopilotMode) bool {
 }
 
 // steer lets the autopilot choose for the call, right before its claim is made; called with mu held.
-func (w *Dispatcher) steer(s *ReadySet, c *Call) {
-	mode := w.autopilot
+func (d *Dispatcher) steer(s *ReadySet, c *Call) {
+	mode := d.autopilot
 	if !c.asksPilot(mode) {
 		return
 	}
@@ -155,10 +114,10 @@ func (w *Dispatcher) steer(s *ReadySet, c *Call) {
 	if mode == AutopilotOn {
 		c.piloted = choice
 	} else {
-		w.log.Debug("autopilot would choose", zap.String("queue", s.queue.Name), zap.String("group", s.name),
+		d.log.Debug("autopilot would choose", zap.String("queue", s.queue.Name), zap.String("group", s.name),
 			zap.Int("partitions", choice.Partitions), zap.Int("batch", choice.Batch))
 	}
-	w.metrics.piloted(mode, choice)
+	d.metrics.piloted(mode, choice)
 }
 
 // batch is how many messages one claim may give the call.

@@ -16,57 +16,57 @@ import (
 const restOfPage = 3
 
 // build fills a new set from the database, in pages, outside the lanes. Marks that come meanwhile count as well.
-func (w *Dispatcher) build(s *ReadySet) {
+func (d *Dispatcher) build(s *ReadySet) {
 	started := time.Now()
-	ctx, cancel := context.WithTimeout(w.crew.Context(), w.timing.Database)
-	err := w.StartPolling(ctx)
+	ctx, cancel := context.WithTimeout(d.tasks.Context(), d.timing.Database)
+	err := d.StartPolling(ctx)
 	cancel()
 	if err != nil {
-		w.buildFailed(s, err)
+		d.buildFailed(s, err)
 		return
 	}
 	for after, done := "", false; !done; {
 		asked := time.Now()
-		page, next, err := w.readPage(s, after)
+		page, next, err := d.readPage(s, after)
 		if err != nil {
-			w.buildFailed(s, err)
+			d.buildFailed(s, err)
 			return
 		}
 		after = next
 		var again bool
-		if done, again = w.built(s, page, next == ""); again {
+		if done, again = d.built(s, page, next == ""); again {
 			after = ""
 		}
 		if !done {
-			w.rest(s, time.Since(asked))
+			d.rest(s, time.Since(asked))
 		}
 	}
-	w.metrics.buildSeconds.Observe(time.Since(started).Seconds())
+	d.metrics.buildSeconds.Observe(time.Since(started).Seconds())
 }
 
-func (w *Dispatcher) readPage(s *ReadySet, after string) ([]pg.Readiness, string, error) {
+func (d *Dispatcher) readPage(s *ReadySet, after string) ([]pg.Readiness, string, error) {
 	select {
-	case w.building <- struct{}{}:
-		defer func() { <-w.building }()
-	case <-w.crew.Context().Done():
-		return nil, "", context.Cause(w.crew.Context())
+	case d.building <- struct{}{}:
+		defer func() { <-d.building }()
+	case <-d.tasks.Context().Done():
+		return nil, "", context.Cause(d.tasks.Context())
 	}
-	ctx, cancel := w.contextOf(s, w.timing.PageLoad)
+	ctx, cancel := d.contextOf(s, d.timing.PageLoad)
 	defer cancel()
-	return w.db.ReadyPage(ctx, s.key.queue, s.key.group, after, pg.ReadyPageSize)
+	return d.db.ReadyPage(ctx, s.key.queue, s.key.group, after, pg.ReadyPageSize)
 }
 
 // rest lets those who have something to do go first: while the set serves somebody, and nobody has to wait for all of
 // it, its next page is left for restOfPage times as long as the last one took.
-func (w *Dispatcher) rest(s *ReadySet, took time.Duration) {
-	w.mu.Lock()
+func (d *Dispatcher) rest(s *ReadySet, took time.Duration) {
+	d.mu.Lock()
 	serving, hurry := s.serving(), s.hurry
-	w.mu.Unlock()
+	d.mu.Unlock()
 	if !serving {
 		return
 	}
 	select {
-	case <-w.crew.Context().Done():
+	case <-d.tasks.Context().Done():
 	case <-hurry:
 	case <-time.After(min(restOfPage*took, time.Second)):
 	}
@@ -80,14 +80,14 @@ func (s *ReadySet) serving() bool {
 
 // built takes in a page. It reports whether the set is complete, or must be read again from the beginning because
 // cursors were moved meanwhile.
-func (w *Dispatcher) built(s *ReadySet, page []pg.Readiness, last bool) (done, again bool) {
-	w.mu.Lock()
+func (d *Dispatcher) built(s *ReadySet, page []pg.Readiness, last bool) (done, again bool) {
+	d.mu.Lock()
 	for _, r := range page {
 		if s.gone {
 			break
 		}
 		row := pg.Partition{ID: r.Partition, Queue: s.key.queue, Name: r.Name}
-		e := s.entry(w.catalog.StorePartition(s.history, row))
+		e := s.entry(d.catalog.StorePartition(s.history, row))
 		switch {
 		case e.state != idle:
 		case r.LeaseRemaining > 0 && s.messages == nil:
@@ -108,47 +108,47 @@ func (w *Dispatcher) built(s *ReadySet, page []pg.Readiness, last bool) (done, a
 			s.doubtLeases()
 		}
 	}
-	w.serveAndUnlock(s)
+	d.serveAndUnlock(s)
 	return done, again
 }
 
-func (w *Dispatcher) buildFailed(s *ReadySet, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.crew.Context().Err() != nil {
+func (d *Dispatcher) buildFailed(s *ReadySet, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.tasks.Context().Err() != nil {
 		err = contract.ErrClosed
 	} else if !errors.Is(err, pg.ErrHistoryChanged) {
-		w.log.Warn("ready set not built",
+		d.log.Warn("ready set not built",
 			zap.String("code", "WG0418"), zap.String("queue", s.queue.Name), zap.Error(err))
 	}
-	w.remove(s, contract.ReadFailure(err))
+	d.remove(s, contract.ReadFailure(err))
 	s.closeBuilt()
 }
 
 // StartPolling makes sure that polls find everything that is written from now on. It must precede the first read for a
 // new set.
-func (w *Dispatcher) StartPolling(ctx context.Context) error {
-	w.mu.Lock()
-	begun := !w.since.IsZero()
-	w.mu.Unlock()
+func (d *Dispatcher) StartPolling(ctx context.Context) error {
+	d.mu.Lock()
+	begun := !d.since.IsZero()
+	d.mu.Unlock()
 	if begun {
 		return nil
 	}
-	at, err := w.db.PollPoint(ctx, w.timing.LateWriterAge)
+	at, err := d.db.PollPoint(ctx, d.timing.LateWriterAge)
 	if err != nil {
 		return err
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.since.IsZero() && len(w.sets) > 0 {
-		w.since, w.late = at.Since, at.Late
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.since.IsZero() && len(d.sets) > 0 {
+		d.since, d.late = at.Since, at.Late
 	}
 	return nil
 }
 
 // rebuild makes the set doubt all it knows, because cursors were moved or because it missed too much. It reports
 // whether the set must be read again by build. Called with mu held.
-func (w *Dispatcher) rebuild(s *ReadySet) (read bool) {
+func (d *Dispatcher) rebuild(s *ReadySet) (read bool) {
 	if s.messages != nil {
 		s.messages.stale = true
 	}
@@ -167,23 +167,23 @@ func (w *Dispatcher) rebuild(s *ReadySet) (read bool) {
 }
 
 // announced is the part of InterestAnnounced that concerns pops.
-func (w *Dispatcher) announced() {
+func (d *Dispatcher) announced() {
 	var jobs []*Claim
-	w.mu.Lock()
-	needed := w.waiting > 0 || !w.missing.IsEmpty()
-	for _, s := range w.sets {
-		if time.Since(s.made) > w.timing.YoungSetAge {
+	d.mu.Lock()
+	needed := d.waiting > 0 || !d.missing.IsEmpty()
+	for _, s := range d.sets {
+		if time.Since(s.made) > d.timing.YoungSetAge {
 			continue
 		}
 		needed = true
 		s.doubtLeases()
-		jobs = append(jobs, w.dispatch(s)...)
+		jobs = append(jobs, d.dispatch(s)...)
 	}
 	if needed {
-		w.look()
+		d.look()
 	}
-	w.mu.Unlock()
-	w.send(jobs)
+	d.mu.Unlock()
+	d.send(jobs)
 }
 
 // doubtLeases lets the set try what it believes to be leased, or is about to believe: what a flush or a reading that
@@ -198,33 +198,33 @@ func (s *ReadySet) doubtLeases() {
 }
 
 // reconfigured retries delayed messages, whose delay may be shorter now, and checks whether cursors were moved.
-func (w *Dispatcher) reconfigured(tenant *uuid.UUID, queue string) {
+func (d *Dispatcher) reconfigured(tenant *uuid.UUID, queue string) {
 	var jobs []*Claim
-	w.mu.Lock()
-	for _, q := range w.hinted(tenant, queue) {
-		w.lookSoon()
-		for _, s := range w.byQueue[q.ID] {
+	d.mu.Lock()
+	for _, q := range d.hinted(tenant, queue) {
+		d.lookSoon()
+		for _, s := range d.byQueue[q.ID] {
 			if s.messages != nil {
 				s.messages.stale = true
 			}
 			for e := range s.delayed {
 				e.become(suspect)
 			}
-			jobs = append(jobs, w.dispatch(s)...)
+			jobs = append(jobs, d.dispatch(s)...)
 		}
 	}
-	w.mu.Unlock()
-	w.send(jobs)
+	d.mu.Unlock()
+	d.send(jobs)
 }
 
 // cursorsHinted asks for a poll if the group, or with an empty name any group of the queue, has a set.
-func (w *Dispatcher) cursorsHinted(tenant *uuid.UUID, queue, group string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, q := range w.hinted(tenant, queue) {
-		for _, s := range w.byQueue[q.ID] {
+func (d *Dispatcher) cursorsHinted(tenant *uuid.UUID, queue, group string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, q := range d.hinted(tenant, queue) {
+		for _, s := range d.byQueue[q.ID] {
 			if group == "" || s.name == group {
-				w.lookSoon()
+				d.lookSoon()
 				return
 			}
 		}
@@ -232,22 +232,22 @@ func (w *Dispatcher) cursorsHinted(tenant *uuid.UUID, queue, group string) {
 }
 
 // reloadSet lets the set be read again, or ends its calls when the group is gone: they begin anew.
-func (w *Dispatcher) reloadSet(name namedSet, generation int64, gone bool) {
-	w.mu.Lock()
-	s := w.named[name]
+func (d *Dispatcher) reloadSet(name namedSet, generation int64, gone bool) {
+	d.mu.Lock()
+	s := d.named[name]
 	if s == nil {
-		w.mu.Unlock()
+		d.mu.Unlock()
 		return
 	}
 	if gone {
-		w.remove(s, contract.ErrGone)
-		w.mu.Unlock()
+		d.remove(s, contract.ErrGone)
+		d.mu.Unlock()
 		return
 	}
 	s.group.Generation = max(s.group.Generation, generation)
-	read := w.rebuild(s)
-	w.serveAndUnlock(s)
+	read := d.rebuild(s)
+	d.serveAndUnlock(s)
 	if read {
-		w.crew.Go(func() { w.build(s) })
+		d.tasks.Go(func() { d.build(s) })
 	}
 }

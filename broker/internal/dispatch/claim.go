@@ -38,7 +38,7 @@ type Claim struct {
 	// entries and claims have an element for each partition to try.
 	entries []*readyEntry
 	claims  []pg.Claim
-	// held counts the entries that the lease holds, as far as this broker knows. It is guarded by watch.mu.
+	// held counts the entries that the lease holds, as far as this broker knows. It is guarded by Dispatcher.mu.
 	held int
 	// recalled has the cached segments that the claim takes from each entry, or is nil. It is cleared with the result,
 	// so that a long lease does not keep them in memory.

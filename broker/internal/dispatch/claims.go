@@ -23,12 +23,12 @@ const (
 )
 
 // ClaimAnswered implements commit.Dispatcher. It ends the call if anything was claimed, and otherwise lets it wait on.
-func (w *Dispatcher) ClaimAnswered(claim commit.Claim, answers []pg.Claiming) {
+func (d *Dispatcher) ClaimAnswered(claim commit.Claim, answers []pg.Claiming) {
 	j := claim.(*Claim)
-	if j.misnamed(answers) && w.crew.Go(func() { w.claimAgain(j, answers[0].Cursor) }) {
+	if j.misnamed(answers) && d.tasks.Go(func() { d.claimAgain(j, answers[0].Cursor) }) {
 		return
 	}
-	w.mu.Lock()
+	d.mu.Lock()
 	runs := j.recalled
 	j.recalled = nil
 	got, stale, empty := false, false, true
@@ -42,7 +42,7 @@ func (w *Dispatcher) ClaimAnswered(claim commit.Claim, answers []pg.Claiming) {
 		if a.Newest >= 0 {
 			e.newest = max(e.newest, a.Newest)
 		}
-		got = w.entryAnswered(j, e, a) || got
+		got = d.entryAnswered(j, e, a) || got
 		empty = empty && (a.Outcome == pg.Empty || a.Outcome == pg.Leased)
 		switch a.Outcome {
 		case pg.Claimed:
@@ -55,7 +55,7 @@ func (w *Dispatcher) ClaimAnswered(claim commit.Claim, answers []pg.Claiming) {
 		}
 	}
 	if claimed > 0 {
-		j.Set.pace.saw(backlog, claimed)
+		j.Set.pace.Learn(backlog, claimed)
 	}
 	c := j.Call
 	c.claiming = false
@@ -68,30 +68,30 @@ func (w *Dispatcher) ClaimAnswered(claim commit.Claim, answers []pg.Claiming) {
 	given := got && !c.finished
 	switch {
 	case given:
-		w.finish(c, Outcome{Claim: j, Results: answers, recalled: runs})
+		d.finish(c, Outcome{Claim: j, Results: answers, recalled: runs})
 	case !got && c.leaving:
-		w.finish(c, Outcome{err: c.leaveErr})
+		d.finish(c, Outcome{err: c.leaveErr})
 	case !got:
 		c.settle()
 	}
-	jobs := w.dispatch(j.Set)
+	jobs := d.dispatch(j.Set)
 	for _, at := range c.places { // a discovery may be served by another queue
 		if at.set != j.Set && !c.claiming {
-			jobs = append(jobs, w.dispatch(at.set)...)
+			jobs = append(jobs, d.dispatch(at.set)...)
 		}
 	}
 	stale = stale && !j.Set.refreshing && !j.Set.gone
 	j.Set.refreshing = j.Set.refreshing || stale
-	w.mu.Unlock()
-	w.send(jobs)
+	d.mu.Unlock()
+	d.send(jobs)
 	if got && !given {
-		w.GiveBackClaim(j, answers)
+		d.GiveBackClaim(j, answers)
 	}
 	if len(seed) > 0 {
-		w.crew.Go(func() { w.seed(j, seed) })
+		d.tasks.Go(func() { d.seed(j, seed) })
 	}
 	if stale {
-		w.crew.Go(func() { w.refresh(j.Set) })
+		d.tasks.Go(func() { d.refresh(j.Set) })
 	}
 }
 
@@ -103,18 +103,18 @@ func (j *Claim) misnamed(answers []pg.Claiming) bool {
 }
 
 // claimAgain gives a misnamed lease back, so that the next claim names the cursor that there is.
-func (w *Dispatcher) claimAgain(j *Claim, cursor int64) {
-	ctx, cancel := context.WithTimeout(w.crew.Context(), w.timing.Database)
+func (d *Dispatcher) claimAgain(j *Claim, cursor int64) {
+	ctx, cancel := context.WithTimeout(d.tasks.Context(), d.timing.Database)
 	defer cancel()
-	if err := w.db.GiveBack(ctx, j.claims[0].Lease, []int64{cursor}); err != nil {
-		w.ClaimFailed(j, err)
+	if err := d.db.GiveBack(ctx, j.claims[0].Lease, []int64{cursor}); err != nil {
+		d.ClaimFailed(j, err)
 		return
 	}
-	w.ClaimAnswered(j, []pg.Claiming{{Outcome: pg.Beyond, Cursor: cursor, Newest: -1}})
+	d.ClaimAnswered(j, []pg.Claiming{{Outcome: pg.Beyond, Cursor: cursor, Newest: -1}})
 }
 
 // entryAnswered moves one entry on; true when it was claimed.
-func (w *Dispatcher) entryAnswered(j *Claim, e *readyEntry, a *pg.Claiming) bool {
+func (d *Dispatcher) entryAnswered(j *Claim, e *readyEntry, a *pg.Claiming) bool {
 	if a.Outcome != pg.Locked {
 		e.locked = 0
 	}
@@ -143,12 +143,12 @@ func (w *Dispatcher) entryAnswered(j *Claim, e *readyEntry, a *pg.Claiming) bool
 			e.become(leased)
 		}
 	case pg.NotVisible:
-		w.retryIn(e, delayed, max(w.clock.UntilVisible(e.partition.ID, &e.set.queue.Options, a), time.Millisecond))
+		d.retryIn(e, delayed, max(d.clock.UntilVisible(e.partition.ID, &e.set.queue.Options, a), time.Millisecond))
 	case pg.Locked:
 		if e.locked++; e.locked <= quickLocked {
 			e.become(ready)
 		} else {
-			w.retryIn(e, blocked, w.timing.LockedRetry)
+			d.retryIn(e, blocked, d.timing.LockedRetry)
 		}
 	case pg.NoCursor, pg.ClaimStale:
 		e.become(blocked) // until seed or refresh is done
@@ -169,7 +169,7 @@ func (w *Dispatcher) entryAnswered(j *Claim, e *readyEntry, a *pg.Claiming) bool
 }
 
 // retryIn makes the entry ready after a while; called with mu held.
-func (w *Dispatcher) retryIn(e *readyEntry, state entryState, wait time.Duration) {
+func (d *Dispatcher) retryIn(e *readyEntry, state entryState, wait time.Duration) {
 	e.become(state)
 	s := e.set
 	if s.gone {
@@ -177,80 +177,80 @@ func (w *Dispatcher) retryIn(e *readyEntry, state entryState, wait time.Duration
 	}
 	var timer *time.Timer
 	timer = time.AfterFunc(wait, func() {
-		w.mu.Lock()
+		d.mu.Lock()
 		if e.timer == timer {
 			e.become(ready)
 		}
-		w.serveAndUnlock(s)
+		d.serveAndUnlock(s)
 	})
 	e.timer = timer
 }
 
 // ClaimFailed implements commit.Dispatcher. The partitions are tried again, and a call that cannot wait gets the error.
-func (w *Dispatcher) ClaimFailed(claim commit.Claim, err error) {
+func (d *Dispatcher) ClaimFailed(claim commit.Claim, err error) {
 	j := claim.(*Claim)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	pause, contended := w.timing.FailureRetry, pg.Classify(err) == pg.Contended
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	pause, contended := d.timing.FailureRetry, pg.Classify(err) == pg.Contended
 	if contended || errors.Is(err, contract.ErrTimeout) { // others may have them at once
-		pause = w.timing.LockedRetry
+		pause = d.timing.LockedRetry
 	}
 	for _, e := range j.entries {
 		e.dirty = true
-		w.retryIn(e, blocked, pause)
+		d.retryIn(e, blocked, pause)
 	}
 	c := j.Call
 	c.claiming = false
 	mayHaveConsumed := !j.Leased && (errors.Is(err, contract.ErrResponseLost) || errors.Is(err, pg.ErrUnknownOutcome))
 	switch {
 	case errors.Is(err, contract.ErrClosed), mayHaveConsumed, (!c.req.Wait || c.concluding) && !contended:
-		w.finish(c, Outcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})
+		d.finish(c, Outcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})
 	case c.leaving:
-		w.finish(c, Outcome{err: c.leaveErr})
+		d.finish(c, Outcome{err: c.leaveErr})
 	}
 	c.settle()
 }
 
 // seed gives the group cursors in partitions that are newer than its registration, or that it pins.
-func (w *Dispatcher) seed(j *Claim, entries []*readyEntry) {
-	ctx, cancel := w.contextOf(j.Set, w.timing.Database)
+func (d *Dispatcher) seed(j *Claim, entries []*readyEntry) {
+	ctx, cancel := d.contextOf(j.Set, d.timing.Database)
 	defer cancel()
 	ids := make([]int64, len(entries))
 	for i, e := range entries {
 		ids[i] = e.partition.ID
 	}
 	start := j.Call.start
-	if start.Mode == pg.StartNew && w.Expected(j.Queue, j.Call.req.Group, j.Call.req.Partition) {
+	if start.Mode == pg.StartNew && d.Expected(j.Queue, j.Call.req.Group, j.Call.req.Partition) {
 		start.Mode = pg.StartAll
 	}
-	there, err := w.db.SeedCursors(ctx, j.Set.key.group, ids, start)
-	if err != nil && !errors.Is(err, pg.ErrNoGroup) && w.crew.Context().Err() == nil {
-		w.log.Warn("cursors not made, will try again", zap.String("code", "WG0419"), zap.Error(err))
+	there, err := d.db.SeedCursors(ctx, j.Set.key.group, ids, start)
+	if err != nil && !errors.Is(err, pg.ErrNoGroup) && d.tasks.Context().Err() == nil {
+		d.log.Warn("cursors not made, will try again", zap.String("code", "WG0419"), zap.Error(err))
 	}
-	w.mu.Lock()
+	d.mu.Lock()
 	if errors.Is(err, pg.ErrNoGroup) {
-		w.remove(j.Set, contract.ErrGone)
+		d.remove(j.Set, contract.ErrGone)
 	}
 	if err == nil {
 		entries = slices.DeleteFunc(entries, func(e *readyEntry) bool {
-			return !slices.Contains(there, e.partition.ID) && w.vanished(e)
+			return !slices.Contains(there, e.partition.ID) && d.vanished(e)
 		})
 	}
-	w.unblock(entries, err)
-	w.serveAndUnlock(j.Set)
+	d.unblock(entries, err)
+	d.serveAndUnlock(j.Set)
 }
 
 // vanished forgets an entry whose partition was taken away while it was idle; called with mu held. Pops of that
 // partition alone begin anew: there may be another one of its name.
-func (w *Dispatcher) vanished(e *readyEntry) bool {
+func (d *Dispatcher) vanished(e *readyEntry) bool {
 	e.become(idle)
 	delete(e.set.entries, e.partition.ID)
-	w.catalog.EvictPartition(e.partition)
+	d.catalog.EvictPartition(e.partition)
 	if l := e.set.pinned[e.partition.Name]; l != nil {
 		for el := l.Front(); el != nil; {
 			c := el.Value.(*Call)
 			if el = el.Next(); !c.claiming { // else it is of the other one that it claims
-				w.finish(c, Outcome{err: contract.ErrGone})
+				d.finish(c, Outcome{err: contract.ErrGone})
 			}
 		}
 	}
@@ -258,12 +258,12 @@ func (w *Dispatcher) vanished(e *readyEntry) bool {
 }
 
 // unblock lets entries be tried again that waited for the outcome err; called with mu held.
-func (w *Dispatcher) unblock(entries []*readyEntry, err error) {
+func (d *Dispatcher) unblock(entries []*readyEntry, err error) {
 	for _, e := range entries {
 		switch {
 		case e.set.gone || e.state != blocked || e.timer != nil:
 		case err != nil:
-			w.retryIn(e, blocked, w.timing.FailureRetry)
+			d.retryIn(e, blocked, d.timing.FailureRetry)
 		default: // in front: at the end of many that need the same, a pop would meet all of them first
 			e.become(ready)
 			e.set.ready.MoveToFront(e.element)
@@ -272,14 +272,14 @@ func (w *Dispatcher) unblock(entries []*readyEntry, err error) {
 }
 
 // refresh reads the set's queue again after a claim found that it had changed.
-func (w *Dispatcher) refresh(s *ReadySet) {
-	ctx, cancel := w.contextOf(s, w.timing.Database)
+func (d *Dispatcher) refresh(s *ReadySet) {
+	ctx, cancel := d.contextOf(s, d.timing.Database)
 	defer cancel()
-	q, err := w.catalog.Reload(ctx, s.key.queue)
-	w.mu.Lock()
+	q, err := d.catalog.Reload(ctx, s.key.queue)
+	d.mu.Lock()
 	s.refreshing = false
 	if err == nil && q == nil {
-		w.remove(s, contract.ErrGone)
+		d.remove(s, contract.ErrGone)
 	}
 	if q != nil {
 		s.configured(q)
@@ -288,37 +288,37 @@ func (w *Dispatcher) refresh(s *ReadySet) {
 	for e := range s.blocked {
 		waiting = append(waiting, e)
 	}
-	w.unblock(waiting, err)
-	w.serveAndUnlock(s)
+	d.unblock(waiting, err)
+	d.serveAndUnlock(s)
 }
 
 // DropAbandoned leaves out the claims whose set is gone, as all are after a failover, or whose pop has ended.
-func (w *Dispatcher) DropAbandoned(claims []commit.Claim) []commit.Claim {
+func (d *Dispatcher) DropAbandoned(claims []commit.Claim) []commit.Claim {
 	if len(claims) == 0 {
 		return claims
 	}
 	var late []*Claim
-	w.mu.Lock()
+	d.mu.Lock()
 	claims = slices.DeleteFunc(claims, func(claim commit.Claim) bool {
 		j := claim.(*Claim)
 		switch {
 		case j.Set.gone: // only a call that was interrupted during this claim has not ended yet
-			w.finish(j.Call, Outcome{err: j.Call.leaveErr})
+			d.finish(j.Call, Outcome{err: j.Call.leaveErr})
 		case j.Call.gone.Load():
 			late = append(late, j)
 		}
 		return j.Set.gone || j.Call.gone.Load()
 	})
-	w.mu.Unlock()
+	d.mu.Unlock()
 	for _, j := range late {
-		w.ClaimFailed(j, contract.ErrTimeout)
+		d.ClaimFailed(j, contract.ErrTimeout)
 	}
 	return claims
 }
 
 // OverRate notes that the group's rate limit has refused a claim.
-func (w *Dispatcher) OverRate(s *ReadySet) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *Dispatcher) OverRate(s *ReadySet) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	s.throttle.allowance = 0
 }

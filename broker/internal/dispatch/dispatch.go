@@ -28,26 +28,26 @@ const (
 
 // dispatch gives the set's ready entries to its parked pops, oldest first. It returns the jobs, to be sent once mu is
 // released.
-func (w *Dispatcher) dispatch(s *ReadySet) []*Claim {
+func (d *Dispatcher) dispatch(s *ReadySet) []*Claim {
 	if s.messages != nil {
-		return w.dispatchMessages(s)
+		return d.dispatchMessages(s)
 	}
 	if s.replays.news {
-		w.offerReplays(s)
+		d.offerReplays(s)
 	}
-	if s.gone || s.paused() || w.full() || s.ready.Len()+s.suspects.Len() == 0 {
+	if s.gone || s.paused() || d.full() || s.ready.Len()+s.suspects.Len() == 0 {
 		return nil
 	}
-	jobs := w.dispatchPinned(s)
+	jobs := d.dispatchPinned(s)
 	if s.isFresh() {
 		return jobs
 	}
 	for el := s.parked.Front(); el != nil && s.ready.Len()+s.suspects.Len() > 0; el = el.Next() {
-		if c := el.Value.(*Call); !c.claiming && !w.onHold(s, c, 0) {
-			if !w.admit(s, c) {
+		if c := el.Value.(*Call); !c.claiming && !d.onHold(s, c, 0) {
+			if !d.admit(s, c) {
 				break
 			}
-			if job := w.candidates(s, c); job != nil {
+			if job := d.candidates(s, c); job != nil {
 				jobs = append(jobs, job)
 			}
 		}
@@ -56,14 +56,14 @@ func (w *Dispatcher) dispatch(s *ReadySet) []*Claim {
 }
 
 // serveAndUnlock dispatches, and ends the hold on mu that its caller has.
-func (w *Dispatcher) serveAndUnlock(s *ReadySet) {
-	jobs := w.dispatch(s)
-	w.mu.Unlock()
-	w.send(jobs)
+func (d *Dispatcher) serveAndUnlock(s *ReadySet) {
+	jobs := d.dispatch(s)
+	d.mu.Unlock()
+	d.send(jobs)
 }
 
 // dispatchPinned serves pops of single partitions first: nobody else can serve them.
-func (w *Dispatcher) dispatchPinned(s *ReadySet) []*Claim {
+func (d *Dispatcher) dispatchPinned(s *ReadySet) []*Claim {
 	var jobs []*Claim
 	for e := range s.due {
 		l := s.pinned[e.partition.Name]
@@ -73,10 +73,10 @@ func (w *Dispatcher) dispatchPinned(s *ReadySet) []*Claim {
 		}
 		for at := l.Front(); at != nil; at = at.Next() {
 			if c := at.Value.(*Call); !c.claiming {
-				if !w.admit(s, c) {
+				if !d.admit(s, c) {
 					return jobs
 				}
-				jobs = append(jobs, w.job(s, c, []*readyEntry{e}, nil))
+				jobs = append(jobs, d.job(s, c, []*readyEntry{e}, nil))
 				delete(s.due, e)
 				break
 			}
@@ -87,7 +87,7 @@ func (w *Dispatcher) dispatchPinned(s *ReadySet) []*Claim {
 
 // onHold lets an under-full pop of a queue wait for more, up to the queue's minPopWaitTime. added are records that
 // are just being written.
-func (w *Dispatcher) onHold(s *ReadySet, c *Call, added int) bool {
+func (d *Dispatcher) onHold(s *ReadySet, c *Call, added int) bool {
 	wait := time.Duration(s.queue.Options.MinPopWaitTime) * time.Millisecond
 	if wait <= 0 || !c.req.Wait || c.req.Batch <= 1 || c.req.Discovery || c.req.Pinned || c.holdOver {
 		return false
@@ -97,11 +97,11 @@ func (w *Dispatcher) onHold(s *ReadySet, c *Call, added int) bool {
 	}
 	if c.held.IsZero() {
 		c.held = time.Now()
-		w.metrics.fillWaits.Add(1)
+		d.metrics.fillWaits.Add(1)
 		time.AfterFunc(wait, func() {
-			w.mu.Lock()
+			d.mu.Lock()
 			c.holdOver = true
-			w.serveAndUnlock(s)
+			d.serveAndUnlock(s)
 		})
 	}
 	return true
@@ -118,8 +118,8 @@ func (c *Call) wants(s *ReadySet) int {
 }
 
 // candidates takes entries for the call: surely ready ones first, else many suspects at once.
-func (w *Dispatcher) candidates(s *ReadySet, c *Call) *Claim {
-	w.steer(s, c)
+func (d *Dispatcher) candidates(s *ReadySet, c *Call) *Claim {
+	d.steer(s, c)
 	source, want := s.ready, c.wants(s)
 	if source.Len() == 0 {
 		source, want = s.suspects, max(want, maxCandidates)
@@ -140,12 +140,12 @@ func (w *Dispatcher) candidates(s *ReadySet, c *Call) *Claim {
 		return nil
 	}
 	if source == s.ready {
-		if runs := w.recall(s, c, entries); len(runs) > 0 {
-			w.cachedClaims += len(runs)
-			return w.job(s, c, entries[:len(runs)], runs)
+		if runs := d.recall(s, c, entries); len(runs) > 0 {
+			d.cachedClaims += len(runs)
+			return d.job(s, c, entries[:len(runs)], runs)
 		}
 	}
-	return w.job(s, c, entries, nil)
+	return d.job(s, c, entries, nil)
 }
 
 const (
@@ -168,7 +168,7 @@ type recalled struct {
 
 // recall finds what the call is to be given in memory, for the first of the entries. What does not fill the batch has
 // to be all that there is: other brokers may have written more.
-func (w *Dispatcher) recall(s *ReadySet, c *Call, entries []*readyEntry) (runs []recalled) {
+func (d *Dispatcher) recall(s *ReadySet, c *Call, entries []*readyEntry) (runs []recalled) {
 	o := s.queue.Options
 	if s.distrust > 0 {
 		s.distrust--
@@ -196,7 +196,7 @@ func (w *Dispatcher) recall(s *ReadySet, c *Call, entries []*readyEntry) (runs [
 		if i == len(entries)-1 {
 			run.Last += min(left, 0)
 		}
-		if run.segments = w.tail.Recall(e.partition.ID, run.First, run.Last, bytes); len(run.segments) == 0 {
+		if run.segments = d.tail.Recall(e.partition.ID, run.First, run.Last, bytes); len(run.segments) == 0 {
 			return nil
 		}
 		for _, s := range run.segments {
@@ -209,12 +209,12 @@ func (w *Dispatcher) recall(s *ReadySet, c *Call, entries []*readyEntry) (runs [
 }
 
 // job makes a claim of the entries for the call, of what was recalled for each if that is not nil; called with mu held.
-func (w *Dispatcher) job(s *ReadySet, c *Call, entries []*readyEntry, runs []recalled) *Claim {
+func (d *Dispatcher) job(s *ReadySet, c *Call, entries []*readyEntry, runs []recalled) *Claim {
 	c.claiming = true
 	s.used = time.Now()
 	if !c.held.IsZero() && !c.filled {
 		c.filled = true
-		w.metrics.fillNanos.Add(int64(s.used.Sub(c.held)))
+		d.metrics.fillNanos.Add(int64(s.used.Sub(c.held)))
 	}
 	j := &Claim{
 		Call: c, Set: s, Queue: s.queue, NewestOnly: s.group.Conflation, Piloted: c.piloted, entries: entries, recalled: runs,
@@ -249,15 +249,15 @@ func (w *Dispatcher) job(s *ReadySet, c *Call, entries []*readyEntry, runs []rec
 			Quiet: o.WindowBuffer, AutoAck: !j.Leased, LeaseRow: cursor == 0,
 			NewestOnly: j.NewestOnly, MaxBytes: c.maxBytes,
 		}
-		s.widen(&claim)
-		w.clock.ReleaseDelayed(&claim)
+		s.stride.Widen(&claim)
+		d.clock.ReleaseDelayed(&claim)
 		switch {
 		case runs != nil:
 			claim.Recalled = runs[i].Recalled
 		case j.NewestOnly:
-			claim.CachedFrom, claim.CachedTo = w.tail.Run(e.partition.ID, -1, c.batch())
+			claim.CachedFrom, claim.CachedTo = d.tail.Run(e.partition.ID, -1, c.batch())
 		default:
-			claim.CachedFrom, claim.CachedTo = w.tail.Run(e.partition.ID, e.next, claim.Batch)
+			claim.CachedFrom, claim.CachedTo = d.tail.Run(e.partition.ID, e.next, claim.Batch)
 		}
 		j.claims = append(j.claims, claim)
 	}
@@ -265,35 +265,35 @@ func (w *Dispatcher) job(s *ReadySet, c *Call, entries []*readyEntry, runs []rec
 }
 
 // send gives jobs to the lane of claims; never called with mu held.
-func (w *Dispatcher) send(jobs []*Claim) {
+func (d *Dispatcher) send(jobs []*Claim) {
 	for _, j := range jobs {
 		if j.messages != nil {
-			w.sendMessageClaim(j)
+			d.sendMessageClaim(j)
 			continue
 		}
-		w.submit(j)
+		d.submit(j)
 	}
 }
 
 // ClaimsForAppend implements commit.Dispatcher. It serves at most one pop of each group.
-func (w *Dispatcher) ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, records int) []commit.Claim {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.waiting == 0 || w.full() {
+func (d *Dispatcher) ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, records int) []commit.Claim {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.waiting == 0 || d.full() {
 		return nil
 	}
 	var jobs []commit.Claim
-	for _, s := range w.setsOf(q.History, q.ID) {
+	for _, s := range d.setsOf(q.History, q.ID) {
 		e := s.entry(p)
 		if e.state != idle && e.state != ready && e.state != suspect {
 			continue
 		}
-		c := w.oldest(s, p, records)
+		c := d.oldest(s, p, records)
 		if c == nil {
 			continue
 		}
-		w.steer(s, c)
-		j := w.job(s, c, []*readyEntry{e}, nil)
+		d.steer(s, c)
+		j := d.job(s, c, []*readyEntry{e}, nil)
 		// What this very flush writes will be in memory when its answer comes.
 		j.claims[0].CachedTo = math.MaxInt64
 		switch claim := &j.claims[0]; {
@@ -308,16 +308,16 @@ func (w *Dispatcher) ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, rec
 }
 
 // ClaimsForAcks implements commit.Dispatcher. It serves only pops that take a single partition.
-func (w *Dispatcher) ClaimsForAcks(acks []*commit.Ack, limit int) (jobs []commit.Claim) {
+func (d *Dispatcher) ClaimsForAcks(acks []*commit.Ack, limit int) (jobs []commit.Claim) {
 	if len(acks) == 0 {
 		return nil
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for _, a := range acks {
 		a.PassedOn = false // it may come for the second time
-		s := w.sets[setKey{a.Partition.QueueID, a.GroupID}]
-		if !a.EndsLease || s == nil || w.waiting == 0 || w.full() || len(jobs) == limit {
+		s := d.sets[setKey{a.Partition.QueueID, a.GroupID}]
+		if !a.EndsLease || s == nil || d.waiting == 0 || d.full() || len(jobs) == limit {
 			continue
 		}
 		e, o := s.entries[a.Partition.ID], s.queue.Options
@@ -325,21 +325,21 @@ func (w *Dispatcher) ClaimsForAcks(acks []*commit.Ack, limit int) (jobs []commit
 			s.group.Conflation || o.DelayedProcessing > 0 || o.WindowBuffer > 0 || s.skipsRecords() {
 			continue
 		}
-		c := w.oldest(s, a.Partition, int(e.newest-e.next+1))
-		if c == nil || c.asksPilot(w.autopilot) || c.wants(s) != 1 {
+		c := d.oldest(s, a.Partition, int(e.newest-e.next+1))
+		if c == nil || c.asksPilot(d.autopilot) || c.wants(s) != 1 {
 			continue
 		}
-		from, to := w.tail.Run(e.partition.ID, e.next, c.batch())
+		from, to := d.tail.Run(e.partition.ID, e.next, c.batch())
 		if from > e.next || to < min(e.newest+1, e.next+int64(c.batch())) {
 			continue // pushes must not wait until it is read
 		}
-		jobs = append(jobs, w.job(s, c, []*readyEntry{e}, nil))
+		jobs = append(jobs, d.job(s, c, []*readyEntry{e}, nil))
 		a.PassedOn = true
 	}
 	return jobs
 }
 
-func (w *Dispatcher) oldest(s *ReadySet, p *catalog.Partition, added int) *Call {
+func (d *Dispatcher) oldest(s *ReadySet, p *catalog.Partition, added int) *Call {
 	if s.messages != nil || s.paused() || s.limit().RatePerSecond > 0 {
 		return nil
 	}
@@ -348,7 +348,7 @@ func (w *Dispatcher) oldest(s *ReadySet, p *catalog.Partition, added int) *Call 
 			continue
 		}
 		for el := l.Front(); el != nil; el = el.Next() {
-			if c := el.Value.(*Call); !c.claiming && !w.onHold(s, c, added) {
+			if c := el.Value.(*Call); !c.claiming && !d.onHold(s, c, added) {
 				return c
 			}
 		}
@@ -356,27 +356,27 @@ func (w *Dispatcher) oldest(s *ReadySet, p *catalog.Partition, added int) *Call 
 	return nil
 }
 
-func (w *Dispatcher) readRate(s *ReadySet, gap time.Duration) {
-	ctx, cancel := w.contextOf(s, w.timing.Database)
+func (d *Dispatcher) readRate(s *ReadySet, gap time.Duration) {
+	ctx, cancel := d.contextOf(s, d.timing.Database)
 	defer cancel()
 	_ = retry.Sleep(ctx, gap) // the read reports a cancellation
 
 	began := time.Now()
-	allowance, err := delivery.PeekRate(ctx, w.db, s.key.group)
+	allowance, err := delivery.PeekRate(ctx, d.db, s.key.group)
 	if err != nil {
-		allowance.Wait = w.timing.FailureRetry
+		allowance.Wait = d.timing.FailureRetry
 	}
 
-	w.mu.Lock()
+	d.mu.Lock()
 	if errors.Is(err, pg.ErrNoGroup) {
-		w.remove(s, contract.ErrGone)
+		d.remove(s, contract.ErrGone)
 	}
 	s.throttle = throttle{allowance: allowance.Messages, readAt: began, emptyUntil: time.Now().Add(allowance.Wait)}
 	if allowance.Wait > 0 {
 		time.AfterFunc(allowance.Wait, func() {
-			w.mu.Lock()
-			w.serveAndUnlock(s)
+			d.mu.Lock()
+			d.serveAndUnlock(s)
 		})
 	}
-	w.serveAndUnlock(s)
+	d.serveAndUnlock(s)
 }

@@ -16,9 +16,9 @@ import (
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/process"
+	"waggle/broker/internal/safepoint"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
-	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 
@@ -28,8 +28,6 @@ type Config struct {
 	DB *pg.DB
 	// Logger receives warnings and errors.
 	Logger *zap.Logger
-	// Objects reads tiered bodies. It may be nil.
-	Objects *objectread.Reader
 	// Hints notifies the peers.
 	Hints contract.Hints
 	// Tasks runs background work.
@@ -66,8 +64,6 @@ type Config struct {
 	Autopilot AutopilotMode
 	// AnswerBytes bounds the responses that have not been written yet.
 	AnswerBytes int
-	// FetchBytes bounds the memory of reads by offset.
-	FetchBytes int
 	// Timing is usually DefaultTiming().
 	Timing *Timing
 	// Metrics registers the package's metrics.
@@ -78,9 +74,8 @@ type Config struct {
 type Dispatcher struct {
 	db          *pg.DB
 	log         *zap.Logger
-	objects     *objectread.Reader
 	hints       contract.Hints
-	crew        *process.Tasks
+	tasks       *process.Tasks
 	slots       *process.Slots
 	clock       *process.Clock
 	activities  *process.Activities
@@ -97,7 +92,6 @@ type Dispatcher struct {
 	reserves    bool
 	autopilot   AutopilotMode
 	answerBytes int
-	fetchBytes  int
 	timing      *Timing
 
 	metrics *metrics
@@ -150,17 +144,16 @@ type Dispatcher struct {
 
 	// since bounds the next look at the log; zero until the first set.
 	since time.Time
-	late  lateWriters
+	late  safepoint.LateWriters
 }
 
 // New returns a dispatcher without ready sets. Call Start before the first pop.
 func New(config Config) *Dispatcher {
-	w := &Dispatcher{
+	d := &Dispatcher{
 		db:          config.DB,
 		log:         config.Logger,
-		objects:     config.Objects,
 		hints:       config.Hints,
-		crew:        config.Tasks,
+		tasks:       config.Tasks,
 		slots:       config.Slots,
 		clock:       config.Clock,
 		activities:  config.Activities,
@@ -177,7 +170,6 @@ func New(config Config) *Dispatcher {
 		reserves:    config.Reserves,
 		autopilot:   config.Autopilot,
 		answerBytes: config.AnswerBytes,
-		fetchBytes:  config.FetchBytes,
 		timing:      config.Timing,
 
 		metrics:     newMetrics(config.Metrics),
@@ -194,28 +186,34 @@ func New(config Config) *Dispatcher {
 		pauseMoved:  make(chan struct{}),
 		signal:      make(chan struct{}, 1),
 	}
-	w.logs = newLogReader(w)
 
-	config.Metrics.Gauge("parked_pops", "Waiting long polls.", w.Waiting)
-	config.Metrics.Gauge("ready_sets", "Ready sets in memory.", func() int { return w.Stats().Sets })
-	config.Metrics.Gauge("ready_entries", "Partitions tracked by ready sets.", func() int { return w.Stats().Entries })
-	return w
+	config.Metrics.Gauge("parked_pops", "Waiting long polls.", d.Waiting)
+	config.Metrics.Gauge("ready_sets", "Ready sets in memory.", func() int { return d.Stats().Sets })
+	config.Metrics.Gauge("ready_entries", "Partitions tracked by ready sets.", func() int { return d.Stats().Entries })
+	return d
 }
 
 // Start begins the polls, which end with Config.Tasks. submit queues a claim for a flush, and must not wait for it.
-func (w *Dispatcher) Start(submit func(commit.Claim)) {
-	w.submit = submit
-	w.crew.Go(w.run)
-	w.crew.Go(func() { w.logs.Poll(w.crew.Context()) })
+// logs hears of the same appends and wakes as the ready sets.
+func (d *Dispatcher) Start(submit func(commit.Claim), logs *logread.Reader) {
+	d.logs = logs
+	d.submit = submit
+	d.tasks.Go(d.run)
+	d.tasks.Go(func() { logs.Poll(d.tasks.Context()) })
 }
 
-// Logs returns the reader for fetches by offset, whose waits end with the same appends, wakes and drain as pops.
-func (w *Dispatcher) Logs() *logread.Reader { return w.logs }
+// LimitWait returns how long a fetch may wait, and a channel that closes if Drain is called meanwhile.
+func (d *Dispatcher) LimitWait(wanted time.Duration) (time.Duration, <-chan struct{}) {
+	if d.Draining() {
+		return min(wanted, d.timing.DrainingWait), nil
+	}
+	return wanted, d.drained
+}
 
 // Reset drops every ready set after the database's history has changed. Waiting pops and fetches start again.
-func (w *Dispatcher) Reset() {
-	w.forget()
-	for _, name := range w.logs.Queues() {
-		w.logs.Hint(&name.Tenant, name.Queue, "")
+func (d *Dispatcher) Reset() {
+	d.forget()
+	for _, name := range d.logs.Queues() {
+		d.logs.Hint(&name.Tenant, name.Queue, "")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/fixture"
+	"waggle/broker/internal/logread"
 )
 
 // idleDispatcher has no database, and does nothing by itself.
@@ -18,10 +19,12 @@ func idleDispatcher(t testing.TB) *Dispatcher { return dispatcherOn(fixture.NewI
 
 // dispatcherOn returns a dispatcher that is not started, so it neither polls nor submits claims.
 func dispatcherOn(base *fixture.Base) *Dispatcher {
-	return New(Config{
+	d := New(Config{
 		DB: base.DB, Logger: zap.NewNop(), Hints: contract.NoHints{}, Tasks: base.Tasks, Clock: base.Clock,
 		Catalog: base.Catalog, Segments: base.Segments, AnswerBytes: 1, Timing: DefaultTiming(),
 	})
+	d.logs = logread.New(logread.Config{})
+	return d
 }
 
 func callFor(req contract.PopRequest) *Call {
@@ -30,17 +33,17 @@ func callFor(req contract.PopRequest) *Call {
 
 func TestARoundsNewsConcernOnlyTheirPartition(t *testing.T) {
 	t.Parallel()
-	w := idleDispatcher(t)
-	w.hasMesh = true
-	w.ReserveResponse(1) // no claim is made without room for its response
-	s := w.addSet(0)
+	d := idleDispatcher(t)
+	d.hasMesh = true
+	d.ReserveResponse(1) // no claim is made without room for its response
+	s := d.addSet(0)
 	s.messages = newMessageSet(contract.PerKey)
 	for id, name := range []string{"a", "b"} {
 		s.entry(&catalog.Partition{ID: int64(id), Name: name})
-		w.park(callFor(contract.PopRequest{Pinned: true, Partition: name}), []*ReadySet{s})
+		d.park(callFor(contract.PopRequest{Pinned: true, Partition: name}), []*ReadySet{s})
 	}
 
-	w.serveAfterRound(&delivery.Event{Group: &delivery.Group{GroupRef: s.GroupRef()}, Ready: []int64{0}})
+	d.serveAfterRound(&delivery.Event{Group: &delivery.Group{GroupRef: s.GroupRef()}, Ready: []int64{0}})
 	require.NotZero(t, s.messages.lists["a"].news)
 	require.Zero(t, s.messages.lists["b"].news)
 }

@@ -15,7 +15,7 @@ func (s *ReadySet) limit() catalog.GroupLimit { return s.queue.GroupLimit(s.key.
 
 func (s *ReadySet) paused() bool { return s.queue.Options.Paused || s.limit().Paused }
 
-// throttle is a ready set's estimate of its group's token bucket. It is guarded by watch.mu.
+// throttle is a ready set's estimate of its group's token bucket. It is guarded by Dispatcher.mu.
 type throttle struct {
 	// allowance is how many messages may still be claimed without another reading.
 	allowance int
@@ -65,7 +65,7 @@ func (t *throttle) refund(c *Call, answers []pg.Claiming) {
 }
 
 // admit reports whether a claim may be made for the call, and limits its size. It is called with mu held.
-func (w *Dispatcher) admit(s *ReadySet, c *Call) bool {
+func (d *Dispatcher) admit(s *ReadySet, c *Call) bool {
 	c.allowance = 0
 	if s.limit().RatePerSecond == 0 {
 		return true
@@ -80,8 +80,8 @@ func (w *Dispatcher) admit(s *ReadySet, c *Call) bool {
 	}
 
 	if !t.reading && !time.Now().Before(t.emptyUntil) {
-		gap := w.timing.RateReadGap - time.Since(t.readAt)
-		t.reading = w.crew.Go(func() { w.readRate(s, gap) })
+		gap := d.timing.RateReadGap - time.Since(t.readAt)
+		t.reading = d.tasks.Go(func() { d.readRate(s, gap) })
 	}
 	return false
 }

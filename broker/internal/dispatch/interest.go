@@ -7,25 +7,25 @@ import (
 )
 
 // EachInterest calls yield for each queue whose wakes this broker needs, because it has recent pops or fetches for it.
-func (w *Dispatcher) EachInterest(yield func(tenant uuid.UUID, queue string)) {
-	for _, key := range w.interests() {
+func (d *Dispatcher) EachInterest(yield func(tenant uuid.UUID, queue string)) {
+	for _, key := range d.interests() {
 		yield(key.Tenant, key.Name)
 	}
-	for _, name := range w.logs.Queues() {
+	for _, name := range d.logs.Queues() {
 		yield(name.Tenant, name.Queue)
 	}
 }
 
-// interested says that wakes of the queue do something here from now on.
-func (w *Dispatcher) interested(key catalog.QueueKey) {
-	if w.onInterest != nil {
-		w.onInterest(key.Tenant, key.Name)
+// Interested says that wakes of the queue do something here from now on.
+func (d *Dispatcher) Interested(key catalog.QueueKey) {
+	if d.onInterest != nil {
+		d.onInterest(key.Tenant, key.Name)
 	}
 }
 
 // InterestAnnounced catches up once the peers know of a new interest. It polls for their earlier pushes, and checks the
 // leases that they may have released.
-func (w *Dispatcher) InterestAnnounced() {
-	w.logs.PollSoon()
-	w.announced()
+func (d *Dispatcher) InterestAnnounced() {
+	d.logs.PollSoon()
+	d.announced()
 }

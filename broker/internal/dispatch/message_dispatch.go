@@ -28,8 +28,8 @@ const (
 	anyPartition = "\x00"
 )
 
-// messageSet extends a ready set for key and message delivery. It is guarded by watch.mu. Its sequence numbers are
-// those of watch.seq.
+// messageSet extends a ready set for key and message delivery. It is guarded by Dispatcher.mu. Its sequence numbers are
+// those of Dispatcher.seq.
 type messageSet struct {
 	mode contract.Delivery
 	feed *delivery.Feed
@@ -136,12 +136,12 @@ func (m *messageSet) owes(c *Call) bool {
 
 // setCutoff lets a concluding call ignore the news that come after its poll. Otherwise a busy group would keep it
 // claiming for ever. It is called with mu held.
-func (w *Dispatcher) setCutoff(c *Call, sets []*ReadySet) {
+func (d *Dispatcher) setCutoff(c *Call, sets []*ReadySet) {
 	if c.cutoff != 0 || c.finished || len(sets) == 0 || sets[0].messages == nil {
 		return
 	}
-	if !w.looked.After(c.arrived) {
-		w.lookAfter(c.arrived)
+	if !d.looked.After(c.arrived) {
+		d.lookAfter(c.arrived)
 		return
 	}
 	if slices.ContainsFunc(sets, func(s *ReadySet) bool { return !s.gone && !s.isBuilt() }) {
@@ -149,13 +149,13 @@ func (w *Dispatcher) setCutoff(c *Call, sets []*ReadySet) {
 	}
 
 	for _, s := range sets {
-		w.takeNews(s)
+		d.takeNews(s)
 	}
-	c.cutoff = w.seq
+	c.cutoff = d.seq
 }
 
 // takeNews moves the set's ready partitions to its feed. It is called with mu held.
-func (w *Dispatcher) takeNews(s *ReadySet) {
+func (d *Dispatcher) takeNews(s *ReadySet) {
 	m := s.messages
 	var offered []int64
 	for _, entries := range []*list.List{s.ready, s.suspects} {
@@ -166,7 +166,7 @@ func (w *Dispatcher) takeNews(s *ReadySet) {
 			e.become(idle)
 
 			offered = append(offered, e.partition.ID)
-			w.tell(s, e.partition.Name)
+			d.tell(s, e.partition.Name)
 		}
 	}
 	m.feed.Offer(offered...)
@@ -175,8 +175,8 @@ func (w *Dispatcher) takeNews(s *ReadySet) {
 	if !m.stale {
 		return
 	}
-	w.seq++
-	m.news, m.otherNews = w.seq, w.seq
+	d.seq++
+	m.news, m.otherNews = d.seq, d.seq
 	m.stale = false
 	m.changed[anyPartition] = struct{}{}
 	for name := range s.pinned {
@@ -185,21 +185,21 @@ func (w *Dispatcher) takeNews(s *ReadySet) {
 }
 
 // tell notes that messages may have become available in one partition. It is called with mu held.
-func (w *Dispatcher) tell(s *ReadySet, partition string) {
-	w.tellAppended(s, partition)
-	s.messages.otherNews = w.seq
+func (d *Dispatcher) tell(s *ReadySet, partition string) {
+	d.tellAppended(s, partition)
+	s.messages.otherNews = d.seq
 }
 
 // tellAppended is tell for messages that this broker has appended.
-func (w *Dispatcher) tellAppended(s *ReadySet, partition string) {
+func (d *Dispatcher) tellAppended(s *ReadySet, partition string) {
 	m := s.messages
-	w.seq++
+	d.seq++
 	for _, name := range []string{partition, anyPartition} {
 		if s.waitingFor(name) == nil {
 			continue // a pop that arrives later claims in any case
 		}
 		state := m.lists[name]
-		state.news = w.seq
+		state.news = d.seq
 		m.lists[name] = state
 		m.changed[name] = struct{}{}
 	}
@@ -214,12 +214,12 @@ func (s *ReadySet) waitingFor(name string) *list.List {
 }
 
 // dispatchMessages is dispatch for key and message delivery.
-func (w *Dispatcher) dispatchMessages(s *ReadySet) []*Claim {
-	defer w.reviewReservations(s)
+func (d *Dispatcher) dispatchMessages(s *ReadySet) []*Claim {
+	defer d.reviewReservations(s)
 
 	m := s.messages
-	w.takeNews(s)
-	if s.gone || w.full() || time.Now().Before(m.retryAt) || len(m.changed) == 0 {
+	d.takeNews(s)
+	if s.gone || d.full() || time.Now().Before(m.retryAt) || len(m.changed) == 0 {
 		return nil
 	}
 	if len(m.lists) > 2*len(s.pinned)+claimsPerList {
@@ -229,8 +229,8 @@ func (w *Dispatcher) dispatchMessages(s *ReadySet) []*Claim {
 	var jobs []*Claim
 	for name := range m.changed {
 		if calls := s.waitingFor(name); calls != nil {
-			p := w.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: name})
-			jobs = w.appendMessageJobs(jobs, s, calls, p)
+			p := d.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: name})
+			jobs = d.appendMessageJobs(jobs, s, calls, p)
 		}
 	}
 	m.changed = map[string]struct{}{} // a cleared map would stay as slow to range over as it was at its largest
@@ -238,7 +238,7 @@ func (w *Dispatcher) dispatchMessages(s *ReadySet) []*Claim {
 }
 
 // appendMessageJobs makes claims for the oldest calls of a list. pinned is nil for a partition that is not known.
-func (w *Dispatcher) appendMessageJobs(jobs []*Claim, s *ReadySet, calls *list.List, pinned *catalog.Partition) []*Claim {
+func (d *Dispatcher) appendMessageJobs(jobs []*Claim, s *ReadySet, calls *list.List, pinned *catalog.Partition) []*Claim {
 	m := s.messages
 	first := calls.Front()
 	if first == nil {
@@ -264,22 +264,22 @@ func (w *Dispatcher) appendMessageJobs(jobs []*Claim, s *ReadySet, calls *list.L
 		}
 		busy++
 		if !c.claiming {
-			jobs = append(jobs, w.messageJob(s, c, pinned))
+			jobs = append(jobs, d.messageJob(s, c, pinned))
 		}
 	}
 	return jobs
 }
 
-func (w *Dispatcher) messageJob(s *ReadySet, c *Call, pinned *catalog.Partition) *Claim {
+func (d *Dispatcher) messageJob(s *ReadySet, c *Call, pinned *catalog.Partition) *Claim {
 	c.claiming = true
 	s.used = time.Now()
-	w.seq++
+	d.seq++
 
 	claim := delivery.Claim{
 		Feed: s.messages.feed, Keyed: s.messages.mode == contract.PerKey, Lease: wireid.GroupLease(s.key.group),
 		LeaseTime: time.Duration(min(c.req.LeaseSeconds, math.MaxInt32)) * time.Second,
 		Batch:     c.req.Batch, PerKey: max(c.req.PerKey, 1), MaxBytes: maxPopBytes, AutoAck: c.req.AutoAck,
-		Abandoned: &c.gone, Arrived: c.arrived, Deadline: c.downloadDeadline(w.timing), WaitsOnce: len(c.places) > 1,
+		Abandoned: &c.gone, Arrived: c.arrived, Deadline: c.downloadDeadline(d.timing), WaitsOnce: len(c.places) > 1,
 	}
 	c.req.Receive.shape(&claim)
 	if c.maxBytes > 0 {
@@ -294,7 +294,7 @@ func (w *Dispatcher) messageJob(s *ReadySet, c *Call, pinned *catalog.Partition)
 		claim.Partitions = c.req.Partitions
 	}
 
-	job := &messageClaim{group: w.delivery.Group(s.GroupRef()), claim: claim, seq: w.seq}
+	job := &messageClaim{group: d.delivery.Group(s.GroupRef()), claim: claim, seq: d.seq}
 	if m := s.messages; !c.req.Pinned {
 		job.claim.OnlyAppended = m.lists[anyPartition].emptyAt >= max(m.otherNews, m.askedAt(c))
 		job.reserved = m.reservations.partitions
@@ -305,45 +305,45 @@ func (w *Dispatcher) messageJob(s *ReadySet, c *Call, pinned *catalog.Partition)
 }
 
 // sendMessageClaim is never called with mu held.
-func (w *Dispatcher) sendMessageClaim(j *Claim) {
-	j.messages.group.Claim(&j.messages.claim, w.messageClaimDone(j))
+func (d *Dispatcher) sendMessageClaim(j *Claim) {
+	j.messages.group.Claim(&j.messages.claim, d.messageClaimDone(j))
 }
 
 // messageClaimDone returns the function that takes the claim's result.
-func (w *Dispatcher) messageClaimDone(j *Claim) func(delivery.Claimed, error) {
+func (d *Dispatcher) messageClaimDone(j *Claim) func(delivery.Claimed, error) {
 	return func(claimed delivery.Claimed, err error) {
 		j.messages.claimed = claimed
-		unwanted := w.messageClaimEnded(j, err)
+		unwanted := d.messageClaimEnded(j, err)
 		if unwanted || errors.Is(err, pg.ErrUnknownOutcome) {
-			w.GiveBackClaim(j, nil)
+			d.GiveBackClaim(j, nil)
 		}
 	}
 }
 
 // messageClaimEnded ends the call or lets it wait on. It reports whether messages were claimed for a call that is gone.
-func (w *Dispatcher) messageClaimEnded(j *Claim, err error) (unwanted bool) {
+func (d *Dispatcher) messageClaimEnded(j *Claim, err error) (unwanted bool) {
 	c, s, claimed := j.Call, j.Set, &j.messages.claimed
 	if err == nil && len(claimed.Messages) == 0 && claimed.Unreadable != nil {
 		err = claimed.Unreadable
 	}
 
-	w.mu.Lock()
+	d.mu.Lock()
 	c.claiming = false
 	places := c.places
 	exhausted := false
-	isDeferred := w.deferUnreadable(j, err)
+	isDeferred := d.deferUnreadable(j, err)
 	switch {
 	case isDeferred:
 	case err != nil:
-		w.messageClaimFailed(j, err)
+		d.messageClaimFailed(j, err)
 	case len(claimed.Messages) > 0:
 		unwanted = c.finished
 		exhausted = claimed.Drained
-		w.finish(c, Outcome{Claim: j})
+		d.finish(c, Outcome{Claim: j})
 	case claimed.AtLimit && c.req.Receive != nil && !c.req.Wait:
-		w.finish(c, Outcome{err: contract.ErrInFlightLimit})
-	case claimed.Incomplete && claimed.Skipping && c.concluding && time.Since(c.arrived) > w.timing.Scan:
-		w.finish(c, Outcome{})
+		d.finish(c, Outcome{err: contract.ErrInFlightLimit})
+	case claimed.Incomplete && claimed.Skipping && c.concluding && time.Since(c.arrived) > d.timing.Scan:
+		d.finish(c, Outcome{})
 	default:
 		exhausted = !claimed.Incomplete
 	}
@@ -352,11 +352,11 @@ func (w *Dispatcher) messageClaimEnded(j *Claim, err error) (unwanted bool) {
 		state.emptyAt = max(state.emptyAt, j.messages.seq)
 		s.messages.lists[c.listName()] = state
 	}
-	w.reservedClaimEnded(j)
+	d.reservedClaimEnded(j)
 	if c.leaving {
-		w.finish(c, Outcome{err: c.leaveErr})
+		d.finish(c, Outcome{err: c.leaveErr})
 	}
-	w.failIfOnlyUnreadable(c)
+	d.failIfOnlyUnreadable(c)
 	c.settle()
 
 	// The next queue of a discovery goes first, so that busy or slow ones cannot keep the call from it.
@@ -366,87 +366,87 @@ func (w *Dispatcher) messageClaimEnded(j *Claim, err error) (unwanted bool) {
 		at := places[(current+1+i)%len(places)]
 		if at.set != s {
 			at.set.messages.revisit(c)
-			jobs = append(jobs, w.dispatch(at.set)...)
+			jobs = append(jobs, d.dispatch(at.set)...)
 		}
 	}
 	s.messages.revisit(c)
-	jobs = append(jobs, w.dispatch(s)...)
-	w.mu.Unlock()
+	jobs = append(jobs, d.dispatch(s)...)
+	d.mu.Unlock()
 
-	w.send(jobs)
+	d.send(jobs)
 	return unwanted
 }
 
 // messageClaimFailed is called with mu held.
-func (w *Dispatcher) messageClaimFailed(j *Claim, err error) {
+func (d *Dispatcher) messageClaimFailed(j *Claim, err error) {
 	c := j.Call
 	_, unreadable := errors.AsType[*delivery.UnreadableError](err)
 	switch {
 	case errors.Is(err, pg.ErrNoGroup), errors.Is(err, delivery.ErrModeChanged):
-		w.remove(j.Set, contract.ErrGone)
+		d.remove(j.Set, contract.ErrGone)
 		return
 	case errors.Is(err, delivery.ErrOptionsChanged):
-		w.finish(c, Outcome{err: contract.ErrQueueChanged})
+		d.finish(c, Outcome{err: contract.ErrQueueChanged})
 		return
 	case unreadable:
-		w.finish(c, Outcome{err: w.codec.Report(j.Queue, err)})
+		d.finish(c, Outcome{err: d.codec.Report(j.Queue, err)})
 		return
 	case errors.Is(err, contract.ErrClosed), !c.req.Wait, c.concluding, !j.Leased && errors.Is(err, pg.ErrUnknownOutcome):
-		w.finish(c, Outcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})
+		d.finish(c, Outcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})
 	}
 
-	j.Set.messages.retryAt = time.Now().Add(w.timing.FailureRetry)
-	time.AfterFunc(w.timing.FailureRetry, func() {
-		w.mu.Lock()
-		w.serveAndUnlock(j.Set)
+	j.Set.messages.retryAt = time.Now().Add(d.timing.FailureRetry)
+	time.AfterFunc(d.timing.FailureRetry, func() {
+		d.mu.Lock()
+		d.serveAndUnlock(j.Set)
 	})
 }
 
 // serveAfterRound passes on what a round found to the pops that wait for its group.
-func (w *Dispatcher) serveAfterRound(event *delivery.Event) {
-	w.mu.Lock()
-	s := w.sets[setKey{event.Group.Queue, event.Group.ID}]
+func (d *Dispatcher) serveAfterRound(event *delivery.Event) {
+	d.mu.Lock()
+	s := d.sets[setKey{event.Group.Queue, event.Group.ID}]
 	if s == nil || s.history != event.Group.History {
-		w.mu.Unlock()
+		d.mu.Unlock()
 		return
 	}
 
 	for id, wait := range event.Postponed {
-		w.postpone(s, id, wait)
+		d.postpone(s, id, wait)
 	}
 	for _, id := range event.Ready {
 		if e := s.entries[id]; e != nil {
-			w.tell(s, e.partition.Name)
+			d.tell(s, e.partition.Name)
 		} else {
 			s.messages.stale = true
 		}
 	}
 	if event.Wake > 0 {
-		w.wakeIn(s, event.Wake)
+		d.wakeIn(s, event.Wake)
 	}
-	s.messages.unhinted = !w.hasMesh && event.Group.HasOpen()
+	s.messages.unhinted = !d.hasMesh && event.Group.HasOpen()
 	s.messages.stale = s.messages.stale || event.Available
-	w.serveAndUnlock(s)
+	d.serveAndUnlock(s)
 }
 
 // postpone offers a partition to the feed again after the wait. It is called with mu held.
-func (w *Dispatcher) postpone(s *ReadySet, partition int64, wait time.Duration) {
+func (d *Dispatcher) postpone(s *ReadySet, partition int64, wait time.Duration) {
 	if e := s.entries[partition]; e != nil {
-		w.retryIn(e, delayed, wait)
+		d.retryIn(e, delayed, wait)
 		return
 	}
 
 	// The entry has been pruned.
 	time.AfterFunc(wait, func() {
-		w.mu.Lock()
+		d.mu.Lock()
 		s.messages.feed.Offer(partition)
 		s.messages.stale = true
-		w.serveAndUnlock(s)
+		d.serveAndUnlock(s)
 	})
 }
 
 // serveIn calls fire after the wait and then dispatches, unless the timer fires sooner. Both are called with mu held.
-func (w *Dispatcher) serveIn(s *ReadySet, t *setTimer, wait time.Duration, fire func()) {
+func (d *Dispatcher) serveIn(s *ReadySet, t *setTimer, wait time.Duration, fire func()) {
 	at := time.Now().Add(wait)
 	if s.gone || !t.at.IsZero() && !t.at.After(at) {
 		return
@@ -455,9 +455,9 @@ func (w *Dispatcher) serveIn(s *ReadySet, t *setTimer, wait time.Duration, fire 
 	t.stop()
 	t.at = at
 	t.timer = time.AfterFunc(wait, func() {
-		w.mu.Lock()
+		d.mu.Lock()
 		t.at = time.Time{}
 		fire()
-		w.serveAndUnlock(s)
+		d.serveAndUnlock(s)
 	})
 }

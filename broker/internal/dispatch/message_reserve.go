@@ -32,7 +32,7 @@ type reservations struct {
 
 // appended passes an append of this broker to the set's feed. It reports whether it has reserved the partition, and is
 // called with mu held.
-func (w *Dispatcher) appended(s *ReadySet, p *catalog.Partition, offsets delivery.Span) bool {
+func (d *Dispatcher) appended(s *ReadySet, p *catalog.Partition, offsets delivery.Span) bool {
 	m, e := s.messages, s.entry(p)
 	if e.state != idle || offsets.End-1 <= e.newest {
 		e.mark(offsets.End - 1)
@@ -41,11 +41,11 @@ func (w *Dispatcher) appended(s *ReadySet, p *catalog.Partition, offsets deliver
 
 	e.passed(offsets.End - 1)
 	m.feed.OfferAppended(p.ID, offsets)
-	w.tellAppended(s, p.Name)
+	d.tellAppended(s, p.Name)
 
 	r, options := &m.reservations, &s.queue.Options
 	delays := options.DelayedProcessing > 0 || options.WindowBuffer > 0
-	if !w.reserves || r.behind || delays || len(r.partitions) == MaxReserved {
+	if !d.reserves || r.behind || delays || len(r.partitions) == MaxReserved {
 		return false
 	}
 	if offsets.End-offsets.First > int64(s.nextBatch()) {
@@ -75,7 +75,7 @@ func (s *ReadySet) nextBatch() int {
 }
 
 // reservedClaimEnded wakes the peers unless the claim's round has taken everything. It is called with mu held.
-func (w *Dispatcher) reservedClaimEnded(j *Claim) {
+func (d *Dispatcher) reservedClaimEnded(j *Claim) {
 	if j.Call.req.Pinned {
 		return
 	}
@@ -84,29 +84,29 @@ func (w *Dispatcher) reservedClaimEnded(j *Claim) {
 	j.Set.messages.claims--
 	r.behind = !claimed.Drained
 	r.spare = j.Call.req.Batch - len(claimed.Messages)
-	r.expectedUntil = time.Now().Add(w.timing.Reservation)
+	r.expectedUntil = time.Now().Add(d.timing.Reservation)
 	if r.behind {
-		w.wakePeers(j.Set, j.messages.reserved)
+		d.wakePeers(j.Set, j.messages.reserved)
 	}
 }
 
 // reviewReservations gives up those for which no claim is in sight. It is called with mu held.
-func (w *Dispatcher) reviewReservations(s *ReadySet) {
+func (d *Dispatcher) reviewReservations(s *ReadySet) {
 	r := &s.messages.reservations
 	wait := time.Until(r.expectedUntil)
 	switch {
 	case len(r.partitions) == 0:
 	case !r.behind && s.messages.claims > 0:
 	case !r.behind && r.spare > 0 && wait > 0:
-		w.serveIn(s, &r.expiry, wait, func() {})
+		d.serveIn(s, &r.expiry, wait, func() {})
 	default:
-		w.wakePeers(s, r.partitions)
+		d.wakePeers(s, r.partitions)
 		r.partitions = nil
 	}
 }
 
-func (w *Dispatcher) wakePeers(s *ReadySet, partitions []*catalog.Partition) {
+func (d *Dispatcher) wakePeers(s *ReadySet, partitions []*catalog.Partition) {
 	for _, p := range partitions {
-		w.hints.Wake(s.queue.Tenant, s.queue.Name, p.Name)
+		d.hints.Wake(s.queue.Tenant, s.queue.Name, p.Name)
 	}
 }

@@ -27,7 +27,7 @@ func (c *Call) downloadDeadline(timing *Timing) time.Time {
 
 // deferUnreadable keeps a failure of the object store for the end of the call, and reports whether err is one. The call
 // claims in that group again only after news. It is called with mu held.
-func (w *Dispatcher) deferUnreadable(j *Claim, err error) bool {
+func (d *Dispatcher) deferUnreadable(j *Claim, err error) bool {
 	c := j.Call
 	if _, isTiered := errors.AsType[*objectread.Error](err); !isTiered {
 		delete(c.unreadableClaims, j.Set.messages)
@@ -37,7 +37,7 @@ func (w *Dispatcher) deferUnreadable(j *Claim, err error) bool {
 	if c.unreadableClaims == nil {
 		c.unreadableClaims = map[*messageSet]unreadableClaim{}
 	}
-	c.unreadableClaims[j.Set.messages] = unreadableClaim{seq: j.messages.seq, err: w.codec.Report(j.Queue, err)}
+	c.unreadableClaims[j.Set.messages] = unreadableClaim{seq: j.messages.seq, err: d.codec.Report(j.Queue, err)}
 	return true
 }
 
@@ -51,14 +51,14 @@ func (c *Call) deferredError() error {
 
 // failIfOnlyUnreadable ends a long poll that has nothing else to try, because no wake announces that the store is back.
 // It is called with mu held.
-func (w *Dispatcher) failIfOnlyUnreadable(c *Call) {
+func (d *Dispatcher) failIfOnlyUnreadable(c *Call) {
 	err := c.deferredError()
 	if err == nil || !c.req.Wait {
 		return
 	}
 
 	if !c.isOwedClaim() {
-		w.finish(c, Outcome{err: err})
+		d.finish(c, Outcome{err: err})
 	}
 }
 

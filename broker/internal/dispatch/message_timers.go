@@ -8,7 +8,7 @@ import (
 
 // Timers and the poll tell waiting pops of open messages that no wake announces.
 
-// setTimer is a timer of a ready set. It is guarded by watch.mu.
+// setTimer is a timer of a ready set. It is guarded by Dispatcher.mu.
 type setTimer struct {
 	timer *time.Timer
 	at    time.Time
@@ -22,13 +22,13 @@ func (t *setTimer) stop() {
 
 // wakeIn makes the set's pops try again after the wait, unless what was due has been settled by then. It is called with
 // mu held.
-func (w *Dispatcher) wakeIn(s *ReadySet, wait time.Duration) {
-	w.serveIn(s, &s.messages.due, wait, func() {
-		at, calm := w.delivery.Group(s.GroupRef()).NextDue()
+func (d *Dispatcher) wakeIn(s *ReadySet, wait time.Duration) {
+	d.serveIn(s, &s.messages.due, wait, func() {
+		at, calm := d.delivery.Group(s.GroupRef()).NextDue()
 		switch {
 		case calm && at.IsZero():
 		case calm && time.Until(at) > 0:
-			w.wakeIn(s, time.Until(at))
+			d.wakeIn(s, time.Until(at))
 		default:
 			s.messages.stale = true
 		}

@@ -54,18 +54,18 @@ func newMetrics(factory process.Metrics) *metrics {
 }
 
 // Count adds what became of a queue's messages to the metrics that all delivery modes share. It ignores Failed.
-func (w *Dispatcher) Count(of *process.Activity, counts delivery.Counts) {
-	w.metrics.deadLetters.Add(float64(counts.DeadLetters))
-	w.metrics.poisoned.Add(float64(counts.Poisoned))
-	w.metrics.filtered.Add(float64(counts.Filtered))
-	w.metrics.cancelled.Add(float64(counts.Cancelled))
-	w.metrics.recorded.Add(float64(counts.Recorded))
-	w.metrics.isolated.Add(float64(counts.Isolated))
-	w.metrics.retryDelays.Add(float64(counts.Delayed))
+func (d *Dispatcher) Count(of *process.Activity, counts delivery.Counts) {
+	d.metrics.deadLetters.Add(float64(counts.DeadLetters))
+	d.metrics.poisoned.Add(float64(counts.Poisoned))
+	d.metrics.filtered.Add(float64(counts.Filtered))
+	d.metrics.cancelled.Add(float64(counts.Cancelled))
+	d.metrics.recorded.Add(float64(counts.Recorded))
+	d.metrics.isolated.Add(float64(counts.Isolated))
+	d.metrics.retryDelays.Add(float64(counts.Delayed))
 	of.CountDeadLetters(counts.DeadLetters)
 }
 
 // FillWaits returns how many pops minPopWaitTime has held, and for how long in total.
-func (w *Dispatcher) FillWaits() (int64, time.Duration) {
-	return w.metrics.fillWaits.Load(), time.Duration(w.metrics.fillNanos.Load())
+func (d *Dispatcher) FillWaits() (int64, time.Duration) {
+	return d.metrics.fillWaits.Load(), time.Duration(d.metrics.fillNanos.Load())
 }

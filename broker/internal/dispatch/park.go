@@ -48,7 +48,7 @@ type Call struct {
 	allowedAt time.Time
 	// cutoff is the watch's sequence number from which news no longer keep a concluding call waiting, or 0.
 	cutoff uint64
-	// displaced says that the call's set was dropped, and that interrupt has added the call to watch.expecting.
+	// displaced says that the call's set was dropped, and that interrupt has added the call to Dispatcher.expecting.
 	displaced bool
 	// abandonedClaim says that the call gave up on a claim that has committed, or may still commit.
 	abandonedClaim bool
@@ -107,11 +107,11 @@ func (c *Call) Displaced() bool { return c.displaced }
 func (c *Call) settle() { chans.Signal(c.settled) }
 
 // park lets the call wait in the sets, in the order of arrival; called with mu held.
-func (w *Dispatcher) park(c *Call, sets []*ReadySet) {
+func (d *Dispatcher) park(c *Call, sets []*ReadySet) {
 	c.parked = true
-	w.waiting++
+	d.waiting++
 	if c.req.Discovery {
-		w.discoveries[c] = struct{}{}
+		d.discoveries[c] = struct{}{}
 	}
 	for _, s := range sets {
 		s.messages.revisit(c)
@@ -121,7 +121,7 @@ func (w *Dispatcher) park(c *Call, sets []*ReadySet) {
 				l = list.New()
 				s.pinned[c.req.Partition] = l
 			}
-			if p := w.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: c.req.Partition}); p != nil && s.entries[p.ID] != nil {
+			if p := d.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: c.req.Partition}); p != nil && s.entries[p.ID] != nil {
 				s.due[s.entries[p.ID]] = struct{}{}
 			}
 		}
@@ -139,14 +139,14 @@ func (w *Dispatcher) park(c *Call, sets []*ReadySet) {
 	}
 }
 
-func (w *Dispatcher) unpark(c *Call) {
+func (d *Dispatcher) unpark(c *Call) {
 	c.gone.Store(c.finished)
 	if !c.parked {
 		return
 	}
 	c.parked = false
-	w.waiting--
-	delete(w.discoveries, c)
+	d.waiting--
+	delete(d.discoveries, c)
 	for _, at := range c.places {
 		at.list.Remove(at.element)
 		if c.req.Pinned && at.list.Len() == 0 && at.set.pinned[c.req.Partition] == at.list {
@@ -157,7 +157,7 @@ func (w *Dispatcher) unpark(c *Call) {
 }
 
 // finish ends a call; called with mu held.
-func (w *Dispatcher) finish(c *Call, outcome Outcome) {
+func (d *Dispatcher) finish(c *Call, outcome Outcome) {
 	if c.finished {
 		return
 	}
@@ -165,68 +165,68 @@ func (w *Dispatcher) finish(c *Call, outcome Outcome) {
 		outcome.err = nil // its client asks again, elsewhere
 	}
 	c.finished = true
-	w.unpark(c)
+	d.unpark(c)
 	c.done <- outcome
 }
 
 // interrupt unparks a call and ends it with err. An autoAck call first waits for its claim in flight, because the
 // messages of that claim cannot be given back. It is called with mu held.
-func (w *Dispatcher) interrupt(c *Call, err error) {
+func (d *Dispatcher) interrupt(c *Call, err error) {
 	// The queue can be created again before the pop begins again. A discovery expects new queues from its start.
 	if errors.Is(err, contract.ErrGone) && !c.req.Discovery {
 		c.displaced = true
 		c.lost = max(c.lost, c.places[0].set.key.queue)
-		w.expecting[c] = struct{}{}
+		d.expecting[c] = struct{}{}
 	}
 
 	if c.claiming && c.req.AutoAck {
 		c.leaving, c.leaveErr = true, err
-		w.unpark(c)
+		d.unpark(c)
 		return
 	}
-	w.finish(c, Outcome{err: err})
+	d.finish(c, Outcome{err: err})
 }
 
 // Serve makes claims for the call until one succeeds or its time is over. The deadline applies only if the request
 // waits. An empty outcome follows a poll that began after the pop arrived, except after Pause or Drain.
-func (w *Dispatcher) Serve(ctx context.Context, c *Call, sets []*ReadySet, deadline time.Time) (Outcome, error) {
+func (d *Dispatcher) Serve(ctx context.Context, c *Call, sets []*ReadySet, deadline time.Time) (Outcome, error) {
 	c.maxBytes = max(c.req.MaxBytes, 0)
 	var jobs []*Claim
-	w.mu.Lock()
-	w.seq++
-	c.seq = w.seq
+	d.mu.Lock()
+	d.seq++
+	c.seq = d.seq
 	for _, s := range sets {
 		if s.gone {
-			w.mu.Unlock()
+			d.mu.Unlock()
 			return Outcome{}, contract.ErrGone
 		}
 		s.used = time.Now()
 	}
-	if w.paused.Load() {
-		w.mu.Unlock()
+	if d.paused.Load() {
+		d.mu.Unlock()
 		return Outcome{}, nil
 	}
-	if w.draining {
-		deadline = w.shorten(deadline)
+	if d.draining {
+		deadline = d.shorten(deadline)
 	}
-	w.park(c, sets)
+	d.park(c, sets)
 	for _, s := range sets {
-		jobs = append(jobs, w.dispatch(s)...)
+		jobs = append(jobs, d.dispatch(s)...)
 	}
-	w.mu.Unlock()
-	w.send(jobs)
+	d.mu.Unlock()
+	d.send(jobs)
 	chans.Signal(c.req.Submitted)
-	patience := c.arrived.Add(w.timing.Database)
+	patience := c.arrived.Add(d.timing.Database)
 	if c.req.Wait {
-		w.wake() // the first re-check comes soon
-		if outcome, over, err := w.waitUntil(ctx, c, deadline); over {
+		d.wake() // the first re-check comes soon
+		if outcome, over, err := d.waitUntil(ctx, c, deadline); over {
 			return outcome, err
 		}
-		patience = time.Now().Add(w.timing.Grace)
+		patience = time.Now().Add(d.timing.Grace)
 	}
 	ctx, cancel := context.WithDeadlineCause(ctx, patience, contract.ErrTimeout)
 	defer cancel()
-	outcome, err := w.conclude(ctx, c, sets)
+	outcome, err := d.conclude(ctx, c, sets)
 	if err != nil && errors.Is(context.Cause(ctx), contract.ErrTimeout) {
 		mayHaveClaimed := c.abandonedClaim || outcome.mayHaveClaimed()
 		err = contract.Unavailable(contract.ErrTimeout)
@@ -238,14 +238,14 @@ func (w *Dispatcher) Serve(ctx context.Context, c *Call, sets []*ReadySet, deadl
 }
 
 // waitUntil returns over when the call has ended before the deadline.
-func (w *Dispatcher) waitUntil(ctx context.Context, c *Call, deadline time.Time) (outcome Outcome, over bool, err error) {
+func (d *Dispatcher) waitUntil(ctx context.Context, c *Call, deadline time.Time) (outcome Outcome, over bool, err error) {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
 	select {
 	case outcome = <-c.done:
 		return outcome, true, outcome.err
 	case <-ctx.Done():
-		outcome, err = w.cancel(ctx, c)
+		outcome, err = d.cancel(ctx, c)
 		return outcome, true, err
 	case <-timer.C:
 		return outcome, false, nil
@@ -254,26 +254,26 @@ func (w *Dispatcher) waitUntil(ctx context.Context, c *Call, deadline time.Time)
 
 // cancel ends a call whose context has ended. An autoAck claim that was already sent cannot be given back, so the call
 // waits for it and returns its messages: the caller may still be able to deliver them.
-func (w *Dispatcher) cancel(ctx context.Context, c *Call) (Outcome, error) {
+func (d *Dispatcher) cancel(ctx context.Context, c *Call) (Outcome, error) {
 	if !c.req.AutoAck || errors.Is(context.Cause(ctx), contract.ErrTimeout) {
-		return w.abandon(c), ctx.Err()
+		return d.abandon(c), ctx.Err()
 	}
 
-	w.mu.Lock()
-	w.interrupt(c, ctx.Err())
+	d.mu.Lock()
+	d.interrupt(c, ctx.Err())
 	c.gone.Store(true)
-	w.mu.Unlock()
+	d.mu.Unlock()
 
 	var outcome Outcome
 	select {
 	case outcome = <-c.done:
-	case <-time.After(w.timing.Database):
-		return w.abandon(c), errLateAutoAck
+	case <-time.After(d.timing.Database):
+		return d.abandon(c), errLateAutoAck
 	}
 
 	switch {
 	case outcome.Claim != nil && outcome.Claim.Leased:
-		w.GiveBackClaim(outcome.Claim, outcome.Results)
+		d.GiveBackClaim(outcome.Claim, outcome.Results)
 	case outcome.mayHaveClaimed():
 		return outcome, outcome.err
 	}
@@ -281,18 +281,18 @@ func (w *Dispatcher) cancel(ctx context.Context, c *Call) (Outcome, error) {
 }
 
 // abandon ends a call that nobody waits for any more. What a claim in flight brings is given back when it comes.
-func (w *Dispatcher) abandon(c *Call) Outcome {
-	w.mu.Lock()
+func (d *Dispatcher) abandon(c *Call) Outcome {
+	d.mu.Lock()
 	already := c.finished
 	c.abandonedClaim = c.claiming
 	c.finished = true
-	w.unpark(c)
-	w.mu.Unlock()
+	d.unpark(c)
+	d.mu.Unlock()
 	if already {
 		outcome := <-c.done
 		c.abandonedClaim = c.abandonedClaim || outcome.mayHaveClaimed()
 		if outcome.Claim != nil {
-			w.GiveBackClaim(outcome.Claim, outcome.Results)
+			d.GiveBackClaim(outcome.Claim, outcome.Results)
 		}
 	}
 	return Outcome{}
@@ -300,21 +300,21 @@ func (w *Dispatcher) abandon(c *Call) Outcome {
 
 // conclude ends a call whose time is over, or that had none: only after a look at the database that began after the
 // call came, and after the claims which that look led to.
-func (w *Dispatcher) conclude(ctx context.Context, c *Call, sets []*ReadySet) (Outcome, error) {
+func (d *Dispatcher) conclude(ctx context.Context, c *Call, sets []*ReadySet) (Outcome, error) {
 	for _, s := range sets {
-		w.mu.Lock()
+		d.mu.Lock()
 		built := s.awaitBuilt()
-		w.mu.Unlock()
+		d.mu.Unlock()
 		select {
 		case <-built:
 		case outcome := <-c.done:
 			return outcome, outcome.err
 		case <-ctx.Done():
-			return w.cancel(ctx, c)
+			return d.cancel(ctx, c)
 		}
 	}
 	for {
-		next, over := w.lastTry(c, sets)
+		next, over := d.lastTry(c, sets)
 		if over {
 			select {
 			case outcome := <-c.done: // sent before the call was ended
@@ -327,7 +327,7 @@ func (w *Dispatcher) conclude(ctx context.Context, c *Call, sets []*ReadySet) (O
 		case outcome := <-c.done:
 			return outcome, outcome.err
 		case <-ctx.Done():
-			return w.cancel(ctx, c)
+			return d.cancel(ctx, c)
 		case <-next:
 		}
 	}
@@ -335,22 +335,22 @@ func (w *Dispatcher) conclude(ctx context.Context, c *Call, sets []*ReadySet) (O
 
 // lastTry gives the call everything that could still have something for it. It reports over once the call has ended
 // empty, else a channel that says when to try again.
-func (w *Dispatcher) lastTry(c *Call, sets []*ReadySet) (next <-chan struct{}, over bool) {
+func (d *Dispatcher) lastTry(c *Call, sets []*ReadySet) (next <-chan struct{}, over bool) {
 	var jobs []*Claim
-	w.mu.Lock()
+	d.mu.Lock()
 	defer func() {
-		w.mu.Unlock()
-		w.send(jobs)
+		d.mu.Unlock()
+		d.send(jobs)
 	}()
 	c.concluding = true
-	w.setCutoff(c, sets)
+	d.setCutoff(c, sets)
 	switch {
 	case c.finished:
 		return nil, true
 	case c.claiming:
 		return c.settled, false
-	case !w.looked.After(c.arrived):
-		return w.lookAfter(c.arrived), false
+	case !d.looked.After(c.arrived):
+		return d.lookAfter(c.arrived), false
 	}
 	for _, s := range sets {
 		if !s.gone && !s.isBuilt() {
@@ -364,28 +364,28 @@ func (w *Dispatcher) lastTry(c *Call, sets []*ReadySet) (next <-chan struct{}, o
 		}
 		s.reviveFor(c)
 		s.messages.revisit(c)
-		jobs = append(jobs, w.dispatch(s)...)
+		jobs = append(jobs, d.dispatch(s)...)
 	}
-	unreadable, awaitsDownload := w.stallOf(c, sets)
+	unreadable, awaitsDownload := d.stallOf(c, sets)
 	switch {
 	case c.claiming:
 		return c.settled, false
 	case c.missedReplays(sets):
-		w.finish(c, Outcome{err: ErrReplayDue})
+		d.finish(c, Outcome{err: ErrReplayDue})
 		return nil, true
-	case awaitsDownload, w.undecided(c, sets):
+	case awaitsDownload, d.undecided(c, sets):
 		again := make(chan struct{})
-		time.AfterFunc(w.timing.UndecidedRetry, func() { close(again) })
+		time.AfterFunc(d.timing.UndecidedRetry, func() { close(again) })
 		return again, false
 	case unreadable != nil:
-		w.finish(c, Outcome{err: unreadable})
+		d.finish(c, Outcome{err: unreadable})
 		return nil, true
 	case c.deferredError() != nil:
-		w.finish(c, Outcome{err: c.deferredError()})
+		d.finish(c, Outcome{err: c.deferredError()})
 		return nil, true
 	}
 	c.finished = true
-	w.unpark(c)
+	d.unpark(c)
 	return nil, true
 }
 
@@ -413,12 +413,12 @@ func (c *Call) takes(e *readyEntry) bool {
 // undecided tells that something is on its way that the call may yet get: entries that cannot be claimed for a moment,
 // or what a claim for another call leaves over. Pinned pops are served first, however late they come: what they leave
 // is not waited for again and again.
-func (w *Dispatcher) undecided(c *Call, sets []*ReadySet) bool {
+func (d *Dispatcher) undecided(c *Call, sets []*ReadySet) bool {
 	for _, s := range sets {
 		if s.messages != nil && !s.gone && s.messages.owes(c) || s.awaitsRate(c) {
 			return true
 		}
-		if w.full() && s.ready.Len()+s.suspects.Len() > 0 {
+		if d.full() && s.ready.Len()+s.suspects.Len() > 0 {
 			return true
 		}
 		for e := range s.blocked {
@@ -436,108 +436,108 @@ func (w *Dispatcher) undecided(c *Call, sets []*ReadySet) bool {
 }
 
 // Draining reports whether Drain has been called.
-func (w *Dispatcher) Draining() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.draining
+func (d *Dispatcher) Draining() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.draining
 }
 
 // Drain ends the waiting pops, spread over the given time so that their clients do not all reconnect at once. Later
 // pops wait only briefly.
-func (w *Dispatcher) Drain(spread time.Duration) {
-	w.mu.Lock()
-	if !w.draining {
-		close(w.drained)
+func (d *Dispatcher) Drain(spread time.Duration) {
+	d.mu.Lock()
+	if !d.draining {
+		close(d.drained)
 	}
-	w.draining = true
-	calls := w.parkedCalls()
-	w.mu.Unlock()
+	d.draining = true
+	calls := d.parkedCalls()
+	d.mu.Unlock()
 	i := 0
 	for c := range calls {
 		if !c.req.Wait {
 			continue // it is on its way out
 		}
-		time.AfterFunc(spread*time.Duration(i)/time.Duration(len(calls)), func() { w.letGo(c) })
+		time.AfterFunc(spread*time.Duration(i)/time.Duration(len(calls)), func() { d.letGo(c) })
 		i++
 	}
 }
 
 // parkedCalls are the calls that wait; called with mu held.
-func (w *Dispatcher) parkedCalls() map[*Call]struct{} {
+func (d *Dispatcher) parkedCalls() map[*Call]struct{} {
 	calls := map[*Call]struct{}{}
-	for _, s := range w.sets {
+	for _, s := range d.sets {
 		for c := range s.calls() {
 			calls[c] = struct{}{}
 		}
 	}
-	for c := range w.discoveries {
+	for c := range d.discoveries {
 		calls[c] = struct{}{}
 	}
 	return calls
 }
 
 // shorten is the deadline of a pop that comes while the broker drains.
-func (w *Dispatcher) shorten(deadline time.Time) time.Time {
-	if soon := time.Now().Add(w.timing.DrainingWait); soon.Before(deadline) {
+func (d *Dispatcher) shorten(deadline time.Time) time.Time {
+	if soon := time.Now().Add(d.timing.DrainingWait); soon.Before(deadline) {
 		return soon
 	}
 	return deadline
 }
 
-func (w *Dispatcher) letGo(c *Call) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *Dispatcher) letGo(c *Call) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	c.leaving = true
 	if !c.claiming {
-		w.finish(c, Outcome{})
+		d.finish(c, Outcome{})
 	}
 }
 
 // Pause stops or resumes all deliveries. Waiting calls end empty, and their pops continue in AwaitResume.
-func (w *Dispatcher) Pause(on bool) {
-	w.mu.Lock()
-	if w.paused.Swap(on) == on {
-		w.mu.Unlock()
+func (d *Dispatcher) Pause(on bool) {
+	d.mu.Lock()
+	if d.paused.Swap(on) == on {
+		d.mu.Unlock()
 		return
 	}
-	close(w.pauseMoved)
-	w.pauseMoved = make(chan struct{})
+	close(d.pauseMoved)
+	d.pauseMoved = make(chan struct{})
 	calls := map[*Call]struct{}{}
 	if on {
-		calls = w.parkedCalls()
+		calls = d.parkedCalls()
 	}
-	w.mu.Unlock()
+	d.mu.Unlock()
 	for c := range calls {
 		if c.req.Wait {
-			w.letGo(c)
+			d.letGo(c)
 		}
 	}
 }
 
 // PopsPaused reports whether all deliveries are paused.
-func (w *Dispatcher) PopsPaused() bool { return w.paused.Load() }
+func (d *Dispatcher) PopsPaused() bool { return d.paused.Load() }
 
 // AwaitResume reports whether pops may proceed. While they are paused, and if wait is set, it waits until the deadline.
-func (w *Dispatcher) AwaitResume(ctx context.Context, wait bool, deadline time.Time) bool {
-	for w.paused.Load() {
-		w.mu.Lock()
-		paused, moved, drained := w.paused.Load(), w.pauseMoved, w.drained
-		if w.draining {
-			deadline, drained = w.shorten(deadline), nil
+func (d *Dispatcher) AwaitResume(ctx context.Context, wait bool, deadline time.Time) bool {
+	for d.paused.Load() {
+		d.mu.Lock()
+		paused, moved, drained := d.paused.Load(), d.pauseMoved, d.drained
+		if d.draining {
+			deadline, drained = d.shorten(deadline), nil
 		}
 		left := time.Until(deadline)
 		wait = wait && paused && left > 0
 		if wait {
-			w.waiting++
+			d.waiting++
 		}
-		w.mu.Unlock()
+		d.mu.Unlock()
 		if !wait {
 			return !paused
 		}
 		over := outlast(ctx, left, moved, drained)
-		w.mu.Lock()
-		w.waiting--
-		w.mu.Unlock()
+		d.mu.Lock()
+		d.waiting--
+		d.mu.Unlock()
 		if over {
 			return false
 		}

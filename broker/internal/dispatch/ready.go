@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/claimsize"
 	"waggle/broker/internal/contract"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
@@ -54,16 +55,17 @@ type ReadySet struct {
 	gone       bool
 	made, used time.Time
 	pruned     time.Time
-	pace       pace
-	distrust   int // so many claims recall nothing
+	pace       claimsize.Pace
+	// holders counts the claims of this broker that still hold leases, and held their entries.
+	holders, held int
+	distrust      int // so many claims recall nothing
 
 	// messages is nil unless the group uses key or message delivery.
 	messages *messageSet
 	throttle throttle
-	// stride is how many records a claim must read for each one that it delivers. It is at most 1 if none are skipped.
-	stride  float64
-	filter  atomic.Pointer[groupFilter]
-	replays replayState
+	stride   claimsize.Stride
+	filter   atomic.Pointer[groupFilter]
+	replays  replayState
 
 	stalls map[*readyEntry]*stall
 	// storeIsFailing says that the last download failed or was slow. Pops then leave downloads to the background, or
@@ -373,11 +375,11 @@ func (s *ReadySet) fills(enough, partitions int, added int64) bool {
 }
 
 // WaitingByQueue counts the waiting pops by queue ID.
-func (w *Dispatcher) WaitingByQueue() map[int64]int64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *Dispatcher) WaitingByQueue() map[int64]int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	parked := map[int64]int64{}
-	for _, s := range w.sets {
+	for _, s := range d.sets {
 		if n := s.waiters(); n > 0 {
 			parked[s.key.queue] += int64(n)
 		}
@@ -386,17 +388,17 @@ func (w *Dispatcher) WaitingByQueue() map[int64]int64 {
 }
 
 // AllConflate reports whether the groups of all the sets conflate.
-func (w *Dispatcher) AllConflate(sets []*ReadySet) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *Dispatcher) AllConflate(sets []*ReadySet) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	return !slices.ContainsFunc(sets, func(s *ReadySet) bool { return !s.group.Conflation })
 }
 
 // waitersOf counts the pops that wait at a set, if it exists.
-func (w *Dispatcher) waitersOf(name namedSet) (waiters int, exists bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s := w.named[name]
+func (d *Dispatcher) waitersOf(name namedSet) (waiters int, exists bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.named[name]
 	if s == nil {
 		return 0, false
 	}
@@ -404,15 +406,15 @@ func (w *Dispatcher) waitersOf(name namedSet) (waiters int, exists bool) {
 }
 
 // interests returns the queues that have a set, or that a pop waits to see created.
-func (w *Dispatcher) interests() []catalog.QueueKey {
-	w.mu.Lock()
-	keys := make([]catalog.QueueKey, 0, len(w.byQueue))
-	for _, sets := range w.byQueue {
+func (d *Dispatcher) interests() []catalog.QueueKey {
+	d.mu.Lock()
+	keys := make([]catalog.QueueKey, 0, len(d.byQueue))
+	for _, sets := range d.byQueue {
 		keys = append(keys, sets[0].queue.QueueKey)
 	}
-	for key := range w.missing.Keys() {
+	for key := range d.missing.Keys() {
 		keys = append(keys, key)
 	}
-	w.mu.Unlock()
+	d.mu.Unlock()
 	return keys
 }

@@ -15,10 +15,10 @@ import (
 )
 
 // addSet makes a ready set of a group that is registered, as old as given. A negative age keeps it young.
-func (w *Dispatcher) addSet(age time.Duration) *ReadySet {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s := w.add(&catalog.Queue{QueueKey: catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}, ID: 1}, contract.QueueMode, pg.Group{ID: 1, Registered: true})
+func (d *Dispatcher) addSet(age time.Duration) *ReadySet {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.add(&catalog.Queue{QueueKey: catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}, ID: 1}, contract.QueueMode, pg.Group{ID: 1, Registered: true})
 	s.made = time.Now().Add(-age)
 	return s
 }

@@ -15,12 +15,12 @@ import (
 )
 
 // GiveBackClaim is GiveBack for all that a claim has leased, in any delivery mode.
-func (w *Dispatcher) GiveBackClaim(j *Claim, claims []pg.Claiming) {
+func (d *Dispatcher) GiveBackClaim(j *Claim, claims []pg.Claiming) {
 	if !j.Leased {
 		return
 	}
 	if j.messages != nil {
-		w.GiveBackMessages(j.messages.group.GroupRef, j.messages.claim.Lease)
+		d.GiveBackMessages(j.messages.group.GroupRef, j.messages.claim.Lease)
 		return
 	}
 	var parts []leasecache.Part
@@ -30,13 +30,13 @@ func (w *Dispatcher) GiveBackClaim(j *Claim, claims []pg.Claiming) {
 		}
 	}
 	if len(parts) > 0 {
-		w.GiveBack(j.claims[0].Lease, parts)
+		d.GiveBack(j.claims[0].Lease, parts)
 	}
 }
 
 // GiveBack releases, in the background, parts of a lease that did not reach its consumer. The delivery does not count.
-func (w *Dispatcher) GiveBack(lease uuid.UUID, parts []leasecache.Part) {
-	w.metrics.givenBack.Inc()
+func (d *Dispatcher) GiveBack(lease uuid.UUID, parts []leasecache.Part) {
+	d.metrics.givenBack.Inc()
 	cursors := make([]int64, len(parts))
 	claims := make([]pg.Claiming, len(parts))
 	for i, p := range parts {
@@ -45,35 +45,35 @@ func (w *Dispatcher) GiveBack(lease uuid.UUID, parts []leasecache.Part) {
 	}
 	end := func(ctx context.Context) error {
 		if parts[0].Widened { // or many later batches would count as redeliveries
-			return w.db.UndoClaims(ctx, lease, claims)
+			return d.db.UndoClaims(ctx, lease, claims)
 		}
-		return w.db.GiveBack(ctx, lease, cursors)
+		return d.db.GiveBack(ctx, lease, cursors)
 	}
-	w.crew.Go(func() { // all are of the queue that the claim was for
-		if err := w.slots.RetryRelease(parts[0].Queue.Activity, end); err != nil {
-			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
+	d.tasks.Go(func() { // all are of the queue that the claim was for
+		if err := d.slots.RetryRelease(parts[0].Queue.Activity, end); err != nil {
+			d.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
 			return
 		}
 		for _, p := range parts {
-			w.Returned(lease, p)
+			d.Returned(lease, p)
 		}
 	})
 }
 
 // Returned offers a partition to other pops after its claim was undone.
-func (w *Dispatcher) Returned(lease uuid.UUID, p leasecache.Part) {
-	w.leases.End(lease, p.Cursor)
-	w.Released(p.Queue, p.Partition, p.GroupID, p.Generation, p.Acked, true)
-	w.hints.Wake(p.Queue.Tenant, p.Queue.Name, p.Partition.Name)
+func (d *Dispatcher) Returned(lease uuid.UUID, p leasecache.Part) {
+	d.leases.End(lease, p.Cursor)
+	d.Released(p.Queue, p.Partition, p.GroupID, p.Generation, p.Acked, true)
+	d.hints.Wake(p.Queue.Tenant, p.Queue.Name, p.Partition.Name)
 }
 
 // GiveBackMessages is GiveBack for key and message delivery.
-func (w *Dispatcher) GiveBackMessages(group delivery.GroupRef, lease uuid.UUID) {
-	w.metrics.givenBack.Inc()
-	w.crew.Go(func() {
-		err := w.slots.RetryRelease(w.activities.Of(group.Queue), func(ctx context.Context) error {
+func (d *Dispatcher) GiveBackMessages(group delivery.GroupRef, lease uuid.UUID) {
+	d.metrics.givenBack.Inc()
+	d.tasks.Go(func() {
+		err := d.slots.RetryRelease(d.activities.Of(group.Queue), func(ctx context.Context) error {
 			// In another history the ID may be another group's, but that cannot hold the lease.
-			current, err := w.delivery.Find(ctx, group.ID)
+			current, err := d.delivery.Find(ctx, group.ID)
 			if current == nil {
 				return err
 			}
@@ -85,13 +85,13 @@ func (w *Dispatcher) GiveBackMessages(group delivery.GroupRef, lease uuid.UUID) 
 			return err
 		})
 		if err != nil {
-			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
+			d.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
 		}
 	})
 }
 
 // GiveBackReplay is GiveBack for the lease of a replay.
-func (w *Dispatcher) GiveBackReplay(lease uuid.UUID, held leasecache.Part) {
+func (d *Dispatcher) GiveBackReplay(lease uuid.UUID, held leasecache.Part) {
 	undo := func(tx *pg.AckTx) error {
 		replay, err := tx.LeasedReplay(held.Partition.ID, held.GroupName)
 		if replay == nil || replay.Lease != lease {
@@ -101,25 +101,25 @@ func (w *Dispatcher) GiveBackReplay(lease uuid.UUID, held leasecache.Part) {
 		return tx.RetryReplay(replay, 0)
 	}
 
-	w.metrics.givenBack.Inc()
-	w.crew.Go(func() {
-		err := w.slots.RetryRelease(held.Queue.Activity, func(ctx context.Context) error {
-			err := w.db.AckSet(ctx, held.Queue.ID, held.Partition.ID, held.GroupName, undo)
+	d.metrics.givenBack.Inc()
+	d.tasks.Go(func() {
+		err := d.slots.RetryRelease(held.Queue.Activity, func(ctx context.Context) error {
+			err := d.db.AckSet(ctx, held.Queue.ID, held.Partition.ID, held.GroupName, undo)
 			if errors.Is(err, pg.ErrNoCursor) {
 				return nil
 			}
 			return err
 		})
 		if err != nil {
-			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
+			d.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
 			return
 		}
-		w.Returned(lease, held)
+		d.Returned(lease, held)
 	})
 }
 
 // ReleaseLost implements commit.Dispatcher.
-func (w *Dispatcher) ReleaseLost(claims []commit.Claim) {
+func (d *Dispatcher) ReleaseLost(claims []commit.Claim) {
 	leased := map[int64][]pg.Claim{}
 	partitions := map[int64][]*catalog.Partition{}
 	for _, claim := range claims {
@@ -133,14 +133,14 @@ func (w *Dispatcher) ReleaseLost(claims []commit.Claim) {
 	}
 
 	for queue, rows := range leased {
-		release := func(ctx context.Context) error { return w.db.ReturnClaims(ctx, rows) }
-		w.crew.Go(func() {
-			if err := w.slots.RetryRelease(w.activities.Of(queue), release); err != nil {
-				w.log.Warn("leases of a lost flush not given back, they will expire",
+		release := func(ctx context.Context) error { return d.db.ReturnClaims(ctx, rows) }
+		d.tasks.Go(func() {
+			if err := d.slots.RetryRelease(d.activities.Of(queue), release); err != nil {
+				d.log.Warn("leases of a lost flush not given back, they will expire",
 					zap.String("code", "WG0424"), zap.Error(err))
 			}
 			for _, p := range partitions[queue] { // the next claim may have met the lease already
-				w.markHinted(p)
+				d.markHinted(p)
 			}
 		})
 	}

@@ -18,7 +18,7 @@ import (
 // ErrReplayDue restarts a waiting pop so that it looks for a replay.
 var ErrReplayDue = errors.New("a replay may be due")
 
-// replayState is what a ready set knows of its group's replays. It is guarded by watch.mu.
+// replayState is what a ready set knows of its group's replays. It is guarded by Dispatcher.mu.
 type replayState struct {
 	// news asks the next dispatch to look for replays on behalf of waiting pops. probing says that this is under way.
 	news, probing bool
@@ -43,7 +43,7 @@ type ReplayClaim struct {
 
 // offerReplays looks for due replays in the background, and restarts long polls that can take them. It is called with
 // mu held.
-func (w *Dispatcher) offerReplays(s *ReadySet) {
+func (d *Dispatcher) offerReplays(s *ReadySet) {
 	if s.replays.probing {
 		return
 	}
@@ -56,33 +56,33 @@ func (w *Dispatcher) offerReplays(s *ReadySet) {
 	if s.parked.Len() == 0 {
 		attempt.Partitions = []int64{}
 		for name := range s.pinned {
-			if p := w.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: name}); p != nil {
+			if p := d.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: name}); p != nil {
 				attempt.Partitions = append(attempt.Partitions, p.ID)
 			}
 		}
 	}
-	s.replays.probing = w.crew.Go(func() { w.probeReplays(attempt) })
+	s.replays.probing = d.tasks.Go(func() { d.probeReplays(attempt) })
 }
 
-func (w *Dispatcher) probeReplays(attempt *ReplayClaim) {
-	ctx, cancel := w.contextOf(attempt.Set, w.timing.Database)
+func (d *Dispatcher) probeReplays(attempt *ReplayClaim) {
+	ctx, cancel := d.contextOf(attempt.Set, d.timing.Database)
 	defer cancel()
-	due, _ := w.DueReplays(ctx, attempt) // after an error, the next poll tries again
+	due, _ := d.DueReplays(ctx, attempt) // after an error, the next poll tries again
 
 	s := attempt.Set
-	w.mu.Lock()
+	d.mu.Lock()
 	s.replays.probing = false
 	for _, p := range due {
-		w.restartForReplay(cmp.Or(s.pinned[p.Name], s.parked))
+		d.restartForReplay(cmp.Or(s.pinned[p.Name], s.parked))
 	}
-	w.serveAndUnlock(s)
+	d.serveAndUnlock(s)
 }
 
 // restartForReplay restarts the oldest long poll of the list. It is called with mu held.
-func (w *Dispatcher) restartForReplay(calls *list.List) {
+func (d *Dispatcher) restartForReplay(calls *list.List) {
 	for at := calls.Front(); at != nil; at = at.Next() {
 		if c := at.Value.(*Call); c.req.Wait && !c.claiming && !c.concluding && !c.leaving {
-			w.finish(c, Outcome{err: ErrReplayDue})
+			d.finish(c, Outcome{err: ErrReplayDue})
 			return
 		}
 	}
@@ -96,15 +96,15 @@ func (c *Call) missedReplays(sets []*ReadySet) bool {
 }
 
 // ReplayClaims returns an attempt for each set that may have replays.
-func (w *Dispatcher) ReplayClaims(c *Call, sets []*ReadySet) []ReplayClaim {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *Dispatcher) ReplayClaims(c *Call, sets []*ReadySet) []ReplayClaim {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 
 	var attempts []ReplayClaim
 	for _, s := range sets {
 		switch {
 		case !s.limit().Replays || s.paused():
-		case w.full():
+		case d.full():
 			c.triedReplays = append(c.triedReplays, s)
 		case s.replays.yield && s.ready.Len() > 0:
 			s.replays.yield = false
@@ -117,27 +117,27 @@ func (w *Dispatcher) ReplayClaims(c *Call, sets []*ReadySet) []ReplayClaim {
 }
 
 // ReplayDelivered serves the other waiting pops, because other partitions may have replays too.
-func (w *Dispatcher) ReplayDelivered(s *ReadySet, attempt int) {
-	w.mu.Lock()
+func (d *Dispatcher) ReplayDelivered(s *ReadySet, attempt int) {
+	d.mu.Lock()
 	s.replays.yield = attempt > 1
 	s.replays.news = true
-	w.serveAndUnlock(s)
+	d.serveAndUnlock(s)
 }
 
 // DueReplays returns some partitions whose first replay can be leased.
-func (w *Dispatcher) DueReplays(ctx context.Context, attempt *ReplayClaim) ([]*catalog.Partition, error) {
+func (d *Dispatcher) DueReplays(ctx context.Context, attempt *ReplayClaim) ([]*catalog.Partition, error) {
 	s := attempt.Set
-	ids, pending, err := w.db.DueReplays(ctx, pg.ReplayQuery{
+	ids, pending, err := d.db.DueReplays(ctx, pg.ReplayQuery{
 		Queue: s.key.queue, Group: s.key.group, GroupName: s.name, Partitions: attempt.Partitions, Lease: attempt.Lease,
 	})
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
 	if !pending {
-		w.clearReplayFlag(s, attempt.Queue)
+		d.clearReplayFlag(s, attempt.Queue)
 	}
 
-	partitions, err := w.catalog.PartitionsByID(ctx, ids)
+	partitions, err := d.catalog.PartitionsByID(ctx, ids)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
@@ -151,18 +151,18 @@ func (w *Dispatcher) DueReplays(ctx context.Context, attempt *ReplayClaim) ([]*c
 }
 
 // clearReplayFlag removes the flag of a group without replays in the background. After a failure, the next pop does.
-func (w *Dispatcher) clearReplayFlag(s *ReadySet, q *catalog.Queue) {
+func (d *Dispatcher) clearReplayFlag(s *ReadySet, q *catalog.Queue) {
 	if s.replays.clearing.Swap(true) {
 		return
 	}
 
-	w.crew.Go(func() {
+	d.tasks.Go(func() {
 		defer s.replays.clearing.Store(false)
 
-		ctx, cancel := w.contextOf(s, w.timing.Database)
+		ctx, cancel := d.contextOf(s, d.timing.Database)
 		defer cancel()
-		if err := w.slots.ForQueue(ctx, q.Activity, func() error { return w.db.PublishGroupLimits(ctx, q.ID) }); err == nil {
-			w.GroupLimitsChanged(ctx, q.QueueKey, q.ID)
+		if err := d.slots.ForQueue(ctx, q.Activity, func() error { return d.db.PublishGroupLimits(ctx, q.ID) }); err == nil {
+			d.GroupLimitsChanged(ctx, q.QueueKey, q.ID)
 		}
 	})
 }

@@ -31,29 +31,29 @@ func (s *ReadySet) nextRider() *Call {
 }
 
 // riderMissed lets the pop wait on as if the claim had not been made.
-func (w *Dispatcher) riderMissed(j *Claim) {
+func (d *Dispatcher) riderMissed(j *Claim) {
 	j.messages.claimed = delivery.Claimed{Incomplete: true, Drained: true}
-	w.messageClaimEnded(j, nil)
+	d.messageClaimEnded(j, nil)
 }
 
 // ExpectsRiders implements commit.Dispatcher.
-func (w *Dispatcher) ExpectsRiders(q *catalog.Queue) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *Dispatcher) ExpectsRiders(q *catalog.Queue) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	keepsUp := func(s *ReadySet) bool { return s.messages != nil && !s.messages.reservations.behind }
-	return slices.ContainsFunc(w.setsOf(q.History, q.ID), keepsUp)
+	return slices.ContainsFunc(d.setsOf(q.History, q.ID), keepsUp)
 }
 
 // Riders implements commit.Dispatcher.
-func (w *Dispatcher) Riders(q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int) []commit.Rider {
+func (d *Dispatcher) Riders(q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int) []commit.Rider {
 	var riders []commit.Rider
-	for _, j := range w.riderJobs(q, limit) {
+	for _, j := range d.riderJobs(q, limit) {
 		statement := j.messages.group.Ride(&j.messages.claim, p.ID, appended)
 		if statement == nil {
-			w.riderMissed(j)
+			d.riderMissed(j)
 			continue
 		}
-		riders = append(riders, &messageRider{Rider: statement, dispatcher: w, job: j})
+		riders = append(riders, &messageRider{Rider: statement, dispatcher: d, job: j})
 	}
 	return riders
 }
@@ -67,28 +67,28 @@ type messageRider struct {
 
 // End implements commit.Rider.
 func (r *messageRider) End(result *pg.Flushed, err error) (group int64, leased bool) {
-	w := r.dispatcher
+	d := r.dispatcher
 	group = r.job.Set.key.group
 	if err == nil && result.Extended && r.Leased() {
-		w.crew.Go(func() { r.Rider.End(w.messageClaimDone(r.job)) })
+		d.tasks.Go(func() { r.Rider.End(d.messageClaimDone(r.job)) })
 		return group, true
 	}
 
-	w.riderMissed(r.job)
+	d.riderMissed(r.job)
 	if err == nil && result.Recovered || errors.Is(err, pg.ErrUnknownOutcome) {
-		w.GiveBackClaim(r.job, nil)
+		d.GiveBackClaim(r.job, nil)
 	}
 	return group, false
 }
 
 // riderJobs makes a claim for each of up to limit groups of the queue.
-func (w *Dispatcher) riderJobs(q *catalog.Queue, limit int) (jobs []*Claim) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *Dispatcher) riderJobs(q *catalog.Queue, limit int) (jobs []*Claim) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 
-	for _, s := range w.setsOf(q.History, q.ID) {
-		if c := s.nextRider(); c != nil && len(jobs) < limit && !w.full() {
-			jobs = append(jobs, w.messageJob(s, c, nil))
+	for _, s := range d.setsOf(q.History, q.ID) {
+		if c := s.nextRider(); c != nil && len(jobs) < limit && !d.full() {
+			jobs = append(jobs, d.messageJob(s, c, nil))
 		}
 	}
 	return jobs

@@ -10,20 +10,20 @@ import (
 	"waggle/internal/storage/objectread"
 )
 
-// stall is why an entry is stalled. It is guarded by watch.mu.
+// stall is why an entry is stalled. It is guarded by Dispatcher.mu.
 type stall struct {
 	failure *objectread.Error
 }
 
 // stallOf returns the failure of a stalled partition that the call could be given, or nil, and whether the call should
 // still wait for a download. It is called with mu held.
-func (w *Dispatcher) stallOf(c *Call, sets []*ReadySet) (failure *objectread.Error, waits bool) {
+func (d *Dispatcher) stallOf(c *Call, sets []*ReadySet) (failure *objectread.Error, waits bool) {
 	for _, s := range sets {
 		for e, stall := range s.stalls {
 			if s.paused() || !c.takes(e) {
 				continue
 			}
-			if codec.IsDownloading(stall.failure) && time.Since(c.arrived) < w.timing.DownloadWait {
+			if codec.IsDownloading(stall.failure) && time.Since(c.arrived) < d.timing.DownloadWait {
 				return nil, true
 			}
 			if failure == nil || stall.failure.Damaged {
@@ -36,11 +36,11 @@ func (w *Dispatcher) stallOf(c *Call, sets []*ReadySet) (failure *objectread.Err
 
 // Stall holds back the partition at the index, whose claim was undone because the referenced body cannot be read. After
 // ErrDownloading, it downloads the body in the background.
-func (w *Dispatcher) Stall(j *Claim, index int, reference []byte, failure *objectread.Error) {
+func (d *Dispatcher) Stall(j *Claim, index int, reference []byte, failure *objectread.Error) {
 	s := j.Set
 	e := j.entries[index]
-	w.mu.Lock()
-	defer w.serveAndUnlock(s)
+	d.mu.Lock()
+	defer d.serveAndUnlock(s)
 
 	e.next = -1
 	e.mark(-1)
@@ -48,7 +48,7 @@ func (w *Dispatcher) Stall(j *Claim, index int, reference []byte, failure *objec
 		return
 	}
 	if !codec.IsDownloading(failure) {
-		w.pauseStalled(e, failure)
+		d.pauseStalled(e, failure)
 		return
 	}
 
@@ -56,34 +56,34 @@ func (w *Dispatcher) Stall(j *Claim, index int, reference []byte, failure *objec
 	e.become(stalled)
 	s.stalls[e] = pending
 	reference = slices.Clone(reference)
-	w.crew.Go(func() { w.downloadStalled(j.Queue, e, pending, reference) })
+	d.tasks.Go(func() { d.downloadStalled(j.Queue, e, pending, reference) })
 }
 
 // pauseStalled stalls an entry for a while. It is called with mu held.
-func (w *Dispatcher) pauseStalled(e *readyEntry, failure *objectread.Error) {
+func (d *Dispatcher) pauseStalled(e *readyEntry, failure *objectread.Error) {
 	s := e.set
-	pause := min(time.Duration(len(s.stalls))*w.timing.StallPerPartition, w.timing.MaxStall)
-	w.retryIn(e, stalled, max(pause, w.timing.MinStall))
+	pause := min(time.Duration(len(s.stalls))*d.timing.StallPerPartition, d.timing.MaxStall)
+	d.retryIn(e, stalled, max(pause, d.timing.MinStall))
 	s.stalls[e] = &stall{failure: failure}
 	s.storeIsFailing.Store(!failure.Damaged)
 }
 
 // downloadStalled fetches the body that a stalled entry waits for.
-func (w *Dispatcher) downloadStalled(q *catalog.Queue, e *readyEntry, pending *stall, reference []byte) {
-	err := w.delivery.Downloads().Fetch(reference)
+func (d *Dispatcher) downloadStalled(q *catalog.Queue, e *readyEntry, pending *stall, reference []byte) {
+	err := d.delivery.Downloads().Fetch(reference)
 	failure, failed := errors.AsType[*objectread.Error](err)
 	if failed {
-		w.codec.ReportObject(q, failure)
+		d.codec.ReportObject(q, failure)
 	} else {
 		e.set.storeIsFailing.Store(false)
 	}
 
-	w.mu.Lock()
-	defer w.serveAndUnlock(e.set)
+	d.mu.Lock()
+	defer d.serveAndUnlock(e.set)
 	switch {
 	case e.set.stalls[e] != pending: // a seek has ended the stall
 	case failed:
-		w.pauseStalled(e, failure)
+		d.pauseStalled(e, failure)
 	default:
 		e.become(ready)
 		e.set.ready.MoveToFront(e.element)

@@ -10,12 +10,12 @@ import (
 )
 
 // ParkedByName counts the waiting pops by queue name, over all tenants.
-func (w *Dispatcher) ParkedByName() map[string]int64 {
+func (d *Dispatcher) ParkedByName() map[string]int64 {
 	out := map[string]int64{}
-	parked := w.WaitingByQueue()
+	parked := d.WaitingByQueue()
 
 	for id, n := range parked {
-		if q := w.catalog.CachedByID(id); q != nil {
+		if q := d.catalog.CachedByID(id); q != nil {
 			out[q.Name] += n
 		}
 	}
@@ -24,12 +24,12 @@ func (w *Dispatcher) ParkedByName() map[string]int64 {
 
 // Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last
 // minute.
-func (w *Dispatcher) Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error) {
-	q, err := w.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: queue}) // a configure has just made it forgotten
+func (d *Dispatcher) Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error) {
+	q, err := d.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: queue}) // a configure has just made it forgotten
 	if q == nil {
 		return 0, false, err
 	}
-	parked, popped = w.waitersOf(namedSet{q.ID, group})
+	parked, popped = d.waitersOf(namedSet{q.ID, group})
 	return parked, popped, nil
 }
 
@@ -46,11 +46,11 @@ type Stats struct {
 }
 
 // Stats takes time in proportion to the number of ready sets.
-func (w *Dispatcher) Stats() Stats {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	stats := Stats{Sets: len(w.sets), Expecting: len(w.expecting), SafePoint: w.since, CachedClaims: w.cachedClaims}
-	for _, s := range w.sets {
+func (d *Dispatcher) Stats() Stats {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	stats := Stats{Sets: len(d.sets), Expecting: len(d.expecting), SafePoint: d.since, CachedClaims: d.cachedClaims}
+	for _, s := range d.sets {
 		stats.Entries += len(s.entries)
 		stats.Leased += len(s.leased)
 		stats.Delayed += len(s.delayed)
@@ -59,10 +59,10 @@ func (w *Dispatcher) Stats() Stats {
 }
 
 // Claims counts the waiting pops whose claim is in flight, and those that are still owed one.
-func (w *Dispatcher) Claims() (inFlight, owed int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for c := range w.parkedCalls() {
+func (d *Dispatcher) Claims() (inFlight, owed int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for c := range d.parkedCalls() {
 		if c.claiming {
 			inFlight++
 		} else if c.isOwedClaim() {

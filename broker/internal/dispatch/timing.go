@@ -28,10 +28,6 @@ type Timing struct {
 	SafePointInterval time.Duration
 	// LateWriterAge bounds how far an open transaction can hold that time back.
 	LateWriterAge time.Duration
-	// FetchPollInterval applies to waiting fetches. It is below the 500 ms that Kafka clients wait.
-	FetchPollInterval time.Duration
-	// MeshlessFetchPollInterval replaces it without a mesh.
-	MeshlessFetchPollInterval time.Duration
 	// PageLoad bounds reading one page of a ready set.
 	PageLoad time.Duration
 	// FirstPageWait is how long pops wait for the first page of a new set.
@@ -84,40 +80,38 @@ type Timing struct {
 // DefaultTiming returns the values for production.
 func DefaultTiming() *Timing {
 	return &Timing{
-		Database:                  process.DatabaseTimeout,
-		PollInterval:              800 * time.Millisecond,
-		IdlePollInterval:          5 * time.Second,
-		HintPollInterval:          100 * time.Millisecond,
-		FailedPollInterval:        time.Second,
-		UrgentPollInterval:        100 * time.Millisecond,
-		MinPollGap:                time.Millisecond,
-		Poll:                      4 * time.Second,
-		SafePointInterval:         3 * time.Second,
-		LateWriterAge:             15 * time.Second,
-		FetchPollInterval:         400 * time.Millisecond,
-		MeshlessFetchPollInterval: 100 * time.Millisecond,
-		PageLoad:                  time.Minute,
-		FirstPageWait:             time.Second,
-		YoungSetAge:               5 * time.Second,
-		IdleSetAge:                time.Minute,
-		PruneInterval:             10 * time.Minute,
-		PruneAge:                  time.Hour,
-		LeaseRetry:                400 * time.Millisecond,
-		LockedRetry:               5 * time.Millisecond,
-		FailureRetry:              200 * time.Millisecond,
-		UndecidedRetry:            2 * time.Millisecond,
-		Grace:                     4 * time.Second,
-		DownloadMargin:            time.Second,
-		DrainingWait:              time.Second,
-		Scan:                      2 * time.Second,
-		LateQueue:                 time.Second,
-		NextPop:                   5 * time.Second,
-		Reservation:               10 * time.Millisecond,
-		PeerHorizon:               900 * time.Millisecond,
-		RateReadGap:               20 * time.Millisecond,
-		MinStall:                  time.Second,
-		StallPerPartition:         50 * time.Millisecond,
-		MaxStall:                  30 * time.Second,
-		DownloadWait:              3 * time.Second,
+		Database:           process.DatabaseTimeout,
+		PollInterval:       800 * time.Millisecond,
+		IdlePollInterval:   5 * time.Second,
+		HintPollInterval:   100 * time.Millisecond,
+		FailedPollInterval: time.Second,
+		UrgentPollInterval: 100 * time.Millisecond,
+		MinPollGap:         time.Millisecond,
+		Poll:               4 * time.Second,
+		SafePointInterval:  3 * time.Second,
+		LateWriterAge:      15 * time.Second,
+		PageLoad:           time.Minute,
+		FirstPageWait:      time.Second,
+		YoungSetAge:        5 * time.Second,
+		IdleSetAge:         time.Minute,
+		PruneInterval:      10 * time.Minute,
+		PruneAge:           time.Hour,
+		LeaseRetry:         400 * time.Millisecond,
+		LockedRetry:        5 * time.Millisecond,
+		FailureRetry:       200 * time.Millisecond,
+		UndecidedRetry:     2 * time.Millisecond,
+		Grace:              4 * time.Second,
+		DownloadMargin:     time.Second,
+		DrainingWait:       time.Second,
+		Scan:               2 * time.Second,
+		LateQueue:          time.Second,
+		NextPop:            5 * time.Second,
+		Reservation:        10 * time.Millisecond,
+		PeerHorizon:        900 * time.Millisecond,
+		RateReadGap:        20 * time.Millisecond,
+		MinStall:           time.Second,
+		StallPerPartition:  50 * time.Millisecond,
+		MaxStall:           30 * time.Second,
+		DownloadWait:       3 * time.Second,
 	}
 }

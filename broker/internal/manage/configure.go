@@ -62,7 +62,7 @@ func (svc *Service) Configure(ctx context.Context, req ConfigureRequest) (Config
 		return ConfigureAnswer{}, contract.MarkUnreachable(err)
 	}
 	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
-	svc.watch.QueueChanged(key, row.Version)
+	svc.dispatcher.QueueChanged(key, row.Version)
 	return ConfigureAnswer{
 		QueueID: q.WireID, Namespace: q.Namespace, Task: q.Task, Options: q.Options.Echo(), OptionsVersion: q.Version,
 		Ignored: ignored, Warnings: optionWarnings(before, &q.Options, req.Options),
@@ -107,7 +107,7 @@ func (svc *Service) DeleteQueueRow(ctx context.Context, tenant uuid.UUID, name s
 	if id == 0 {
 		return false, nil
 	}
-	svc.watch.QueueDeleted(id)
+	svc.dispatcher.QueueDeleted(id)
 	svc.hints.Invalidate(tenant, name, 0)
 	svc.cancelHeldTimers(ctx, pg.QueueName{Tenant: tenant, Name: name}, id)
 	return true, nil

@@ -176,7 +176,7 @@ func (svc *Service) configureGroupOnce(ctx context.Context, req *ConfigureGroupR
 	if err != nil {
 		return pg.Group{}, err
 	}
-	svc.watch.QueueChanged(key, q.Version+1)
+	svc.dispatcher.QueueChanged(key, q.Version+1)
 	return group, nil
 }
 

@@ -55,7 +55,7 @@ func (svc *Service) Seek(ctx context.Context, req SeekRequest) (cursors int, err
 
 	moved, err := svc.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
-		svc.watch.CursorsMoved(req.Tenant, req.Queue, req.Group, moved, false)
+		svc.dispatcher.CursorsMoved(req.Tenant, req.Queue, req.Group, moved, false)
 		err = errors.Join(err, svc.forgetSkippedSends(ctx, seek, moved.Queue))
 	}
 	if errors.Is(err, pg.ErrNoQueue) || errors.Is(err, pg.ErrNoPartition) {
@@ -119,7 +119,7 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant uuid.UUID, group str
 		}
 		out.Cursors += moved.Cursors
 		out.Registration = out.Registration || registration
-		svc.watch.CursorsMoved(tenant, name, group, moved, registration)
+		svc.dispatcher.CursorsMoved(tenant, name, group, moved, registration)
 	}
 	return out, nil
 }

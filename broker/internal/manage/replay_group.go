@@ -289,5 +289,5 @@ func (svc *Service) announceReplays(ctx context.Context, key catalog.QueueKey, q
 			svc.log.Debug("replays not opened", zap.String("queue", key.Name), zap.String("group", name), zap.Error(err))
 		}
 	}
-	svc.watch.GroupLimitsChanged(ctx, key, queue)
+	svc.dispatcher.GroupLimitsChanged(ctx, key, queue)
 }

@@ -68,7 +68,7 @@ type Service struct {
 	codec        *codec.Codec
 	delivery     *delivery.Engine
 	commits      *commit.Service
-	watch        *dispatch.Dispatcher
+	dispatcher   *dispatch.Dispatcher
 	pops         *pop.Service
 	transactions *txn.Service
 	timing       *Timing
@@ -89,7 +89,7 @@ func New(config Config) *Service {
 		codec:        config.Codec,
 		delivery:     config.Delivery,
 		commits:      config.Commits,
-		watch:        config.Dispatcher,
+		dispatcher:   config.Dispatcher,
 		pops:         config.Pops,
 		transactions: config.Transactions,
 		timing:       config.Timing,

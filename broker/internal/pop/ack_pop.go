@@ -60,10 +60,10 @@ func (svc *Service) AckAndPop(ctx context.Context, group string, items []ack.Ack
 // sharesRound reports whether all acks are for the pop's group, and that uses key or message delivery.
 func (svc *Service) sharesRound(items []ack.AckItem, req *dispatch.Request) bool {
 	q := svc.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue})
-	if q == nil || req.Mode() == contract.PerPartition || req.Discovery || req.AutoAck || svc.watch.PopsPaused() {
+	if q == nil || req.Mode() == contract.PerPartition || req.Discovery || req.AutoAck || svc.dispatcher.PopsPaused() {
 		return false
 	}
-	s := svc.watch.FindRegistered(q, cmp.Or(req.Group, contract.QueueMode))
+	s := svc.dispatcher.FindRegistered(q, cmp.Or(req.Group, contract.QueueMode))
 	if !s.Serves(req.Mode()) {
 		return false
 	}

@@ -11,7 +11,7 @@ import "waggle/broker/internal/dispatch"
 func (svc *Service) nothing(req dispatch.Request, sets []*dispatch.ReadySet) *PopAnswer {
 	conflating := req.Conflates()
 	if len(sets) > 0 {
-		conflating = svc.watch.AllConflate(sets)
+		conflating = svc.dispatcher.AllConflate(sets)
 	}
 	if !conflating && !req.Conflates() {
 		return nil
@@ -25,5 +25,5 @@ func (svc *Service) paused(req dispatch.Request) *PopAnswer {
 	if !req.Conflates() {
 		return nil
 	}
-	return &PopAnswer{Group: req.Group, Conflation: true, Paused: svc.watch.PopsPaused()}
+	return &PopAnswer{Group: req.Group, Conflation: true, Paused: svc.dispatcher.PopsPaused()}
 }

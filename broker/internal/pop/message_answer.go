@@ -45,8 +45,8 @@ func (svc *Service) answerMessages(ctx context.Context, job *dispatch.Claim) (*P
 	}
 
 	svc.countDelivered(job.Queue, job.Call.Request(), out.Parts)
-	out.handed = &handedOut{watch: svc.watch, bytes: size, group: job.Set.GroupRef(), claimed: claimed}
-	svc.watch.ReserveResponse(size)
+	out.handed = &handedOut{dispatcher: svc.dispatcher, bytes: size, group: job.Set.GroupRef(), claimed: claimed}
+	svc.dispatcher.ReserveResponse(size)
 	return out, nil
 }
 

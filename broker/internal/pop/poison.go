@@ -49,7 +49,7 @@ func (svc *Service) limitDeliveries(ctx context.Context, j *dispatch.Claim, clai
 	if alone < 0 {
 		return nil
 	}
-	svc.watch.Count(j.Queue.Activity, delivery.Counts{Isolated: 1})
+	svc.dispatcher.Count(j.Queue.Activity, delivery.Counts{Isolated: 1})
 	return svc.keepOnly(ctx, j, claims, alone)
 }
 
@@ -86,7 +86,7 @@ func (svc *Service) keepOnly(ctx context.Context, j *dispatch.Claim, claims []pg
 	for i := range claims {
 		if c := &claims[i]; i != keep && c.Outcome == pg.Claimed {
 			c.Outcome = pg.Beyond
-			svc.watch.Returned(j.Lease(), j.Held(i, c))
+			svc.dispatcher.Returned(j.Lease(), j.Held(i, c))
 		}
 	}
 	return nil

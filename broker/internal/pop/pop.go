@@ -52,11 +52,11 @@ func (svc *Service) pop(ctx context.Context, req dispatch.Request) (answer *PopA
 		patience = deadline.Add(svc.timing.Grace)
 	}
 	svc.metrics.popArrived(req.Pinned)
-	defer func() { svc.watch.EndExpecting(&req, answer.empty()) }()
+	defer func() { svc.dispatcher.EndExpecting(&req, answer.empty()) }()
 	var unreadable error
 	var away time.Time // since when the database is
 	for beginnings := 0; beginnings < MaxAttempts; beginnings++ {
-		if !svc.watch.AwaitResume(ctx, req.Wait, deadline) {
+		if !svc.dispatcher.AwaitResume(ctx, req.Wait, deadline) {
 			svc.metrics.popped(nil, ctx.Err())
 			return svc.paused(req), ctx.Err()
 		}
@@ -88,7 +88,7 @@ func (svc *Service) pop(ctx context.Context, req dispatch.Request) (answer *PopA
 			beginnings-- // it has waited for a second
 			continue
 		case errors.Is(err, contract.ErrRegistering) && req.Wait:
-			if time.Until(deadline) > svc.timing.Database && !svc.watch.Draining() {
+			if time.Until(deadline) > svc.timing.Database && !svc.dispatcher.Draining() {
 				beginnings--
 				continue
 			}
@@ -96,7 +96,7 @@ func (svc *Service) pop(ctx context.Context, req dispatch.Request) (answer *PopA
 		case svc.waitsForDatabase(&req, err) && svc.rideOut(ctx, err, &away, patience):
 			beginnings--
 			continue
-		case answer.empty() && err == nil && req.Wait && svc.watch.PopsPaused():
+		case answer.empty() && err == nil && req.Wait && svc.dispatcher.PopsPaused():
 			continue // it was let go to sit this out
 		}
 		svc.metrics.popped(answer, err)
@@ -148,7 +148,7 @@ func (svc *Service) popOnce(ctx context.Context, req *dispatch.Request, arrived,
 		sets, err = svc.openWithin(ctx, req)
 	case req.Discovery:
 		if sets, err = svc.discover(ctx, call); err == nil {
-			svc.watch.Expect(req, call)
+			svc.dispatcher.Expect(req, call)
 		}
 	case req.Pinned:
 		sets, err = svc.pin(ctx, call, req, deadline)
@@ -168,14 +168,14 @@ func (svc *Service) popOnce(ctx context.Context, req *dispatch.Request, arrived,
 	if replay, err := svc.popReplay(ctx, call, sets); replay != nil || err != nil {
 		return replay, err
 	}
-	outcome, err := svc.watch.Serve(ctx, call, sets, deadline)
+	outcome, err := svc.dispatcher.Serve(ctx, call, sets, deadline)
 	if errors.Is(err, contract.ErrGone) || call.Displaced() {
-		svc.watch.Expect(req, call, sets...) // another queue may have taken the place of the one it waited for
+		svc.dispatcher.Expect(req, call, sets...) // another queue may have taken the place of the one it waited for
 	}
 	switch {
 	case err != nil:
 		return nil, err
-	case outcome.Claim == nil && call.HasLeftOut() && !req.Wait && !svc.watch.PopsPaused():
+	case outcome.Claim == nil && call.HasLeftOut() && !req.Wait && !svc.dispatcher.PopsPaused():
 		return nil, contract.ErrRegistering // there may be something in the queues that are left out
 	case outcome.Claim == nil:
 		return svc.nothing(*req, sets), nil
@@ -196,7 +196,7 @@ func (svc *Service) Deliver(ctx context.Context, outcome dispatch.Outcome) (*Pop
 		return nil, contract.ErrResponseLost // the messages are consumed, so the call must not look as if nothing had happened
 	}
 	if err != nil {
-		svc.watch.GiveBackClaim(outcome.Claim, outcome.Results)
+		svc.dispatcher.GiveBackClaim(outcome.Claim, outcome.Results)
 		return nil, err
 	}
 	if answer == nil {
@@ -210,7 +210,7 @@ func (svc *Service) Deliver(ctx context.Context, outcome dispatch.Outcome) (*Pop
 func (svc *Service) openQueue(ctx context.Context, req dispatch.Request) ([]*dispatch.ReadySet, error) {
 	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
 	if q := svc.catalog.Cached(key); q != nil {
-		if s := svc.watch.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
+		if s := svc.dispatcher.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
 			return []*dispatch.ReadySet{s}, nil
 		}
 	}
@@ -232,7 +232,7 @@ func (svc *Service) openQueue(ctx context.Context, req dispatch.Request) ([]*dis
 }
 
 func (svc *Service) openGroup(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
-	if s := svc.watch.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
+	if s := svc.dispatcher.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
 		return s, nil
 	}
 	ctx, settle := svc.db.SettleAfter(ctx)
@@ -244,7 +244,7 @@ func (svc *Service) openGroup(ctx context.Context, q *catalog.Queue, req dispatc
 		err = svc.limits.Admit(ctx, q.Tenant, pg.TenantCounts{Groups: 1})
 	}
 	if err == nil && !group.Registered {
-		if svc.watch.Expected(q, req.Group, "") {
+		if svc.dispatcher.Expected(q, req.Group, "") {
 			svc.startBefore(&req)
 		}
 		group, err = svc.register(ctx, q, req)
@@ -259,7 +259,7 @@ func (svc *Service) openGroup(ctx context.Context, q *catalog.Queue, req dispatc
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
-	return svc.watch.Open(q, req.Group, group)
+	return svc.dispatcher.Open(q, req.Group, group)
 }
 
 // pin finds the queue and the partition of a pinned pop, which makes neither; with Wait it waits for the queue. No
@@ -275,8 +275,8 @@ func (svc *Service) pin(ctx context.Context, call *dispatch.Call, req *dispatch.
 	}
 	if q == nil {
 		svc.startBefore(req)
-		svc.watch.Expect(req, call)
-		if !req.Wait || !svc.watch.AwaitQueue(ctx, key, deadline) {
+		svc.dispatcher.Expect(req, call)
+		if !req.Wait || !svc.dispatcher.AwaitQueue(ctx, key, deadline) {
 			return nil, ctx.Err()
 		}
 		return nil, dispatch.ErrQueueAppeared
@@ -291,7 +291,7 @@ func (svc *Service) pin(ctx context.Context, call *dispatch.Call, req *dispatch.
 	}
 	if p := found[catalog.PartitionKey{QueueID: q.ID, Name: req.Partition}]; p != nil {
 		// Whatever is remembered, the claim itself is the look at the database.
-		svc.watch.Probe(set, p)
+		svc.dispatcher.Probe(set, p)
 	} else {
 		svc.startBefore(req)
 	}
@@ -313,7 +313,7 @@ func (svc *Service) pinnedSet(ctx context.Context, q *catalog.Queue, req dispatc
 	if req.Conflates() || req.Mode() != contract.PerPartition {
 		return svc.openGroup(ctx, q, req)
 	}
-	if set := svc.watch.Find(q, req.Group); set.Serves(contract.PerPartition) {
+	if set := svc.dispatcher.Find(q, req.Group); set.Serves(contract.PerPartition) {
 		return set, nil
 	}
 	return svc.openPinned(ctx, q, req)
@@ -340,12 +340,12 @@ func (svc *Service) openPinned(ctx context.Context, q *catalog.Queue, req dispat
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
-	set, err := svc.watch.Open(q, name, group)
+	set, err := svc.dispatcher.Open(q, name, group)
 	if err != nil {
 		return nil, err
 	}
 	// The claim to come is the first read; looks must find what comes after it.
-	if err := svc.watch.StartPolling(ctx); err != nil {
+	if err := svc.dispatcher.StartPolling(ctx); err != nil {
 		return nil, contract.ReadFailure(err)
 	}
 	return set, nil

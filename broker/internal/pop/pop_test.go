@@ -60,7 +60,7 @@ func TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome(t *testing.T) {
 
 func TestOnlyAWaitingPopSkipsBeyondTheScanTime(t *testing.T) {
 	t.Parallel()
-	svc := &Service{watch: &dispatch.Dispatcher{}, timing: DefaultTiming()}
+	svc := &Service{dispatcher: &dispatch.Dispatcher{}, timing: DefaultTiming()}
 	waiting := func(timeout time.Duration) *dispatch.Request {
 		return &dispatch.Request{PopRequest: contract.PopRequest{Wait: true, Timeout: timeout}}
 	}

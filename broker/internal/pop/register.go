@@ -19,7 +19,7 @@ func (svc *Service) register(ctx context.Context, q *catalog.Queue, req dispatch
 	start, conflates := svc.StartOf(&req.PopRequest, req.Pinned), req.Conflates()
 	key := fmt.Sprint(q.History, q.ID, conflates, req.Mode(), ":", req.Group)
 	done := svc.registering.DoChan(key, func() (any, error) {
-		ctx, cancel := context.WithTimeout(pg.InHistory(svc.crew.Context(), q.History), svc.timing.Register)
+		ctx, cancel := context.WithTimeout(pg.InHistory(svc.tasks.Context(), q.History), svc.timing.Register)
 		defer cancel()
 		asked, at, known := time.Now(), time.UnixMicro(svc.clock.Micros()), svc.clock.HasReading()
 		var group pg.Group

@@ -26,7 +26,7 @@ import (
 
 // popReplay returns a replay of one of the sets, or nil.
 func (svc *Service) popReplay(ctx context.Context, call *dispatch.Call, sets []*dispatch.ReadySet) (*PopAnswer, error) {
-	for _, attempt := range svc.watch.ReplayClaims(call, sets) {
+	for _, attempt := range svc.dispatcher.ReplayClaims(call, sets) {
 		if call.Request().Pinned {
 			p := svc.catalog.CachedPartition(catalog.PartitionKey{QueueID: attempt.Queue.ID, Name: call.Request().Partition})
 			if p == nil {
@@ -61,7 +61,7 @@ func (svc *Service) replayInstead(ctx context.Context, j *dispatch.Claim, claims
 
 	// The cursor of the replay no longer has the claim's lease, so this leaves it alone.
 	if err := svc.keepOnly(ctx, j, claims, -1); err != nil {
-		svc.watch.GiveBackClaim(j, claims)
+		svc.dispatcher.GiveBackClaim(j, claims)
 	}
 	return answer, nil
 }
@@ -70,7 +70,7 @@ func (svc *Service) leaseReplay(ctx context.Context, attempt *dispatch.ReplayCla
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 
-	due, err := svc.watch.DueReplays(ctx, attempt)
+	due, err := svc.dispatcher.DueReplays(ctx, attempt)
 	if len(due) == 0 {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func (svc *Service) leaseReplayIn(ctx context.Context, attempt *dispatch.ReplayC
 	case err != nil:
 		return nil, contract.MarkUnreachable(err)
 	case taken.poisoned:
-		svc.watch.Count(q.Activity, delivery.Counts{Poisoned: 1, DeadLetters: 1})
+		svc.dispatcher.Count(q.Activity, delivery.Counts{Poisoned: 1, DeadLetters: 1})
 		return nil, errOnlyPoison
 	case taken.replay == nil:
 		return nil, nil
@@ -227,10 +227,10 @@ func (svc *Service) replayAnswer(attempt *dispatch.ReplayClaim, p *catalog.Parti
 		Partition: p, Queue: q, GroupID: s.GroupID(), GroupName: s.Name(), Generation: taken.cursor.Generation,
 		Cursor: taken.cursor.ID, Acked: taken.cursor.Committed,
 	}
-	out.handed = &handedOut{watch: svc.watch, bytes: part.size(), parts: []leasecache.Part{held}, replay: true}
+	out.handed = &handedOut{dispatcher: svc.dispatcher, bytes: part.size(), parts: []leasecache.Part{held}, replay: true}
 	svc.countDelivered(q, req, out.Parts)
-	svc.watch.ReserveResponse(part.size())
+	svc.dispatcher.ReserveResponse(part.size())
 
-	svc.watch.ReplayDelivered(s, part.Attempt)
+	svc.dispatcher.ReplayDelivered(s, part.Attempt)
 	return out
 }

@@ -73,7 +73,7 @@ type Service struct {
 	log              *zap.Logger
 	objects          *objectread.Reader
 	hints            contract.Hints
-	crew             *process.Tasks
+	tasks            *process.Tasks
 	slots            *process.Slots
 	clock            *process.Clock
 	touched          *process.Touched
@@ -86,7 +86,7 @@ type Service struct {
 	codec            *codec.Codec
 	leases           *leasecache.Cache
 	delivery         *delivery.Engine
-	watch            *dispatch.Dispatcher
+	dispatcher       *dispatch.Dispatcher
 	acks             *ack.Service
 	subscriptionMode string
 	timing           *Timing
@@ -103,7 +103,7 @@ func New(config Config) *Service {
 		log:              config.Logger,
 		objects:          config.Objects,
 		hints:            config.Hints,
-		crew:             config.Tasks,
+		tasks:            config.Tasks,
 		slots:            config.Slots,
 		clock:            config.Clock,
 		touched:          config.Touched,
@@ -116,7 +116,7 @@ func New(config Config) *Service {
 		codec:            config.Codec,
 		leases:           config.Leases,
 		delivery:         config.Delivery,
-		watch:            config.Dispatcher,
+		dispatcher:       config.Dispatcher,
 		acks:             config.Acks,
 		subscriptionMode: config.SubscriptionMode,
 		timing:           config.Timing,

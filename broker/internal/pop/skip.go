@@ -135,7 +135,7 @@ func (svc *Service) skipRecords(ctx context.Context, j *dispatch.Claim, claims [
 	if !j.Skips && allDense(claims, parts) {
 		return nil
 	}
-	compiled, err := svc.watch.FilterOf(ctx, j)
+	compiled, err := svc.dispatcher.FilterOf(ctx, j)
 	if err != nil {
 		return err
 	}
@@ -157,12 +157,12 @@ func (svc *Service) skipRecords(ctx context.Context, j *dispatch.Claim, claims [
 		}
 	}
 
-	svc.watch.Scanned(j.Set, choice.scanned, int64(j.Batch-choice.room))
+	svc.dispatcher.Scanned(j.Set, choice.scanned, int64(j.Batch-choice.room))
 
 	if err := svc.narrowClaims(ctx, j, claims, narrowed, narrowings); err != nil {
 		return err
 	}
-	svc.watch.Count(j.Queue.Activity, delivery.Counts{Filtered: int(choice.filtered)})
+	svc.dispatcher.Count(j.Queue.Activity, delivery.Counts{Filtered: int(choice.filtered)})
 
 	for i := range claims {
 		if claims[i].Outcome == pg.Claimed && (len(parts[i].selected) > 0 || parts[i].unreadable != nil) {
@@ -205,12 +205,12 @@ func (svc *Service) narrowClaims(ctx context.Context, j *dispatch.Claim, claims 
 		switch {
 		case !done: // a seek or an ack without a lease came between
 			c.Outcome = pg.Beyond
-			svc.watch.GiveBack(lease, []leasecache.Part{held})
+			svc.dispatcher.GiveBack(lease, []leasecache.Part{held})
 		case n.BatchEnd >= 0:
 			c.First, c.Last, c.Attempt = n.Committed+1, n.BatchEnd, n.Attempt
 		default:
 			c.Outcome = pg.Empty
-			if svc.watch.Released(j.Queue, held.Partition, held.GroupID, held.Generation, n.Committed, false) {
+			if svc.dispatcher.Released(j.Queue, held.Partition, held.GroupID, held.Generation, n.Committed, false) {
 				svc.hints.Wake(j.Queue.Tenant, j.Queue.Name, held.Partition.Name)
 			}
 		}
@@ -243,5 +243,5 @@ func (svc *Service) applyNarrowings(ctx context.Context, j *dispatch.Claim, narr
 // keepsSkipping reports whether a pop that has only skipped records so far should claim again.
 func (svc *Service) keepsSkipping(req *dispatch.Request, arrived time.Time) bool {
 	elapsed := time.Since(arrived)
-	return elapsed < svc.timing.Scan || req.Wait && elapsed < req.Timeout && !svc.watch.Draining()
+	return elapsed < svc.timing.Scan || req.Wait && elapsed < req.Timeout && !svc.dispatcher.Draining()
 }

@@ -54,13 +54,13 @@ func (svc *Service) stopClaims(ctx context.Context, j *dispatch.Claim, claims []
 		switch {
 		case !done: // a seek or an ack without a lease came between
 			c.Outcome = pg.Beyond
-			svc.watch.GiveBack(j.Lease(), []leasecache.Part{j.Held(s.claim, c)})
+			svc.dispatcher.GiveBack(j.Lease(), []leasecache.Part{j.Held(s.claim, c)})
 		case narrowings[k].BatchEnd >= 0:
 			c.Last = narrowings[k].BatchEnd
 			c.Segments = c.Segments[:s.position]
 		default:
 			c.Outcome = pg.Beyond
-			svc.watch.Stall(j, s.claim, s.stored.Body, s.failure)
+			svc.dispatcher.Stall(j, s.claim, s.stored.Body, s.failure)
 		}
 	}
 

@@ -17,7 +17,7 @@ import (
 // be stepped.
 type Clock struct {
 	db     *pg.DB
-	crew   *Tasks
+	tasks  *Tasks
 	log    *zap.Logger
 	timing *Timing
 
@@ -39,7 +39,7 @@ const setBack = time.Minute
 
 // NewClock returns a clock that shows the local time until its first reading.
 func NewClock(db *pg.DB, tasks *Tasks, log *zap.Logger, timing *Timing) *Clock {
-	return &Clock{db: db, crew: tasks, log: log, timing: timing}
+	return &Clock{db: db, tasks: tasks, log: log, timing: timing}
 }
 
 // Observe takes a reading from a transaction. It stores a step forward for the leader, and counts a step back in
@@ -75,9 +75,9 @@ func (c *Clock) noteClock(shown time.Time) {
 	if c.noting.Swap(true) {
 		return
 	}
-	c.crew.Go(func() {
+	c.tasks.Go(func() {
 		defer c.noting.Store(false)
-		ctx, cancel := context.WithTimeout(c.crew.Context(), c.timing.NoteClock)
+		ctx, cancel := context.WithTimeout(c.tasks.Context(), c.timing.NoteClock)
 		defer cancel()
 		if err := c.db.NoteClock(ctx, shown); err != nil {
 			c.log.Debug("could not store the time of the database", zap.Error(err))

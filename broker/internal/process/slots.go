@@ -12,7 +12,7 @@ import (
 // of them. Each field is a semaphore.
 type Slots struct {
 	db     *pg.DB
-	crew   *Tasks
+	tasks  *Tasks
 	timing *Timing
 	lanes  int
 
@@ -29,7 +29,7 @@ func NewSlots(db *pg.DB, tasks *Tasks, lanes int, timing *Timing) *Slots {
 	conns := int(db.Pool().Config().MaxConns)
 	return &Slots{
 		db:        db,
-		crew:      tasks,
+		tasks:     tasks,
 		timing:    timing,
 		lanes:     lanes,
 		solo:      newSemaphore(db.FlushConns() - lanes - 2),
@@ -176,15 +176,15 @@ func (s *Slots) RetryRelease(of *Activity, end func(context.Context) error) erro
 	backoff := retry.Policy{Initial: s.timing.FirstReleaseDelay, Max: s.timing.MaxReleaseDelay}.Start()
 	for try := 1; ; try++ {
 		patience := s.timing.Database
-		if s.crew.Context().Err() != nil {
+		if s.tasks.Context().Err() != nil {
 			patience = s.timing.MaxReleaseDelay
 		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.crew.Context()), patience)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.tasks.Context()), patience)
 		err := s.ForQueue(ctx, of, func() error { return end(ctx) })
 		cancel()
-		if err == nil || try == returnTries || s.crew.Context().Err() != nil {
+		if err == nil || try == returnTries || s.tasks.Context().Err() != nil {
 			return err
 		}
-		_ = backoff.Wait(s.crew.Context()) // shutdown ends the wait and leaves one last attempt
+		_ = backoff.Wait(s.tasks.Context()) // shutdown ends the wait and leaves one last attempt
 	}
 }

@@ -22,56 +22,56 @@ type Tasks struct {
 
 // NewTasks returns an empty group. End it with Cancel and then Wait.
 func NewTasks() *Tasks {
-	c := &Tasks{}
-	c.ctx, c.cancel = context.WithCancelCause(context.Background())
-	c.quiet = sync.NewCond(&c.mu)
-	return c
+	t := &Tasks{}
+	t.ctx, t.cancel = context.WithCancelCause(context.Background())
+	t.quiet = sync.NewCond(&t.mu)
+	return t
 }
 
 // Context is for work that no request waits for. It ends with Cancel.
-func (c *Tasks) Context() context.Context { return c.ctx }
+func (t *Tasks) Context() context.Context { return t.ctx }
 
 // Cancel asks all background work to stop, with contract.ErrClosed as the cause.
-func (c *Tasks) Cancel() { c.cancel(contract.ErrClosed) }
+func (t *Tasks) Cancel() { t.cancel(contract.ErrClosed) }
 
 // Every runs round at each interval until Cancel. Rounds do not overlap.
-func (c *Tasks) Every(interval time.Duration, round func(now time.Time)) {
-	c.Go(func() {
-		for now := range chans.Ticks(c.ctx.Done(), interval) {
+func (t *Tasks) Every(interval time.Duration, round func(now time.Time)) {
+	t.Go(func() {
+		for now := range chans.Ticks(t.ctx.Done(), interval) {
 			round(now)
 		}
 	})
 }
 
 // Go runs work on a new goroutine. It reports false once Wait has returned, so it never refuses a running task.
-func (c *Tasks) Go(work func()) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ended {
+func (t *Tasks) Go(work func()) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ended {
 		return false
 	}
-	c.n++
+	t.n++
 	go func() {
-		defer c.leave()
+		defer t.leave()
 		work()
 	}()
 	return true
 }
 
-func (c *Tasks) leave() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.n--; c.n == 0 {
-		c.quiet.Broadcast()
+func (t *Tasks) leave() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.n--; t.n == 0 {
+		t.quiet.Broadcast()
 	}
 }
 
 // Wait returns when no task is running, including those that others start meanwhile.
-func (c *Tasks) Wait() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for c.n > 0 {
-		c.quiet.Wait()
+func (t *Tasks) Wait() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for t.n > 0 {
+		t.quiet.Wait()
 	}
-	c.ended = true
+	t.ended = true
 }

@@ -163,7 +163,7 @@ func (svc *Service) writeSQSQueue(ctx context.Context, key catalog.QueueKey,
 	}
 
 	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
-	svc.watch.QueueChanged(key, row.Version)
+	svc.dispatcher.QueueChanged(key, row.Version)
 	return q, nil
 }
 

@@ -62,7 +62,7 @@ type Service struct {
 	catalog      *catalog.Catalog
 	delivery     *delivery.Engine
 	commits      *commit.Service
-	watch        *dispatch.Dispatcher
+	dispatcher   *dispatch.Dispatcher
 	acks         *ack.Service
 	pops         *pop.Service
 	transactions *txn.Service
@@ -82,7 +82,7 @@ func New(config Config) *Service {
 		catalog:      config.Catalog,
 		delivery:     config.Delivery,
 		commits:      config.Commits,
-		watch:        config.Dispatcher,
+		dispatcher:   config.Dispatcher,
 		acks:         config.Acks,
 		pops:         config.Pops,
 		transactions: config.Transactions,

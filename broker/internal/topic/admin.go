@@ -142,7 +142,7 @@ func (svc *Service) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name stri
 	}
 
 	svc.catalog.Invalidate(key)
-	svc.watch.QueueChanged(key, row.Version)
+	svc.dispatcher.QueueChanged(key, row.Version)
 	return true, nil
 }
 
@@ -215,7 +215,7 @@ func (svc *Service) writeTopic(ctx context.Context, req TopicRequest,
 	}
 
 	svc.catalog.Invalidate(key)
-	svc.watch.QueueChanged(key, row.Version)
+	svc.dispatcher.QueueChanged(key, row.Version)
 	return svc.topicDetails(row), nil
 }
 

@@ -66,8 +66,8 @@ func (svc *Service) DeleteRecords(ctx context.Context, tenant uuid.UUID, at Topi
 	}
 
 	// A retry delay ends with its message, so later messages may be ready now.
-	svc.watch.DropRemovedSoon(log.Queue)
-	svc.watch.HandleWake(&tenant, at.Topic, known.names[0].Partition)
+	svc.dispatcher.DropRemovedSoon(log.Queue)
+	svc.dispatcher.HandleWake(&tenant, at.Topic, known.names[0].Partition)
 	svc.hints.Wake(tenant, at.Topic, known.names[0].Partition)
 	return start, nil
 }

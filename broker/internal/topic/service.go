@@ -15,7 +15,9 @@ import (
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
+	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 
@@ -41,8 +43,14 @@ type Config struct {
 	Catalog *catalog.Catalog
 	// Codec decodes and decrypts stored data.
 	Codec *codec.Codec
-	// Logs reads by offset.
-	Logs *logread.Reader
+	// Segments caches decoded segments.
+	Segments *tail.Cache
+	// Objects reads tiered bodies. It may be nil.
+	Objects *objectread.Reader
+	// FetchBytes bounds the memory of reads by offset.
+	FetchBytes int
+	// HasMesh says that peers announce their appends.
+	HasMesh bool
 	// Commits runs the flushes.
 	Commits *commit.Service
 	// Produces marks queues as topics.
@@ -72,7 +80,7 @@ type Service struct {
 	logs       *logread.Reader
 	commits    *commit.Service
 	produces   *produce.Service
-	watch      *dispatch.Dispatcher
+	dispatcher *dispatch.Dispatcher
 	manage     *manage.Service
 	safeFloor  time.Duration
 	timing     *Timing
@@ -80,7 +88,7 @@ type Service struct {
 
 // New returns a service, which needs no shutdown of its own.
 func New(config Config) *Service {
-	return &Service{
+	svc := &Service{
 		db:         config.DB,
 		ids:        config.IDs,
 		log:        config.Logger,
@@ -91,12 +99,16 @@ func New(config Config) *Service {
 		alarms:     config.Alarms,
 		catalog:    config.Catalog,
 		codec:      config.Codec,
-		logs:       config.Logs,
 		commits:    config.Commits,
 		produces:   config.Produces,
-		watch:      config.Dispatcher,
+		dispatcher: config.Dispatcher,
 		manage:     config.Manager,
 		safeFloor:  config.SafeFloor,
 		timing:     config.Timing,
 	}
+	svc.logs = newLogReader(svc, config)
+	return svc
 }
+
+// Logs returns the reader by offset. Pass it to Dispatcher.Start, which tells it of appends and runs its poll.
+func (svc *Service) Logs() *logread.Reader { return svc.logs }

@@ -14,6 +14,10 @@ type Timing struct {
 	DeleteGroup time.Duration
 	// MarkAge is how long UseTopic trusts a cached Kafka mark. Without the mesh, nothing announces its removal.
 	MarkAge time.Duration
+	// FetchPollInterval applies to waiting fetches. It is below the 500 ms that Kafka clients wait.
+	FetchPollInterval time.Duration
+	// MeshlessFetchPollInterval replaces it without a mesh.
+	MeshlessFetchPollInterval time.Duration
 	// MaxFetchWait bounds the wait of FetchTopics.
 	MaxFetchWait time.Duration
 }
@@ -21,9 +25,11 @@ type Timing struct {
 // DefaultTiming returns the values for production.
 func DefaultTiming() *Timing {
 	return &Timing{
-		Database:     process.DatabaseTimeout,
-		DeleteGroup:  process.BulkTimeout,
-		MarkAge:      time.Minute,
-		MaxFetchWait: 30 * time.Second,
+		Database:                  process.DatabaseTimeout,
+		DeleteGroup:               process.BulkTimeout,
+		MarkAge:                   time.Minute,
+		FetchPollInterval:         400 * time.Millisecond,
+		MeshlessFetchPollInterval: 100 * time.Millisecond,
+		MaxFetchWait:              30 * time.Second,
 	}
 }
