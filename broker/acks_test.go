@@ -9,8 +9,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
-
-	"waggle/broker/internal/catalog"
 )
 
 func TestContract11Acks(t *testing.T) {
@@ -74,7 +72,8 @@ func TestContract11Acks(t *testing.T) {
 			_, acks = answer, acksOf(answer, AckCompleted)
 			foreign := acks[0]
 			foreign.PartitionID = uuid.NewString()
-			require.Equal(t, []AckResult{{Error: textNotOwned}, released}, ack(foreign, acks[0]), "sets are independent")
+			require.Equal(t, []AckResult{{Error: textNotOwned}, released}, ack(foreign, acks[0]),
+				"sets are independent")
 			foreign.PartitionID = "not a uuid"
 			require.Contains(t, ack(foreign)[0].Error, "invalid input syntax")
 			require.Equal(t, textNotOwned, b.Ack(t.Context(), uuid.New(), QueueMode, acks[:1])[0].Error)
@@ -100,7 +99,8 @@ func TestAnExpiredLeaseAcksNothing(t *testing.T) {
 	require.Equal(t, 2, held.Parts[0].Attempt)
 	for _, status := range []AckStatus{AckCompleted, AckFailed} {
 		for _, broker := range tb.brokers {
-			require.Equal(t, AckResult{Error: textLease}, broker.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(old, status)[:1])[0])
+			require.Equal(t, AckResult{Error: textLease},
+				broker.Ack(t.Context(), DefaultTenant, QueueMode, acksOf(old, status)[:1])[0])
 		}
 	}
 	tb.ackAll(a, "", held)
@@ -267,7 +267,7 @@ func TestAnAckedPartitionDoesNotWaitForAnother(t *testing.T) {
 	b := tb.brokers[0]
 	laneOf := func(name string) int64 {
 		tb.push(b, "q", name, 0, 1)
-		return b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"}).ID, Name: name}).ID % int64(b.config.Lanes)
+		return cachedPartition(b, "q", name).ID % int64(b.config.Lanes)
 	}
 	free, held := "free", "held"
 	for laneOf(held) == laneOf(free) {

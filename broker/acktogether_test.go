@@ -90,6 +90,8 @@ func TestAcksTogetherAreIndependent(t *testing.T) {
 	again := acks[3*4+2]
 	again.Lease = ""
 	released := AckResult{Success: true, LeaseReleased: true}
-	require.Equal(t, []AckResult{released, {Error: textUnresolvable}, released, {Error: textLease}, released, {Success: true}},
+	require.Equal(t, []AckResult{
+		released, {Error: textUnresolvable}, released, {Error: textLease}, released, {Success: true},
+	},
 		b.Ack(t.Context(), DefaultTenant, QueueMode, append(first, again)))
 }

@@ -15,6 +15,8 @@ import (
 	"waggle/broker/internal/txn"
 )
 
+// `make docs` generates the comments in this file from the types that the aliases name.
+
 // OptionNotKnownError refuses options that a running broker would ignore.
 type OptionNotKnownError = contract.OptionNotKnownError
 
@@ -27,7 +29,8 @@ type DeliveryMismatchError = contract.DeliveryMismatchError
 // Rollback is the error of a transaction that was not applied.
 type Rollback = contract.Rollback
 
-// Hints notifies peer brokers after a commit. Its methods must not block. Notifications may be lost, because peers also poll.
+// Hints notifies peer brokers after a commit. Its methods must not block. Notifications may be lost, because peers also
+// poll.
 type Hints = contract.Hints
 
 // PushWake is the hint that follows an append.
@@ -95,7 +98,8 @@ type PushItem = commit.PushItem
 // PushStatus is the outcome of one item.
 type PushStatus = commit.PushStatus
 
-// PushResult is the result of the item at the same index. Without a transaction ID of its own, a message has its MessageID as that.
+// PushResult is the result of the item at the same index. Without a transaction ID of its own, a message has its
+// MessageID as that.
 type PushResult = commit.PushResult
 
 // ProduceRequest holds batches for one numbered partition of an existing queue.
@@ -128,7 +132,8 @@ type AckItem = ack.AckItem
 // AckResult is the result of the item at the same index. Error is empty on success.
 type AckResult = ack.AckResult
 
-// PopAnswer is the response to a pop. It has at least one part, unless the pop or its group conflates. Call Release once it has been written.
+// PopAnswer is the response to a pop. It has at least one part, unless the pop or its group conflates. Call Release
+// once it has been written.
 type PopAnswer = pop.PopAnswer
 
 // PopPart has the messages of one partition, in offset order.
@@ -174,7 +179,8 @@ type Operation = txn.Operation
 // Transaction is pushes and acks that happen together or not at all.
 type Transaction = txn.Transaction
 
-// OperationResult is the result of the operation at the same index. Duplicate marks a push that repeats the transaction ID of an earlier one in the same transaction, and has that one's MessageID.
+// OperationResult is the result of the operation at the same index. Duplicate marks a push that repeats the transaction
+// ID of an earlier one in the same transaction, and has that one's MessageID.
 type OperationResult = txn.OperationResult
 
 // ConfigureRequest creates a queue or changes its options. Options holds what the request sent: a nil value
@@ -215,7 +221,8 @@ type OpenMessageRef = manage.OpenMessageRef
 // where it goes instead of where it came from.
 type ReplayRequest = manage.ReplayRequest
 
-// Replayed describes a replayed dead letter. As and Offset are those of the message to be delivered. Duplicate says that an earlier replay had appended it.
+// Replayed describes a replayed dead letter. As and Offset are those of the message to be delivered. Duplicate says
+// that an earlier replay had appended it.
 type Replayed = manage.Replayed
 
 // ReplayScope says who receives a replayed dead letter.
@@ -242,7 +249,8 @@ type ChangedAnswer = topic.ChangedAnswer
 // ChangedPartition is a partition that was written to. Last is its newest offset, Start the lowest retained one.
 type ChangedPartition = topic.ChangedPartition
 
-// Changes is the result of Changed. No write from before Safe can still become visible. Degraded says that a long transaction holds Safe back.
+// Changes is the result of Changed. No write from before Safe can still become visible. Degraded says that a long
+// transaction holds Safe back.
 type Changes = topic.Changes
 
 // FetchRequest reads logs by offset, without a cursor. It waits up to MaxWait until MinBytes of payload are there.
@@ -254,8 +262,8 @@ type FetchEntry = topic.FetchEntry
 // FetchProblem says why an entry brought nothing.
 type FetchProblem = topic.FetchProblem
 
-// Fetched answers an entry at the same index. High is the offset that the next record will get, Start the lowest retained
-// one; they are equal when nothing is retained.
+// Fetched answers an entry at the same index. High is the offset that the next record will get, Start the lowest
+// retained one; they are equal when nothing is retained.
 type Fetched = topic.Fetched
 
 // FetchedRecord is a message and its place.

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/catalog"
 	"waggle/broker/wireid"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
@@ -200,13 +201,19 @@ func item(queue, partition string, i int) PushItem {
 
 // Clients compare these texts of refused acks.
 const (
-	textCommitted         = ackrule.AlreadyCommitted
-	textUnresolvable      = ackrule.Unresolvable
-	textLease             = "invalid or expired lease"
-	textNotOwned          = "partition not owned by tenant"
-	textNoConsumer        = "consumer not found"
-	textSettled           = "already committed: the message was settled before this ack"
-	textAmbiguous         = "ambiguous transactionId: several open messages have it; add the message's offset to the ack"
+	textCommitted    = ackrule.AlreadyCommitted
+	textUnresolvable = ackrule.Unresolvable
+	textLease        = "invalid or expired lease"
+	textNotOwned     = "partition not owned by tenant"
+	textNoConsumer   = "consumer not found"
+	textSettled      = "already committed: the message was settled before this ack"
+	textAmbiguous    = "ambiguous transactionId: several open messages have it; " +
+		"add the message's offset to the ack"
 	textFailed            = "ack flush failed; lease will expire and redeliver"
 	textPartialAckUnnamed = "the batch may skip offsets, so a partial ack needs the transactionId of its last message"
 )
+
+func cachedPartition(b *Broker, queue, name string) *catalog.Partition {
+	q := b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: queue})
+	return b.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: name})
+}

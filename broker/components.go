@@ -96,7 +96,8 @@ func (b *Broker) createCaches() {
 	})
 }
 
-// startDelivery starts the components that call each other: the dispatcher submits claims to rounds and flushes, and takes their results.
+// startDelivery starts the components that call each other: the dispatcher submits claims to rounds and flushes, and
+// takes their results.
 func (b *Broker) startDelivery(hasMesh bool) {
 	config := &b.config
 	b.delivery = rounds.New(rounds.Config{
@@ -106,7 +107,7 @@ func (b *Broker) startDelivery(hasMesh bool) {
 		RoundEnded: func(event *delivery.Event) { b.dispatcher.RoundEnded(event) },
 	})
 	b.dispatcher = dispatch.New(dispatch.Config{
-		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
+		DB: b.db, Logger: config.Logger, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
 		Clock: b.clock, Activities: b.activities, Touched: b.touched, Tally: b.tally, Spans: b.spans,
 		Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases, Delivery: b.delivery,
 		Interested: config.Interested, HasMesh: hasMesh, Reserves: config.WakePushed != nil,

@@ -52,7 +52,8 @@ type Config struct {
 	FetchBytes int
 	// OpenMessageBytes bounds the cache of open messages; 0 takes the default.
 	OpenMessageBytes int
-	// SafeFloor is how old the safe point of changed partitions may be before it is called degraded; 0 takes the default.
+	// SafeFloor is how old the safe point of changed partitions may be before it is called degraded; 0 takes the
+	// default.
 	SafeFloor time.Duration
 	// Limits bound what a tenant may have.
 	Limits Limits

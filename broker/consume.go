@@ -9,7 +9,8 @@ import (
 	"waggle/internal/domain/jobinfo"
 )
 
-// Ack applies the items, and returns their results at the same indexes. Those with the same partition and lease commit together, and independently of the others.
+// Ack applies the items, and returns their results at the same indexes. Those with the same partition and lease commit
+// together, and independently of the others.
 func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
 	return b.acks.Ack(ctx, tenant, group, items)
 }
@@ -34,12 +35,14 @@ func (b *Broker) AckAndPop(ctx context.Context, group string, items []AckItem, r
 	return b.pops.AckAndPop(ctx, group, items, req)
 }
 
-// GiveBack releases a response and its lease, because its client left before the first byte. The delivery does not count.
+// GiveBack releases a response and its lease, because its client left before the first byte. The delivery does not
+// count.
 func (b *Broker) GiveBack(answer *PopAnswer) {
 	pop.GiveBack(answer)
 }
 
-// Pop leases messages, or waits for some with Wait. A nil answer means that a database read which began after the call found none. If ctx ends during an AutoAck claim, Pop waits for that claim and returns its messages.
+// Pop leases messages, or waits for some with Wait. A nil answer means that a database read which began after the call
+// found none. If ctx ends during an AutoAck claim, Pop waits for that claim and returns its messages.
 func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, err error) {
 	return b.pops.Pop(ctx, req)
 }

@@ -32,17 +32,18 @@ func (tb *testBundle) labelGoroutines() {
 	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("test", tb.t.Name())))
 }
 
-// awaitSemaphoreUsers returns once at least n labelled goroutines hold or wait for a semaphore slot in process.withSemaphores. Requests
+// awaitSemaphoreUsers returns once at least n labelled goroutines hold or wait for a semaphore slot. Requests
 // that queue there have no connection yet, so PostgreSQL cannot report them.
 func (tb *testBundle) awaitSemaphoreUsers(n int) {
 	tb.t.Helper()
-	tb.await(fmt.Sprint(n, " goroutines in inTurns"), func() bool {
+	tb.await(fmt.Sprint(n, " goroutines at a semaphore"), func() bool {
 		var profile strings.Builder
 		require.NoError(tb.t, pprof.Lookup("goroutine").WriteTo(&profile, 1))
 		_, stacks, _ := strings.Cut(profile.String(), "\n")
 		total := 0
 		for stack := range strings.SplitSeq(stacks, "\n\n") {
-			if strings.Contains(stack, strconv.Quote(tb.t.Name())) && strings.Contains(stack, "broker.inTurns+") {
+			if strings.Contains(stack, strconv.Quote(tb.t.Name())) &&
+				strings.Contains(stack, "process.withSemaphores+") {
 				var count int
 				_, err := fmt.Sscan(stack, &count)
 				require.NoError(tb.t, err)

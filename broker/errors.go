@@ -24,7 +24,8 @@ var ErrVersionConflict = contract.ErrVersionConflict
 // ErrNotFinalized refuses an option whose state the database cannot hold yet.
 var ErrNotFinalized = contract.ErrNotFinalized
 
-// Unavailable wraps an error to say that the database is unavailable. Front ends recognize the result by its method Unavailable() bool.
+// Unavailable wraps an error to say that the database is unavailable. Front ends recognize the result by its method
+// Unavailable() bool.
 func Unavailable(cause error) error {
 	return contract.Unavailable(cause)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/broker/internal/catalog"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
@@ -28,7 +27,7 @@ func TestAPushThatWaitsThroughAFailoverKeepsToItsQueue(t *testing.T) {
 	standby := pgtest.NewStandby(t, server)
 	standby.Lag()
 	tb.push(b, "mine", "x", 0, 1)
-	lost := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "mine"}).ID, Name: "x"})
+	lost := cachedPartition(b, "mine", "x")
 
 	fired := proxy.CutOnSync(pgtest.BeforeServer, func(sql string) bool {
 		if !appending(sql) {
@@ -53,7 +52,7 @@ func TestAPushThatWaitsThroughAFailoverKeepsToItsQueue(t *testing.T) {
 	there := tb.database.On(standby.Server)
 	other := tb.addAt(there, quiet)
 	tb.push(other, "theirs", "y", 100, 101)
-	made := other.catalog.CachedPartition(catalog.PartitionKey{QueueID: other.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "theirs"}).ID, Name: "y"})
+	made := cachedPartition(other, "theirs", "y")
 	require.Equal(t, lost.ID, made.ID, "this is about an id that is given twice")
 	proxy.Redirect(t, there)
 	<-doubtful

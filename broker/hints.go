@@ -11,17 +11,20 @@ func (b *Broker) HandlePushWake(wake PushWake) {
 	b.dispatcher.HandlePushWake(wake)
 }
 
-// HandleWake takes a peer's notice that a partition may have messages. A nil tenant means every tenant with that queue, and an empty partition the whole queue. A needless wake costs one empty claim or poll.
+// HandleWake takes a peer's notice that a partition may have messages. A nil tenant means every tenant with that queue,
+// and an empty partition the whole queue. A needless wake costs one empty claim or poll.
 func (b *Broker) HandleWake(tenant *uuid.UUID, queue, partition string) {
 	b.dispatcher.HandleWake(tenant, queue, partition)
 }
 
-// HandleCursorsMoved takes a peer's notice of a seek or a deletion, and polls if pops are waiting. An empty group means any group of the queue.
+// HandleCursorsMoved takes a peer's notice of a seek or a deletion, and polls if pops are waiting. An empty group means
+// any group of the queue.
 func (b *Broker) HandleCursorsMoved(tenant *uuid.UUID, queue, group string) {
 	b.dispatcher.HandleCursorsMoved(tenant, queue, group)
 }
 
-// HandleInvalidation takes a peer's notice that a queue has changed. It evicts the cached options, and polls if pops are waiting.
+// HandleInvalidation takes a peer's notice that a queue has changed. It evicts the cached options, and polls if pops
+// are waiting.
 func (b *Broker) HandleInvalidation(tenant *uuid.UUID, queue string) {
 	b.dispatcher.HandleInvalidation(tenant, queue)
 }
@@ -36,7 +39,8 @@ func (b *Broker) EachInterest(yield func(tenant uuid.UUID, queue string)) {
 	b.dispatcher.EachInterest(yield)
 }
 
-// InterestAnnounced catches up once the peers know of a new interest. It polls for their earlier pushes, and checks the leases that they may have released.
+// InterestAnnounced catches up once the peers know of a new interest. It polls for their earlier pushes, and checks the
+// leases that they may have released.
 func (b *Broker) InterestAnnounced() {
 	b.dispatcher.InterestAnnounced()
 }

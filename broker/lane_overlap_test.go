@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"waggle/broker/internal/catalog"
 )
 
 func TestRoundsBorrowSpareConnections(t *testing.T) {
@@ -33,7 +31,7 @@ func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
 	j.sendVia(1, "p", "-")
 	j.sendVia(1, "q", "-")
 	j.testBundle.await("those flushes to end", func() bool { return b.slots.InUse().Solo == 0 })
-	p := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "jobs"}).ID, Name: "p"})
+	p := cachedPartition(b, "jobs", "p")
 
 	release := j.hold(j.connect(), "p")
 	pushed := make(chan []PushResult, 2)
@@ -60,7 +58,7 @@ func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
 func TestAQuietPartitionIsAppendedToWithoutALookup(t *testing.T) {
 	j := newTapped(t, PerKey, 2)
 	b := j.brokers[0]
-	p := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "jobs"}).ID, Name: "p"})
+	p := cachedPartition(b, "jobs", "p")
 
 	j.sendVia(1, "p", "a")
 	j.poll()

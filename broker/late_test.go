@@ -61,5 +61,6 @@ func TestAcksFarBelowTheCursor(t *testing.T) {
 	exec("update waggle.segment set created_at = created_at - interval '2 hours' where base_offset = 0")
 	require.Equal(t, []AckResult{{Error: textUnresolvable}, noop}, b.Ack(t.Context(), DefaultTenant, QueueMode, acks))
 	exec("update waggle.segment set created_at = created_at - interval '2 hours'")
-	require.Equal(t, []AckResult{{Error: textUnresolvable}, {Error: textUnresolvable}}, b.Ack(t.Context(), DefaultTenant, QueueMode, acks))
+	require.Equal(t, []AckResult{{Error: textUnresolvable}, {Error: textUnresolvable}},
+		b.Ack(t.Context(), DefaultTenant, QueueMode, acks))
 }

@@ -501,7 +501,9 @@ func TestALockedQueueStopsNoOtherTransactions(t *testing.T) {
 		waiting.Go(func() { _, _ = tb.transact(b, held...) })
 	}
 	tb.awaitSemaphoreUsers(30)
-	tb.await("transactions to retry with the long lock timeout", func() bool { return b.slots.InUse().Blocking == b.slots.Capacity().Blocking })
+	tb.await("transactions to retry with the long lock timeout", func() bool {
+		return b.slots.InUse().Blocking == b.slots.Capacity().Blocking
+	})
 	tb.awaitLockWaiters(tb.connect(), b.slots.Capacity().Blocking)
 	_, err = tb.transact(b, free...)
 	require.NoError(t, err)

@@ -454,7 +454,8 @@ func TestADiscoveryIsAsNewAsItsAnswer(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, tx.Commit(t.Context()))
 	require.NoError(t, <-discovered)
-	require.Nil(t, b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"}), "the row may have been read before it was invalidated")
+	require.Nil(t, b.catalog.Cached(catalog.QueueKey{Tenant: DefaultTenant, Name: "q"}),
+		"the row may have been read before it was invalidated")
 	require.Equal(t, numbers(0, 1), payloads(answer), "the queue was made after the pop had come")
 }
 

@@ -9,23 +9,30 @@ import (
 	"waggle/internal/domain/jobinfo"
 )
 
-// Configure creates a queue or changes its options. They apply on every broker at once, because each append and claim checks their version.
+// Configure creates a queue or changes its options. They apply on every broker at once, because each append and claim
+// checks their version.
 func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (ConfigureAnswer, error) {
 	return b.manage.Configure(ctx, req)
 }
 
-// DeleteQueue deletes a queue and its contents; the leader frees the space later. It first deletes the dead letters in batches, to keep the final transaction short, so a failure may leave the queue with fewer of them.
+// DeleteQueue deletes a queue and its contents; the leader frees the space later. It first deletes the dead letters in
+// batches, to keep the final transaction short, so a failure may leave the queue with fewer of them.
 func (b *Broker) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
 	return b.manage.DeleteQueue(ctx, tenant, name)
 }
 
 // DeleteMessage deletes the dead letters of a message, and returns their number. The message stays in the log.
-func (b *Broker) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionID, transactionID string) (letters int64, err error) {
+func (b *Broker) DeleteMessage(
+	ctx context.Context, tenant uuid.UUID, partitionID, transactionID string,
+) (letters int64, err error) {
 	return b.manage.DeleteMessage(ctx, tenant, partitionID, transactionID)
 }
 
-// DeleteDeadLetters deletes a queue's dead letters, or only one group's, and returns their number. It works in batches; after a failure, call it again.
-func (b *Broker) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
+// DeleteDeadLetters deletes a queue's dead letters, or only one group's, and returns their number. It works in batches;
+// after a failure, call it again.
+func (b *Broker) DeleteDeadLetters(
+	ctx context.Context, tenant uuid.UUID, queue string, group *string,
+) (letters int64, err error) {
 	return b.manage.DeleteDeadLetters(ctx, tenant, queue, group)
 }
 
@@ -66,18 +73,25 @@ func (b *Broker) GroupSettings(ctx context.Context, tenant uuid.UUID, queue, gro
 	return b.manage.GroupSettings(ctx, tenant, queue, group)
 }
 
-// Seek moves a group's cursors in either direction, and returns their number. Their leases end. A group that has never popped keeps these positions when it registers.
+// Seek moves a group's cursors in either direction, and returns their number. Their leases end. A group that has never
+// popped keeps these positions when it registers.
 func (b *Broker) Seek(ctx context.Context, req SeekRequest) (cursors int, err error) {
 	return b.manage.Seek(ctx, req)
 }
 
-// DeleteGroup deletes a group's cursors in one queue, or in all if queue is nil. With registration, it also deletes the group and its settings. Each queue has its own transaction. A missing group is no error.
-func (b *Broker) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
+// DeleteGroup deletes a group's cursors in one queue, or in all if queue is nil. With registration, it also deletes the
+// group and its settings. Each queue has its own transaction. A missing group is no error.
+func (b *Broker) DeleteGroup(
+	ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool,
+) (out GroupDeletion, err error) {
 	return b.manage.DeleteGroup(ctx, tenant, group, queue, registration)
 }
 
-// Resubscribe sets where a group starts in partitions in which it has no cursor yet. It moves no cursor, and returns the number of queues in which the group is registered.
-func (b *Broker) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (queues int, err error) {
+// Resubscribe sets where a group starts in partitions in which it has no cursor yet. It moves no cursor, and returns
+// the number of queues in which the group is registered.
+func (b *Broker) Resubscribe(
+	ctx context.Context, tenant uuid.UUID, group string, at time.Time,
+) (queues int, err error) {
 	return b.manage.Resubscribe(ctx, tenant, group, at)
 }
 
@@ -103,10 +117,10 @@ func (b *Broker) DeadLetterOpenMessage(ctx context.Context, ref OpenMessageRef) 
 	return b.manage.DeadLetterOpenMessage(ctx, ref)
 }
 
-// PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters and the
-// deduplication window stay. Pending replays become dead letters again. Delayed SQS messages are removed too.
-// SQS sends can use the deduplication IDs of the removed messages again.
-// It returns ErrNotFound if there is no such queue.
+// PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters
+// and the deduplication window stay. Pending replays become dead letters again. Delayed SQS messages are removed too.
+// SQS sends can use the deduplication IDs of the removed messages again. It returns ErrNotFound if there is no such
+// queue.
 func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (_ int64, err error) {
 	return b.manage.PurgeQueue(ctx, tenant, name)
 }
@@ -128,7 +142,8 @@ func (b *Broker) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts Re
 	return b.manage.ReplayMany(ctx, r)
 }
 
-// Trace stores a client's event for a message, and returns the event's ID. It checks only that the tenant owns the partition, because the message may have been removed.
+// Trace stores a client's event for a message, and returns the event's ID. It checks only that the tenant owns the
+// partition, because the message may have been removed.
 func (b *Broker) Trace(ctx context.Context, req TraceRequest) (uuid.UUID, error) {
 	return b.manage.Trace(ctx, req)
 }

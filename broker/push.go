@@ -14,18 +14,20 @@ func (b *Broker) Check(ctx context.Context, tenant uuid.UUID, item *PushItem) er
 	return b.commits.Check(ctx, tenant, item)
 }
 
-// Precheck returns the permanent error that storing the item would give, as far as the broker knows without the database.
+// Precheck returns the permanent error that storing the item would give, as far as the broker knows without the
+// database.
 func (b *Broker) Precheck(tenant uuid.UUID, item *PushItem) error {
 	return b.commits.Precheck(tenant, item)
 }
 
-// CheckLanes returns an error if the last flush of a lane failed and the flush pool still cannot write. It sends no statement
-// while flushes succeed.
+// CheckLanes returns an error if the last flush of a lane failed and the flush pool still cannot write. It sends no
+// statement while flushes succeed.
 func (b *Broker) CheckLanes(ctx context.Context) error {
 	return b.commits.CheckLanes(ctx)
 }
 
-// Push stores the items, and returns their results at the same indexes. The items of one partition are stored all or none. Push returns when each is durable or has failed; ctx bounds only the wait for admission capacity.
+// Push stores the items, and returns their results at the same indexes. The items of one partition are stored all or
+// none. Push returns when each is durable or has failed; ctx bounds only the wait for admission capacity.
 func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string, items []PushItem) []PushResult {
 	return b.commits.Push(ctx, tenant, producerSub, items)
 }

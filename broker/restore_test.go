@@ -199,7 +199,8 @@ var staleCalls = map[string]func(ctx context.Context, c *staleCaller){
 		require.ErrorIs(c.t, errorOf(c.b.Produce(ctx, produce)), ErrUnknownTopic)
 	},
 	"Kafka offsets": func(ctx context.Context, c *staleCaller) {
-		answers, err := c.b.TopicOffsets(ctx, DefaultTenant, []OffsetQuery{{TopicPartition: TopicPartition{Topic: "q", Partition: 0}}})
+		answers, err := c.b.TopicOffsets(ctx, DefaultTenant,
+			[]OffsetQuery{{TopicPartition: TopicPartition{Topic: "q", Partition: 0}}})
 		require.NoError(c.t, err)
 		require.ErrorIs(c.t, answers[0].Err, ErrUnknownTopic)
 	},

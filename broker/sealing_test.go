@@ -227,7 +227,8 @@ func TestABrokerWithoutAKeyStoresNothing(t *testing.T) {
 	for i := range 5 {
 		results := without.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 1), item("clear", "p", 2+i), item("q", "r", 3)})
 		require.Equal(t, []PushStatus{Failed, Queued, Failed}, []PushStatus{results[0].Status, results[1].Status, results[2].Status})
-		require.Equal(t, []string{commit.ErrNoKey.Detail, "", commit.ErrNoKey.Detail}, []string{results[0].Reason, results[1].Reason, results[2].Reason})
+		require.Equal(t, []string{commit.ErrNoKey.Detail, "", commit.ErrNoKey.Detail},
+			[]string{results[0].Reason, results[1].Reason, results[2].Reason})
 	}
 	require.Equal(t, 1, tb.number("select count(*) from waggle.segment s join waggle.partition p on p.id = s.partition_id "+
 		"join waggle.queue q on q.id = p.queue_id where q.name = 'q'"), "only what came before")

@@ -81,7 +81,10 @@ func (b *Broker) ParkedByName() map[string]int64 {
 	return b.dispatcher.ParkedByName()
 }
 
-// Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last minute.
-func (b *Broker) Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error) {
+// Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last
+// minute.
+func (b *Broker) Consumers(
+	ctx context.Context, tenant uuid.UUID, queue, group string,
+) (parked int, popped bool, err error) {
 	return b.dispatcher.Consumers(ctx, tenant, queue, group)
 }

@@ -181,7 +181,9 @@ func TestCycleCommitsStatePushesAndAckTogether(t *testing.T) {
 	c.Ack, c.Release = &CycleAck{Lease: lease, OK: true, Count: 2, TransactionID: "txn-1"}, false
 	got, err := b.Cycle(t.Context(), c)
 	require.NoError(t, err)
-	require.Equal(t, CycleAnswer{Queue: "in", Pushed: []CyclePush{{Queue: "out", Partition: "x", Base: 0}, {Queue: "out", Partition: "y", Base: 0}}, Count: 2}, got)
+	require.Equal(t, CycleAnswer{Queue: "in", Pushed: []CyclePush{
+		{Queue: "out", Partition: "x", Base: 0}, {Queue: "out", Partition: "y", Base: 0},
+	}, Count: 2}, got)
 	_, err = a.Cycle(t.Context(), c)
 	require.ErrorAs(t, err, &rollback, "repeated because its answer was lost, it does not let two more through")
 	require.Contains(t, rollback.Text, textCommitted)
@@ -197,7 +199,8 @@ func TestCycleCommitsStatePushesAndAckTogether(t *testing.T) {
 	c.Pushes = []PushItem{item("out", "x", 1), item("out", "y", 5)}
 	got, err = a.Cycle(t.Context(), c)
 	require.NoError(t, err)
-	require.Equal(t, []CyclePush{{Queue: "out", Partition: "x", Base: -1}, {Queue: "out", Partition: "y", Base: 1}}, got.Pushed)
+	require.Equal(t, []CyclePush{{Queue: "out", Partition: "x", Base: -1}, {Queue: "out", Partition: "y", Base: 1}},
+		got.Pushed)
 	require.True(t, got.LeaseReleased)
 	require.Zero(t, got.Count)
 	counted(a, QueueActivity{AckRequests: 1, AckFailed: 4}, QueueActivity{PushRequests: 2, PushMessages: 1})

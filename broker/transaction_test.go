@@ -112,9 +112,12 @@ func TestTransactionRollsBackWhole(t *testing.T) {
 		tb.rollsBack(broker, ReasonAckRejected, "QTXN ack references unknown transactionId", bad(func(a *AckItem) { a.TransactionID = "nobody" })...)
 		tb.rollsBack(broker, ReasonAckRejected, textLease, bad(func(a *AckItem) { a.Lease = uuid.NewString() })...)
 		tb.rollsBack(broker, ReasonAckRejected, textLease, bad(func(a *AckItem) { a.Lease = "no lease" })...)
-		tb.rollsBack(broker, ReasonAckRejected, textNotOwned, bad(func(a *AckItem) { a.PartitionID = uuid.NewString() })...)
+		tb.rollsBack(broker, ReasonAckRejected, textNotOwned, bad(func(a *AckItem) {
+			a.PartitionID = uuid.NewString()
+		})...)
 		tb.rollsBack(broker, ReasonAckRejected, "invalid input syntax", bad(func(a *AckItem) { a.PartitionID = "p" })...)
-		tb.rollsBack(broker, ReasonAckRejected, textNoConsumer, Operation{Push: &fresh}, Operation{Ack: good[0].Ack, Group: "nobody"})
+		tb.rollsBack(broker, ReasonAckRejected, textNoConsumer, Operation{Push: &fresh},
+			Operation{Ack: good[0].Ack, Group: "nobody"})
 	}
 	_, err := b.Transact(t.Context(), Transaction{Tenant: uuid.New(), Operations: good})
 	require.ErrorContains(t, err, textNotOwned, "of another tenant")

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,7 +100,8 @@ var libraries = []string{"internal/domain", "internal/storage", "internal/lib", 
 func onlyForTests(folder string) bool {
 	top, _ := room(folder)
 	return top == "internal/testkit" || top == kafkaFixture || top == sqsFixture || top == tenantLedger ||
-		top == javaFixture || folder == "pg/pgtest" || folder == "mesh/meshtest"
+		top == javaFixture || folder == "pg/pgtest" || folder == "mesh/meshtest" ||
+		folder == "broker/internal/fixture"
 }
 
 // meaningless are names that say nothing of what a package holds.
@@ -230,6 +232,53 @@ func TestImportsAreJudgedByPath(t *testing.T) {
 		from, _ := room(row.from)
 		require.Equal(t, row.allowed, allowed(from, row.to), "%s imports %s", row.from, row.to)
 	}
+}
+
+// components lists the broker's components from the bottom up. The other packages in broker/internal are below all.
+var components = []string{
+	"contract", "process", "catalog", "codec", "leasecache", "fixture", "rounds", "commit", "produce", "dispatch",
+	"ack", "pop", "txn", "manage", "topic", "sqs",
+}
+
+func TestImportsOfBrokerComponentsPointDownwards(t *testing.T) {
+	t.Parallel()
+	for _, name := range components {
+		require.FileExists(t, "broker/internal/"+name+"/doc.go")
+	}
+
+	for _, s := range readSources(t) {
+		if s.isTest || !strings.HasPrefix(s.folder, "broker/") {
+			continue
+		}
+		for _, target := range s.imports {
+			if componentLevel(target) > componentLevel(s.folder) {
+				t.Errorf("%s imports %s, which is above it in the list of components", s.file, target)
+			}
+		}
+	}
+}
+
+func componentLevel(folder string) int {
+	if folder == "broker" {
+		return len(components)
+	}
+	return slices.IndexFunc(components, func(name string) bool {
+		return strings.HasPrefix(folder+"/", "broker/internal/"+name+"/")
+	})
+}
+
+func TestTheBrokerStaysAFacade(t *testing.T) {
+	t.Parallel()
+	sources := goSources(t, "broker")
+	privateMethod := regexp.MustCompile(`(?m)^func \(\w+ \*Broker\) [a-z]`)
+	privateMethods := 0
+	for _, text := range sources {
+		privateMethods += len(privateMethod.FindAllString(text, -1))
+	}
+
+	const remedy = "put new code in a component under broker/internal"
+	require.LessOrEqual(t, len(sources), 15, remedy)
+	require.LessOrEqual(t, privateMethods, 10, remedy)
 }
 
 func TestTableHasNoCycle(t *testing.T) {

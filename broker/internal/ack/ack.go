@@ -46,7 +46,9 @@ func (svc *Service) Ack(ctx context.Context, tenant uuid.UUID, group string, ite
 }
 
 // AckWith is Ack that calls submit, unless it is nil, whenever acks have been queued for a round.
-func (svc *Service) AckWith(ctx context.Context, tenant uuid.UUID, group string, items []AckItem, submit func()) []AckResult {
+func (svc *Service) AckWith(
+	ctx context.Context, tenant uuid.UUID, group string, items []AckItem, submit func(),
+) []AckResult {
 	ctx = context.WithoutCancel(ctx)
 	group = contract.CleanText(group)
 	results := svc.ackInCurrentHistory(ctx, tenant, group, items, submit)
@@ -184,7 +186,8 @@ func (s *ackSet) resolved(items []AckItem, offsets []int64) []ackrule.Item {
 
 // sameHold tells whether nothing was acked or claimed at a cursor since it was seen.
 func sameHold(now, seen pg.Cursor) bool {
-	return now.ID == seen.ID && now.Committed == seen.Committed && now.BatchEnd == seen.BatchEnd && now.Live == seen.Live &&
+	return now.ID == seen.ID && now.Committed == seen.Committed && now.BatchEnd == seen.BatchEnd &&
+		now.Live == seen.Live &&
 		now.Lease == seen.Lease
 }
 
@@ -435,7 +438,9 @@ func stateOf(c pg.Cursor) ackrule.Cursor {
 }
 
 // LockCursor runs decide in a transaction that has locked the group's cursor.
-func (svc *Service) LockCursor(ctx context.Context, q *catalog.Queue, p *catalog.Partition, group string, decide func(*pg.AckTx) error) error {
+func (svc *Service) LockCursor(
+	ctx context.Context, q *catalog.Queue, p *catalog.Partition, group string, decide func(*pg.AckTx) error,
+) error {
 	return svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.db.AckSet(ctx, q.ID, p.ID, group, decide) })
 }
 
@@ -540,8 +545,9 @@ func (svc *Service) letterOf(
 	}
 	letter := &pg.DeadLetter{
 		Queue: s.queue.ID, Partition: s.partition.ID, Group: group, Offset: d.Bury, MessageID: m.ID,
-		TransactionID: contract.CleanText(m.TransactionID), ProducerSub: contract.CleanText(m.ProducerSub), Payload: m.Payload,
-		Error: d.Cause, RetryCount: retry, PushedAt: stored.CreatedAt,
+		TransactionID: contract.CleanText(m.TransactionID), ProducerSub: contract.CleanText(m.ProducerSub),
+		Payload: m.Payload,
+		Error:   d.Cause, RetryCount: retry, PushedAt: stored.CreatedAt,
 	}
 	if err := svc.codec.EncodeLetterOf(s.queue, letter, m.Metadata, segment.IsSealed(stored.Body)); err != nil {
 		return nil, err

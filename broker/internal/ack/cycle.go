@@ -31,7 +31,9 @@ type CycleProgress struct {
 }
 
 // FindPartition returns the partition with an opaque ID and its queue, or ErrNotFound unless the tenant owns it.
-func (svc *Service) FindPartition(ctx context.Context, tenant uuid.UUID, id string) (*catalog.Queue, *catalog.Partition, error) {
+func (svc *Service) FindPartition(
+	ctx context.Context, tenant uuid.UUID, id string,
+) (*catalog.Queue, *catalog.Partition, error) {
 	owner := &ackSet{partitionText: id}
 	if owner.parse(svc.ids) != "" {
 		return nil, nil, contract.ErrNotFound
@@ -60,10 +62,14 @@ func (u *Tx) AdvanceCycle(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, r
 }
 
 // advance moves the source's cursor, which the bundle has locked.
-func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool, answer *CycleProgress) error {
+func (s *bundleSet) advance(
+	ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool, answer *CycleProgress,
+) error {
 	cursor := s.cursor
 	if pg.TracksMessages(cursor.Group) {
-		return &contract.Rollback{Reason: contract.ReasonAckRejected, Text: "stream cycles need a consumer group with partition delivery"}
+		return &contract.Rollback{
+			Reason: contract.ReasonAckRejected, Text: "stream cycles need a consumer group with partition delivery",
+		}
 	}
 	handed := stateOf(cursor).HandedAfter()
 	if ack.Lease == "" || !holds(cursor, ack.Lease) {
@@ -162,5 +168,6 @@ func (u *Tx) CountCycle(ok bool) {
 		done, failed = 0, s.cursor.BatchEnd-handed
 	}
 	u.svc.Count(s.queue, done, failed)
-	u.svc.TallyEnded(s.queue.TallyGroup(s.group), s.cursor.Lease, done+failed, tally.Counts{Completed: done, Failed: failed})
+	u.svc.TallyEnded(s.queue.TallyGroup(s.group), s.cursor.Lease, done+failed,
+		tally.Counts{Completed: done, Failed: failed})
 }

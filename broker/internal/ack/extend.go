@@ -42,7 +42,8 @@ func (svc *Service) Extend(ctx context.Context, tenant uuid.UUID, lease string, 
 	defer cancel()
 	var result ExtendResult
 	err = svc.slots.ForQueue(ctx, svc.holderOf(id), func() (err error) {
-		result.Renewed, result.ExpiresAt, err = svc.db.ExtendLease(ctx, tenant, id, cursor, min(max(seconds, 1), math.MaxInt32))
+		result.Renewed, result.ExpiresAt, err = svc.db.ExtendLease(ctx, tenant, id, cursor,
+			min(max(seconds, 1), math.MaxInt32))
 		return err
 	})
 	if err != nil {

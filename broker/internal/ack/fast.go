@@ -16,7 +16,9 @@ import (
 )
 
 // ackFromMemory serves the sets whose lease this broker gave out and returns the rest.
-func (svc *Service) ackFromMemory(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) []*ackSet {
+func (svc *Service) ackFromMemory(
+	ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult,
+) []*ackSet {
 	var jobs []*fastAck
 	var rest []*ackSet
 	for _, s := range sets {
@@ -26,7 +28,9 @@ func (svc *Service) ackFromMemory(ctx context.Context, group string, sets []*ack
 			continue
 		}
 		ids := idLog{{base: held.First, ids: held.IDs}}
-		cursor := pg.Cursor{ID: held.Cursor, Group: held.GroupID, Generation: held.Generation, Conflation: held.Conflates}
+		cursor := pg.Cursor{
+			ID: held.Cursor, Group: held.GroupID, Generation: held.Generation, Conflation: held.Conflates,
+		}
 		if job := newFastAck(s, cursor, ids.resolve(s, items, held.Acked, held.Last)); job != nil {
 			job.job.EndsLease = job.job.Row.Upto == held.Last
 			job.job.GroupID = held.GroupID
@@ -40,7 +44,9 @@ func (svc *Service) ackFromMemory(ctx context.Context, group string, sets []*ack
 
 // ackFromPeek serves sets whose lease another broker gave out: it reads the window without a lock, and the flush
 // checks under the lock that the lease and the window still hold.
-func (svc *Service) ackFromPeek(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) []*ackSet {
+func (svc *Service) ackFromPeek(
+	ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult,
+) []*ackSet {
 	var able, rest []*ackSet
 	for _, s := range sets {
 		if s.lease != uuid.Nil && s.completedOnly(items) {
@@ -136,13 +142,17 @@ func newFastAck(s *ackSet, cursor pg.Cursor, offsets []int64) *fastAck {
 	}
 	return &fastAck{
 		set: s, cursor: cursor, offsets: offsets,
-		job: commit.Ack{Row: pg.Ack{Cursor: cursor.ID, Lease: s.lease, Upto: upto, ResetRetry: s.queue.Options.RetryBackoffMs > 0}},
+		job: commit.Ack{Row: pg.Ack{
+			Cursor: cursor.ID, Lease: s.lease, Upto: upto, ResetRetry: s.queue.Options.RetryBackoffMs > 0,
+		}},
 	}
 }
 
 // runFast sends the sets through the lanes, finishes each when it is answered, and returns those that the row did not
 // accept.
-func (svc *Service) runFast(ctx context.Context, group string, jobs []*fastAck, items []AckItem, results []AckResult) []*ackSet {
+func (svc *Service) runFast(
+	ctx context.Context, group string, jobs []*fastAck, items []AckItem, results []AckResult,
+) []*ackSet {
 	if len(jobs) == 0 {
 		return nil
 	}
@@ -161,7 +171,8 @@ func (svc *Service) runFast(ctx context.Context, group string, jobs []*fastAck, 
 	var lost []*fastAck
 	for range jobs {
 		switch j := <-answered; {
-		case errors.Is(j.err, contract.ErrResponseLost): // not pg.ErrUnknownOutcome: the cursor may show what no standby has yet
+		// Not pg.ErrUnknownOutcome: the cursor may show what no standby has yet.
+		case errors.Is(j.err, contract.ErrResponseLost):
 			lost = append(lost, j)
 		case j.err != nil:
 			svc.refuseFast(j, results)
@@ -182,11 +193,14 @@ func (svc *Service) refuseFast(j *fastAck, results []AckResult) {
 // findOut looks at the cursors for what became of acks whose answer was lost in the commit. A consumer that were told
 // of a failure would undo its work, and wait for messages that never come again. Sets that were not accepted are
 // returned.
-func (svc *Service) findOut(ctx context.Context, group string, lost []*fastAck, items []AckItem, results []AckResult) (rest []*ackSet) {
+func (svc *Service) findOut(
+	ctx context.Context, group string, lost []*fastAck, items []AckItem, results []AckResult,
+) (rest []*ackSet) {
 	if len(lost) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database) // the commit may have taken all the time there was
+	// The commit may have taken all the time there was.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 	ctx = pg.InHistory(ctx, 0) // the server has confirmed the commit, so its rows are there even after a restart
 	queues, partitions := make([]int64, len(lost)), make([]int64, len(lost))
@@ -201,7 +215,10 @@ func (svc *Service) findOut(ctx context.Context, group string, lost []*fastAck, 
 		case found[i].ID != j.cursor.ID || found[i].Committed < j.job.Row.Upto:
 			rest = append(rest, j.set)
 		default:
-			j.acking = &pg.Acking{Cursor: j.cursor.ID, Committed: slices.Min(j.offsets) - 1, BatchEnd: j.job.Row.Upto, Leased: true, Moved: true}
+			j.acking = &pg.Acking{
+				Cursor: j.cursor.ID, Committed: slices.Min(j.offsets) - 1, BatchEnd: j.job.Row.Upto, Leased: true,
+				Moved: true,
+			}
 			if found[i].Live && found[i].Lease == j.set.lease {
 				j.acking.BatchEnd = found[i].BatchEnd
 			}

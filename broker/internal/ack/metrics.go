@@ -20,6 +20,7 @@ func newMetrics(factory process.Metrics) *metrics {
 			"Messages that conflating groups skipped in favor of newer ones."),
 	}
 }
+
 func (m *metrics) acked(results []AckResult) {
 	for i := range results {
 		if results[i].Success {

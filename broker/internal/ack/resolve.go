@@ -61,7 +61,9 @@ type foundAt struct {
 
 func newWantedIDs(s *ackSet, items []AckItem) *wantedIDs {
 	n := len(s.indexes)
-	w := &wantedIDs{hashes: make([]segment.Hash, n), nth: make([]int, n), places: make(map[segment.Hash]*foundAt, n), open: n}
+	w := &wantedIDs{
+		hashes: make([]segment.Hash, n), nth: make([]int, n), places: make(map[segment.Hash]*foundAt, n), open: n,
+	}
 	for k, i := range s.indexes {
 		h := segment.HashOf(items[i].TransactionID)
 		at := w.places[h]
@@ -114,7 +116,8 @@ func (l idLog) resolve(s *ackSet, items []AckItem, low, high int64) []int64 {
 		if offsets[k] = wanted.offset(k); offsets[k] >= 0 {
 			continue
 		}
-		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.ID && at.Offset > low &&
+		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.ID &&
+			at.Offset > low &&
 			at.Offset <= high && l.unnamed(at.Offset, at.Millis) {
 			offsets[k] = at.Offset
 		}
@@ -250,7 +253,8 @@ func resolveDerived(
 	}
 	var all []candidate
 	for k, i := range s.indexes {
-		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.ID && at.Offset <= high {
+		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.ID &&
+			at.Offset <= high {
 			all = append(all, candidate{k, at.Offset, at.Millis})
 		}
 	}

@@ -38,7 +38,8 @@ func (f *fakeLog) FindIDs(_ context.Context, queries []pg.IDQuery, _ time.Durati
 			found := -1
 			for k := range s.Count {
 				at := s.Base + int64(k)
-				if at >= q.Low && at <= q.High && found < 0 && string(s.IDs[k*segment.HashSize:(k+1)*segment.HashSize]) == string(q.Hash) {
+				if at >= q.Low && at <= q.High && found < 0 &&
+					string(s.IDs[k*segment.HashSize:(k+1)*segment.HashSize]) == string(q.Hash) {
 					found = k
 				}
 			}
@@ -82,7 +83,8 @@ func TestResolvingIDs(t *testing.T) {
 		set := &ackSet{partition: &catalog.Partition{ID: 9}, queue: &catalog.Queue{Options: options.Default}}
 		items := []AckItem{}
 		for i := range rapid.IntRange(1, 12).Draw(t, "acks") {
-			items = append(items, AckItem{TransactionID: rapid.SampledFrom(append([]string{"no such id"}, names...)).Draw(t, "id")})
+			items = append(items, AckItem{TransactionID: rapid.SampledFrom(append([]string{"no such id"},
+				names...)).Draw(t, "id")})
 			set.indexes = append(set.indexes, i)
 		}
 		want := make([]int64, len(items))

@@ -25,7 +25,9 @@ type jointAck struct {
 
 // ackTogether serves sets that lie within live leases, many in one transaction, and returns the rest. One after the
 // other, the round trips for thousands of partitions would take longer than a call may.
-func (svc *Service) ackTogether(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) (rest []*ackSet) {
+func (svc *Service) ackTogether(
+	ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult,
+) (rest []*ackSet) {
 	if len(sets) < 2 {
 		return sets
 	}
@@ -47,7 +49,9 @@ func (svc *Service) ackTogether(ctx context.Context, group string, sets []*ackSe
 
 // ackChunk looks at the cursors, decides, and writes what was decided about those that are still the same once they are
 // locked.
-func (svc *Service) ackChunk(ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult) (rest []*ackSet) {
+func (svc *Service) ackChunk(
+	ctx context.Context, group string, sets []*ackSet, items []AckItem, results []AckResult,
+) (rest []*ackSet) {
 	for _, s := range sets {
 		s.queue = svc.catalog.Newest(s.queue)
 	}
@@ -68,7 +72,8 @@ func (svc *Service) ackChunk(ctx context.Context, group string, sets []*ackSet, 
 		default:
 			d := ackrule.Decide(&s.queue.Options, stateOf(seen.cursor), s.resolved(items, seen.offsets))
 			joint = append(joint, &jointAck{set: s, seen: seen, decision: d})
-			work.Cursors = append(work.Cursors, pg.CursorName{Queue: s.queue.ID, Partition: s.partition.ID, Group: group})
+			work.Cursors = append(work.Cursors,
+				pg.CursorName{Queue: s.queue.ID, Partition: s.partition.ID, Group: group})
 		}
 	}
 	if len(joint) == 0 {
@@ -88,7 +93,9 @@ func (svc *Service) ackChunk(ctx context.Context, group string, sets []*ackSet, 
 }
 
 // settle answers the sets by what became of their transaction, and returns those that are to be served alone.
-func (svc *Service) settle(ctx context.Context, group string, joint []*jointAck, err error, items []AckItem, results []AckResult) (rest []*ackSet) {
+func (svc *Service) settle(
+	ctx context.Context, group string, joint []*jointAck, err error, items []AckItem, results []AckResult,
+) (rest []*ackSet) {
 	lost := err != nil && pg.Classify(err) == pg.Whole // otherwise nothing was done, and one of them may be the reason
 	if lost {
 		svc.log.Error("ack failed", zap.String("code", "WG0421"), zap.Error(err), zap.Int("partitions", len(joint)))

@@ -223,7 +223,9 @@ func (u *Tx) Resolve(ctx context.Context) error {
 			case s.seen.ID == 0:
 				return rejected(errNoConsumer)
 			case pg.TracksMessages(s.seen.Group):
-				s.messages = &delivery.GroupRef{ID: s.seen.Group, Queue: s.queue.ID, Name: s.group, History: pg.HistoryOf(ctx)}
+				s.messages = &delivery.GroupRef{
+					ID: s.seen.Group, Queue: s.queue.ID, Name: s.group, History: pg.HistoryOf(ctx),
+				}
 				continue
 			case found[i].offsets != nil:
 				s.offsets = s.resolved(u.acks, found[i].offsets)

@@ -186,11 +186,13 @@ func (c *Catalog) InvalidateName(name string) {
 func (c *Catalog) store(history pg.History, row pg.Queue, generation uint64) *Queue {
 	options, err := options.Parse(row.Options)
 	if err != nil {
-		c.log.Warn("queue options unreadable, defaults used", zap.String("code", "WG0410"), zap.String("queue", row.Name), zap.Error(err))
+		c.log.Warn("queue options unreadable, defaults used",
+			zap.String("code", "WG0410"), zap.String("queue", row.Name), zap.Error(err))
 	}
 	q := &Queue{
 		QueueKey: QueueKey{row.Tenant, row.Name}, ID: row.ID, WireID: c.ids.Queue(row.ID), Namespace: row.Namespace,
-		Task: row.Task, Options: options, Version: row.Version, Format: row.WriteFormat, CreatedAt: row.Made, Activity: c.activities.Of(row.ID),
+		Task: row.Task, Options: options, Version: row.Version, Format: row.WriteFormat, CreatedAt: row.Made,
+		Activity:    c.activities.Of(row.ID),
 		groupLimits: parseGroupLimits(row.Options), History: history, ReadAt: time.Now(),
 	}
 	if options.EverCompacted() {

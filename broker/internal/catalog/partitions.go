@@ -55,7 +55,9 @@ func (c *Catalog) EvictPartition(p *Partition) {
 
 // EnsurePartitions returns partitions of the tenant's queues, and creates the missing ones. It omits those of deleted
 // queues. With ErrLimit it also returns those that exist.
-func (c *Catalog) EnsurePartitions(ctx context.Context, tenant uuid.UUID, keys []PartitionKey) (map[PartitionKey]*Partition, error) {
+func (c *Catalog) EnsurePartitions(
+	ctx context.Context, tenant uuid.UUID, keys []PartitionKey,
+) (map[PartitionKey]*Partition, error) {
 	ctx = pg.OneHistory(ctx)
 	out, err := c.FindPartitions(ctx, keys)
 	if err != nil || len(out) == len(keys) {

@@ -65,7 +65,8 @@ func (c *Catalog) ApplyStorage(ctx context.Context, tx pg.ConfigureTx, before []
 		return ChangeStorage(ctx, tx, before, row)
 	}
 
-	document, _, err := contract.MergeOptions(row.Options, false, false, map[string]any{"storage": objectref.StorageTiered})
+	document, _, err := contract.MergeOptions(row.Options, false, false,
+		map[string]any{"storage": objectref.StorageTiered})
 	if err != nil {
 		return row, err
 	}

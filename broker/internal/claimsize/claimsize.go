@@ -1,4 +1,5 @@
-// Package claimsize estimates, from a group's recent claims, how large its next one should be. A wrong estimate costs only another claim. The zero values are ready for use, and none is safe for concurrent use.
+// Package claimsize estimates, from a group's recent claims, how large its next one should be. A wrong estimate costs
+// only another claim. The zero values are ready for use, and none is safe for concurrent use.
 package claimsize
 
 import (

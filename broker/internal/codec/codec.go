@@ -23,7 +23,8 @@ func (c *Codec) LacksKey(q *catalog.Queue) bool {
 		return false
 	}
 	if c.alarms.Due(q.QueueKey, contract.CodeNoKey) {
-		c.log.Error("queue wants encryption and this broker has no key, pushes to it fail: set --encryption-key or --encryption-keys-file", zap.String("code", "WG0031"),
+		c.log.Error("queue wants encryption and this broker has no key, pushes to it fail: "+
+			"set --encryption-key or --encryption-keys-file", zap.String("code", "WG0031"),
 			zap.String("reason", contract.CodeNoKey), zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant))
 	}
 	return true
@@ -41,7 +42,8 @@ func (c *Codec) Report(q *catalog.Queue, err error) error {
 	var sealed *contract.SealedError
 	if errors.As(err, &sealed) && c.alarms.Due(q.QueueKey, sealed.Code) {
 		c.log.Error("stored data cannot be opened, nothing of it is handed out", zap.String("code", sealed.Code),
-			zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant), zap.String("key", sealed.Key), zap.Error(err))
+			zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant), zap.String("key", sealed.Key),
+			zap.Error(err))
 	}
 	return err
 }

@@ -57,7 +57,9 @@ func (svc *Service) PlaceAccepted(ctx context.Context, messages []Accepted, resu
 	return all, nil
 }
 
-func (svc *Service) groupAccepted(ctx context.Context, messages []Accepted, results []PushResult) (map[uuid.UUID][]*namedGroup, error) {
+func (svc *Service) groupAccepted(
+	ctx context.Context, messages []Accepted, results []PushResult,
+) (map[uuid.UUID][]*namedGroup, error) {
 	type target struct {
 		catalog.QueueKey
 		partition string
@@ -124,7 +126,8 @@ func (p *part) dropRepeats() {
 // Check is Precheck with the queue's options loaded from the database.
 func (svc *Service) Check(ctx context.Context, tenant uuid.UUID, item *PushItem) error {
 	if contract.ValidName(item.Queue) && !svc.keys.CanSeal() {
-		if _, err := svc.catalog.Find(pg.InHistory(ctx, 0), catalog.QueueKey{Tenant: tenant, Name: item.Queue}); err != nil {
+		if _, err := svc.catalog.Find(pg.InHistory(ctx, 0),
+			catalog.QueueKey{Tenant: tenant, Name: item.Queue}); err != nil {
 			return err
 		}
 	}

@@ -25,7 +25,9 @@ func (e *QueuesGoneError) Error() string {
 }
 
 // pinnedQueues returns the queues of the pinned messages, ready for their metadata, or a *QueuesGoneError.
-func (svc *Service) pinnedQueues(ctx context.Context, messages []Accepted) (map[catalog.QueueKey]*catalog.Queue, error) {
+func (svc *Service) pinnedQueues(
+	ctx context.Context, messages []Accepted,
+) (map[catalog.QueueKey]*catalog.Queue, error) {
 	type demand struct {
 		id     int64
 		format int16
@@ -70,7 +72,9 @@ func (svc *Service) pinnedQueues(ctx context.Context, messages []Accepted) (map[
 
 // pinnedQueue returns the queue of that name, or nil if the database has none. It enables the record format if the
 // queue has the given ID. The cache can confirm the ID, which the append checks again, but cannot refute it.
-func (svc *Service) pinnedQueue(ctx context.Context, key catalog.QueueKey, id int64, format int16, byKey bool) (*catalog.Queue, error) {
+func (svc *Service) pinnedQueue(
+	ctx context.Context, key catalog.QueueKey, id int64, format int16, byKey bool,
+) (*catalog.Queue, error) {
 	q := svc.catalog.Cached(key)
 	if q != nil && q.ID == id && q.TakesMetadata(format, byKey) && !svc.codec.LacksKey(q) {
 		return q, nil

@@ -91,7 +91,8 @@ type BatchedOp struct {
 func (svc *Service) Batching() Batching {
 	t := svc.metrics.batching
 	out := Batching{
-		Flushes: t.flushes.Load(), FlushTime: time.Duration(t.busy.Load()), Lanes: int64(len(svc.lanes) + 1), InFlight: t.inFlight.Load(),
+		Flushes: t.flushes.Load(), FlushTime: time.Duration(t.busy.Load()), Lanes: int64(len(svc.lanes) + 1),
+		InFlight: t.inFlight.Load(),
 	}
 	for i, op := range batchOps {
 		out.Ops = append(out.Ops, BatchedOp{op, t.batches[i].Load(), t.items[i].Load()})

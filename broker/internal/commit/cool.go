@@ -33,7 +33,8 @@ func (svc *Service) EvictIdle() {
 // belong to another epoch. A window with a gap has no last-use time and is kept.
 func (timing *Timing) evictable(w *dedup.Window, now time.Time, epoch int64) bool {
 	idle := now.Sub(w.Used)
-	return !w.Used.IsZero() && idle > timing.EvictAfter && (w.Segments < firstPage || idle > w.Kept+dedup.ClockSlack || w.Epoch != epoch)
+	return !w.Used.IsZero() && idle > timing.EvictAfter &&
+		(w.Segments < firstPage || idle > w.Kept+dedup.ClockSlack || w.Epoch != epoch)
 }
 
 // cool drops some of the windows that stand still. Only the lane's goroutine calls it.

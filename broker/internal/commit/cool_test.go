@@ -51,7 +51,8 @@ func TestOnlyWhatIsReadAgainInOnePageIsForgottenSoon(t *testing.T) {
 	now := time.Now()
 	w := &dedup.Window{Kept: time.Hour, Used: now.Add(-2 * DefaultTiming().EvictAfter)}
 	for base := range int64(firstPage - 1) {
-		w.Add(dedup.Segment{Base: base, IDs: make([]byte, segment.HashSize)}) // segments without ids have to be read, too
+		// Segments without ids have to be read, too.
+		w.Add(dedup.Segment{Base: base, IDs: make([]byte, segment.HashSize)})
 	}
 	require.True(t, DefaultTiming().evictable(w, now, 0))
 	require.True(t, w.Add(dedup.Segment{Base: firstPage - 1, IDs: make([]byte, segment.HashSize)}))
@@ -79,5 +80,6 @@ func TestRecordsWithoutIDsKeepNoOldWindowAlive(t *testing.T) {
 	require.Equal(t, Queued, b.Push(t.Context(), contract.DefaultTenant, "", plain)[0].Status)
 	l.cool(time.Now().Add(DefaultTiming().EvictAfter))
 	require.Zero(t, l.bytes.Load())
-	require.Equal(t, Duplicate, b.Push(t.Context(), contract.DefaultTenant, "", []PushItem{item("q", "p", 0)})[0].Status)
+	require.Equal(t, Duplicate, b.Push(t.Context(), contract.DefaultTenant, "",
+		[]PushItem{item("q", "p", 0)})[0].Status)
 }

@@ -329,7 +329,8 @@ func (f *flight) returned(again []*Batch, moved []*part) {
 func (f *flight) learn(p *part, a *pg.Appending) {
 	w := f.l.windowOf(p.partition)
 	if w == nil || p.known < 0 && a.Base != w.Head {
-		return // without a comparison nobody read what others have stored before: the window stays as it was, and as old
+		// Without a comparison nobody read what others have stored before: the window stays as it was, and as old.
+		return
 	}
 	before := w.Bytes()
 	w.Used = time.Now()
@@ -393,7 +394,8 @@ func (f *flight) failed(err error) {
 	}
 	l.svc.activities.CountFailedFlush()
 	if failed := l.failing.Swap(true); !failed || len(f.parts)+len(f.acks) > 0 { // claims are tried again and again
-		l.svc.log.Error("flush failed", zap.String("code", "WG0423"), zap.Error(err), zap.Int("partitions", len(f.parts)), zap.Int("acks", len(f.acks)),
+		l.svc.log.Error("flush failed", zap.String("code", "WG0423"), zap.Error(err),
+			zap.Int("partitions", len(f.parts)), zap.Int("acks", len(f.acks)),
 			zap.Int("claims", len(f.claims)))
 	}
 	for _, p := range f.parts {

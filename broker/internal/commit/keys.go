@@ -24,10 +24,13 @@ import (
 var (
 	// ErrReroute fails a push that was routed with outdated options. Nothing was stored, and the caller routes it
 	// again.
-	ErrReroute      = fault.Cause{Reason: fault.Contention, Detail: "the queue's configuration changed during the push; retry it"}
+	ErrReroute = fault.Cause{
+		Reason: fault.Contention, Detail: "the queue's configuration changed during the push; retry it",
+	}
 	errNotFinalized = fault.Cause{
 		Reason: fault.MigrationRequired,
-		Detail: "key, headers and schemaVersion need a finalized database: upgrade all brokers, then run `waggle migrate finalize`",
+		Detail: "key, headers and schemaVersion need a finalized database: " +
+			"upgrade all brokers, then run `waggle migrate finalize`",
 	}
 	errBinaryNotFinalized = fault.Cause{
 		Reason: fault.MigrationRequired,
@@ -95,7 +98,9 @@ func hasMetadata(items []PushItem) bool {
 
 // route returns a copy of the items with the partitions of keyed items filled in, and the error of each queue that
 // cannot take them.
-func (svc *Service) route(ctx context.Context, tenant uuid.UUID, items []PushItem) (routed []PushItem, refused map[string]error) {
+func (svc *Service) route(
+	ctx context.Context, tenant uuid.UUID, items []PushItem,
+) (routed []PushItem, refused map[string]error) {
 	routed, refused = slices.Clone(items), map[string]error{}
 	var q *catalog.Queue
 	for i := range routed {
@@ -143,7 +148,9 @@ func (svc *Service) enableFormat(ctx context.Context, q *catalog.Queue, format i
 }
 
 // metadataQueue finds or creates the queue and prepares it for its first message with metadata, or its first keyed one.
-func (svc *Service) metadataQueue(ctx context.Context, key catalog.QueueKey, format int16, byKey bool) (*catalog.Queue, error) {
+func (svc *Service) metadataQueue(
+	ctx context.Context, key catalog.QueueKey, format int16, byKey bool,
+) (*catalog.Queue, error) {
 	if q := svc.catalog.Cached(key); q != nil && q.TakesMetadata(format, byKey) {
 		return q, nil
 	}
@@ -176,7 +183,9 @@ func (svc *Service) metadataQueue(ctx context.Context, key catalog.QueueKey, for
 
 // pushRouted stores items of which some have metadata. A queue that cannot take metadata fails all its items, which
 // keeps their order.
-func (svc *Service) pushRouted(ctx context.Context, tenant uuid.UUID, producerSub string, items []PushItem, results []PushResult, tries int) {
+func (svc *Service) pushRouted(
+	ctx context.Context, tenant uuid.UUID, producerSub string, items []PushItem, results []PushResult, tries int,
+) {
 	setup, cancel := context.WithTimeout(svc.pushContext(), svc.timing.Database)
 	routed, refused := svc.route(setup, tenant, items)
 	cancel()

@@ -134,7 +134,7 @@ func (l *lane) claim(j Claim) {
 		return
 	}
 	if len(j.Rows()) > MaxSharedClaim {
-		l.svc.tasks.Go(func() { l.claimWide(j) }) // the crew ends after the lane
+		l.svc.tasks.Go(func() { l.claimWide(j) }) // cannot be refused while the lane runs
 	} else {
 		l.claims = append(l.claims, j)
 	}
@@ -367,7 +367,7 @@ func (l *lane) retry(f *flight, cause error) {
 	}
 }
 
-// putBack returns groups to the lane, through land for a partition that was aside.
+// putBack returns groups to the lane, and resumes a suspended partition.
 func (l *lane) putBack(f *flight, groups []*Batch) {
 	if f.solo {
 		l.resume(f.parts[0].partition, groups, nil)

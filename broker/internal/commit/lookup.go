@@ -117,7 +117,7 @@ func (g *Batch) hasIDs() bool {
 	return slices.ContainsFunc(g.records, func(r *pushRecord) bool { return r.hash != segment.Hash{} })
 }
 
-// lookUp serves parts that were taken aside, then lets them land. What takes longest comes last.
+// lookUp serves suspended parts, and resumes them. What takes longest comes last.
 func (l *lane) lookUp(lookups []*lookup) {
 	byKind := map[lookupKind][]*lookup{}
 	for _, need := range lookups {
@@ -125,7 +125,7 @@ func (l *lane) lookUp(lookups []*lookup) {
 	}
 	far := l.catchUp(byKind[lookCatchUp])
 	for _, need := range byKind[lookIDs] {
-		l.landed(need, nil, l.probe(need))
+		l.endLookup(need, nil, l.probe(need))
 	}
 	cold := byKind[lookHydrate]
 	for _, need := range far {
@@ -138,7 +138,7 @@ func (l *lane) lookUp(lookups []*lookup) {
 	}
 }
 
-func (l *lane) landed(need *lookup, made *dedup.Window, err error) {
+func (l *lane) endLookup(need *lookup, made *dedup.Window, err error) {
 	p := need.part
 	if err == nil {
 		l.resume(p.partition, p.groups, made)
@@ -171,8 +171,8 @@ func (at *loading) take(page []pg.Hydrated, limit int) *dedup.Window {
 	return w
 }
 
-// hydrate reads the windows of cold partitions, a first page of some in one round trip, then the long ones. Each lands
-// when it is whole.
+// hydrate reads the windows of cold partitions, a first page of some in one round trip, then the long ones. Each
+// resumes when it is whole.
 func (l *lane) hydrate(lookups []*lookup) {
 	ctx, cancel := context.WithTimeout(l.svc.pushContext(), l.svc.timing.WindowLoad)
 	defer cancel()
@@ -185,9 +185,9 @@ func (l *lane) hydrate(lookups []*lookup) {
 		pages, err := l.readPages(ctx, chunk, limit)
 		for i, at := range chunk {
 			if err != nil {
-				l.landed(at.need, nil, err)
+				l.endLookup(at.need, nil, err)
 			} else if w := at.take(pages[i], limit); w != nil {
-				l.landed(at.need, w, nil)
+				l.endLookup(at.need, w, nil)
 			} else {
 				left = append(left, at)
 			}
@@ -234,7 +234,8 @@ func (l *lane) readPages(ctx context.Context, chunk []*loading, limit int) ([][]
 // catchUp reads what was appended since windows were last used, and returns those that lack more than a page.
 func (l *lane) catchUp(behind []*lookup) (far []*lookup) {
 	for chunk := range slices.Chunk(behind, firstPageParts) {
-		ctx, cancel := context.WithTimeout(l.svc.pushContext(), l.svc.timing.WindowLoad) // which others may use for cold windows first
+		// Which others may use for cold windows first.
+		ctx, cancel := context.WithTimeout(l.svc.pushContext(), l.svc.timing.WindowLoad)
 		open := make([]*loading, len(chunk))
 		for i, need := range chunk {
 			open[i] = &loading{need: need, below: math.MaxInt64}
@@ -246,7 +247,7 @@ func (l *lane) catchUp(behind []*lookup) (far []*lookup) {
 				far = append(far, need)
 				continue
 			}
-			l.landed(need, nil, err)
+			l.endLookup(need, nil, err)
 		}
 	}
 	return far
@@ -261,7 +262,7 @@ func (l *lane) catchUpFar(need *lookup) bool {
 		need.epoch = l.epoch()
 		return false
 	}
-	l.landed(need, nil, err)
+	l.endLookup(need, nil, err)
 	return true
 }
 
@@ -346,7 +347,8 @@ func (l *lane) findEach(ctx context.Context, p *part, low, high int64, asked []i
 	}
 	found, err := l.svc.db.FindIDs(ctx, queries, p.queue.Options.DedupWindow())
 	for _, f := range found {
-		asked[f.Query].group.found(asked[f.Query].record, dedup.Place{Offset: f.Offset, Micros: f.CreatedAt.UnixMicro()})
+		asked[f.Query].group.found(asked[f.Query].record,
+			dedup.Place{Offset: f.Offset, Micros: f.CreatedAt.UnixMicro()})
 	}
 	return err
 }

@@ -22,7 +22,9 @@ import (
 // checked is what the lane says of the next push to the partition.
 func (tb *writers) checked(b *Service, queue, partition string) *windowCheck {
 	tb.t.Helper()
-	items := []PushItem{{Queue: queue, Partition: partition, TransactionID: "new", HasTransactionID: true, Payload: []byte("1")}}
+	items := []PushItem{{
+		Queue: queue, Partition: partition, TransactionID: "new", HasTransactionID: true, Payload: []byte("1"),
+	}}
 	var groups []*Batch
 	for _, named := range groupItems(items, make([]PushResult, 1), "") {
 		groups = append(groups, b.resolveGroups(tb.t.Context(), contract.DefaultTenant, []*namedGroup{named})...)
@@ -40,7 +42,9 @@ func TestLanesHearWhatBundlesHaveStored(t *testing.T) {
 	a, b := tb.services[0], tb.services[1]
 	require.Zero(t, tb.checked(a, "q", "p").known)
 	transact := func(by *Service, n int) {
-		item := PushItem{Queue: "q", Partition: "p", TransactionID: fmt.Sprint(n), HasTransactionID: true, Payload: []byte("1")}
+		item := PushItem{
+			Queue: "q", Partition: "p", TransactionID: fmt.Sprint(n), HasTransactionID: true, Payload: []byte("1"),
+		}
 		ctx := pg.InHistory(t.Context(), by.db.CurrentHistory())
 		pushes := by.ItemPushes(contract.DefaultTenant, "", []PushItem{item}, make([]PushResult, 1), TxOptions{})
 		require.NoError(t, pushes.Prepare(ctx))
@@ -67,7 +71,8 @@ func TestLanesHearOnlyWhatFollowsOnWhatTheyKnow(t *testing.T) {
 	tb := newWriters(t, 1)
 	b := tb.services[0]
 	check := tb.checked(b, "q", "p")
-	p := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: b.catalog.Cached(catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}).ID, Name: "p"})
+	q := b.catalog.Cached(catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"})
+	p := b.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: "p"})
 	one := make([]byte, segment.HashSize)
 	one[0] = 1
 	for name, n := range map[string]news{
@@ -77,7 +82,9 @@ func TestLanesHearOnlyWhatFollowsOnWhatTheyKnow(t *testing.T) {
 		b.laneOf(p).tell(n)
 		require.Zero(t, tb.checked(b, "q", "p").known, name)
 	}
-	b.laneOf(p).tell(news{p, check.epoch, []dedup.Segment{{Base: 0, Micros: 1, IDs: one}, {Base: 0, Micros: 1, IDs: one}, {Base: 1, Micros: 1, IDs: one}}})
+	b.laneOf(p).tell(news{p, check.epoch, []dedup.Segment{
+		{Base: 0, Micros: 1, IDs: one}, {Base: 0, Micros: 1, IDs: one}, {Base: 1, Micros: 1, IDs: one},
+	}})
 	require.Equal(t, int64(2), tb.checked(b, "q", "p").known)
 }
 
@@ -116,7 +123,8 @@ func TestAnIDKnownAtALookIsStillKnownAfterIt(t *testing.T) {
 	b := tb.services[0]
 	tb.push(b, "q", "p", 0, 1)
 	tb.push(b, "q", "p", 1, 2)
-	g := b.resolveCached(contract.DefaultTenant, groupItems([]PushItem{item("q", "p", 0)}, make([]PushResult, 1), ""))[0]
+	g := b.resolveCached(contract.DefaultTenant,
+		groupItems([]PushItem{item("q", "p", 0)}, make([]PushResult, 1), ""))[0]
 	lane := tb.services[0].laneOf(g.partition)
 	lane.suspend(g.partition)
 	w := lane.windowOf(g.partition)
@@ -136,8 +144,10 @@ func TestALongWindowIsReadWhole(t *testing.T) {
 	tb := newWriters(t, 2)
 	a, b := tb.services[0], tb.services[1]
 	tb.push(a, "q", "p", 0, 1)
-	_, err := a.db.Pool().Exec(t.Context(), `insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body)
-		select s.partition_id, 1 + n * 1024, clock_timestamp(), 1024, s.size, s.format, decode(repeat(md5(n::text), 1024), 'hex'), null
+	_, err := a.db.Pool().Exec(t.Context(), `
+		insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body)
+		select s.partition_id, 1 + n * 1024, clock_timestamp(), 1024, s.size, s.format, decode(repeat(md5(n::text),
+			1024), 'hex'), null
 		from waggle.segment s, generate_series(0, $1 - 1) n`, segments)
 	require.NoError(t, err)
 	looks := func() float64 { return testutil.ToFloat64(b.metrics.idProbes) }
@@ -196,7 +206,8 @@ func TestManyOldMessagesAreRepeated(t *testing.T) {
 		items = append(items, item("q", "p", n))
 	}
 	first := a.Push(t.Context(), contract.DefaultTenant, "", items)
-	_, err := a.db.Pool().Exec(t.Context(), `insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body)
+	_, err := a.db.Pool().Exec(t.Context(), `
+		insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body)
 		select s.partition_id, 2000 + n, clock_timestamp(), 1, s.size, s.format, decode(md5(n::text), 'hex'), null
 		from waggle.segment s, generate_series(0, 299999) n where s.base_offset = 0`)
 	require.NoError(t, err)
@@ -219,7 +230,8 @@ func TestWindowsThatDoNotFitAreReadAgain(t *testing.T) {
 	}
 	require.Positive(t, testutil.ToFloat64(b.metrics.evicted))
 	require.Less(t, b.lanes[0].bytes.Load(), int64(200_000))
-	require.Equal(t, Duplicate, b.Push(t.Context(), contract.DefaultTenant, "", []PushItem{item("q", "0", 0)})[0].Status)
+	require.Equal(t, Duplicate, b.Push(t.Context(), contract.DefaultTenant, "",
+		[]PushItem{item("q", "0", 0)})[0].Status)
 }
 
 // Else ids would leave the window early.
@@ -232,7 +244,8 @@ func TestASlowReadPutsTheClockBackNotAhead(t *testing.T) {
 	q := b.catalog.Cached(catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"})
 	p := &part{partition: b.catalog.CachedPartition(catalog.PartitionKey{QueueID: q.ID, Name: "p"}), queue: q}
 	proxy.Delay(100 * time.Millisecond)
-	pages, err := b.lanes[0].readPages(t.Context(), []*loading{{need: &lookup{part: p}, below: math.MaxInt64}}, firstPage)
+	pages, err := b.lanes[0].readPages(t.Context(), []*loading{{need: &lookup{part: p}, below: math.MaxInt64}},
+		firstPage)
 	require.NoError(t, err)
 	require.Len(t, pages[0], 1)
 	require.LessOrEqual(t, b.clock.Micros(), time.Now().UnixMicro())

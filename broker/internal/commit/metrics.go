@@ -75,7 +75,9 @@ func (m *metrics) flushed(f *flight, took time.Duration, err error) {
 	}
 }
 
-var outcomeNames = [...]string{pg.Appended: "appended", pg.Skipped: "skipped", pg.Gone: "gone", pg.Stale: "stale", pg.Clash: "clash"}
+var outcomeNames = [...]string{
+	pg.Appended: "appended", pg.Skipped: "skipped", pg.Gone: "gone", pg.Stale: "stale", pg.Clash: "clash",
+}
 
 func (m *metrics) appended(outcome pg.AppendOutcome) {
 	m.appends[outcomeNames[outcome]].Inc()

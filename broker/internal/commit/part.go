@@ -366,7 +366,8 @@ func (svc *Service) placeAgain(ctx context.Context, g *Batch, name string) {
 	}
 	g.forgetLooks()
 	if g.placed++; g.placed > MaxAttempts {
-		svc.log.Error("push failed: its queue keeps changing", zap.String("code", "WG0413"), zap.String("queue", g.queue.Name))
+		svc.log.Error("push failed: its queue keeps changing",
+			zap.String("code", "WG0413"), zap.String("queue", g.queue.Name))
 		g.fail(contract.ErrContention)
 		return
 	}
@@ -377,7 +378,8 @@ func (svc *Service) placeAgain(ctx context.Context, g *Batch, name string) {
 		}
 
 		g.queue = queues[g.queue.QueueKey]
-		partitions, err := svc.catalog.EnsurePartitions(ctx, g.queue.Tenant, []catalog.PartitionKey{{QueueID: g.queue.ID, Name: name}})
+		partitions, err := svc.catalog.EnsurePartitions(ctx, g.queue.Tenant,
+			[]catalog.PartitionKey{{QueueID: g.queue.ID, Name: name}})
 		g.partition = partitions[catalog.PartitionKey{QueueID: g.queue.ID, Name: name}]
 		return err
 	})
@@ -405,7 +407,8 @@ func (p *part) seal(l *lane) bool {
 			cause := ErrNoKey
 			if !l.svc.codec.LacksKey(p.queue) {
 				cause = contract.CauseOf(err)
-				l.svc.log.Error("push failed: not encrypted", zap.String("code", "WG0035"), zap.String("queue", p.queue.Name), zap.Error(err))
+				l.svc.log.Error("push failed: not encrypted",
+					zap.String("code", "WG0035"), zap.String("queue", p.queue.Name), zap.Error(err))
 			}
 			for _, g := range p.groups {
 				g.fail(cause)

@@ -63,7 +63,9 @@ func (svc *Service) Compress(q *catalog.Queue, p *catalog.Partition, records *se
 }
 
 // Encode returns the stored form of a segment, which is encrypted if sealed is set or the queue requires it.
-func (svc *Service) Encode(q *catalog.Queue, p *catalog.Partition, records *segment.Builder, sealed bool) ([]byte, error) {
+func (svc *Service) Encode(
+	q *catalog.Queue, p *catalog.Partition, records *segment.Builder, sealed bool,
+) ([]byte, error) {
 	packer := &stateOf(p).packer
 	if q.Options.EncryptionEnabled || sealed {
 		return packer.Sealed(records, svc.keys.Segment(q.ID, p.ID))

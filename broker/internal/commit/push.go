@@ -186,7 +186,8 @@ const packedAhead = 16 << 10
 
 // packAhead compresses a large group before it goes to its lane, which does one thing at a time for all its partitions.
 func (g *Batch) packAhead() {
-	if g.bytes < packedAhead || g.bytes > segment.MaxBytes || len(g.records) > segment.MaxRecords || g.queue.Options.EncryptionEnabled {
+	if g.bytes < packedAhead || g.bytes > segment.MaxBytes || len(g.records) > segment.MaxRecords ||
+		g.queue.Options.EncryptionEnabled {
 		return
 	}
 	if g.joined != nil {
@@ -225,10 +226,7 @@ func SizeOf(items []PushItem) int {
 
 // groupItems sorts the items into their groups and encodes them, all into one piece of memory.
 func groupItems(items []PushItem, results []PushResult, producerSub string) []*namedGroup {
-	size := 0
-	for i := range items {
-		size += len(items[i].Payload) + len(items[i].Metadata) + len(items[i].TransactionID) + len(producerSub) + recordOverhead
-	}
+	size := SizeOf(items) + len(items)*len(producerSub)
 	e := encoding{producerSub: producerSub, arena: make([]byte, 0, size), records: make([]pushRecord, len(items))}
 	var groups []*namedGroup
 	var last *namedGroup
@@ -271,7 +269,9 @@ type encoding struct {
 }
 
 func (e *encoding) next(item *PushItem, hash segment.Hash, result *PushResult) *pushRecord {
-	record := segment.Record{ID: e.id, ProducerSub: e.producerSub, TraceID: item.TraceID, Payload: item.Payload, Metadata: item.Metadata}
+	record := segment.Record{
+		ID: e.id, ProducerSub: e.producerSub, TraceID: item.TraceID, Payload: item.Payload, Metadata: item.Metadata,
+	}
 	if item.HasTransactionID {
 		record.TransactionID = &item.TransactionID
 	}
@@ -429,7 +429,8 @@ func (svc *Service) findPlaces(ctx context.Context, tenant uuid.UUID, groups []*
 			}
 		}
 		if limited := errors.Join(err, err2); limited != nil {
-			svc.log.Warn("push failed in part: a limit of the tenant is reached", zap.String("code", "WG0404"), zap.Stringer("tenant", tenant), zap.Error(limited))
+			svc.log.Warn("push failed in part: a limit of the tenant is reached",
+				zap.String("code", "WG0404"), zap.Stringer("tenant", tenant), zap.Error(limited))
 			cause = errPushLimit
 			break
 		}

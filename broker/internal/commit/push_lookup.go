@@ -50,7 +50,9 @@ func (l *IDLookup) Original(index int) Original { return l.originals[index] }
 
 // StartLookup begins a lookup. Like a push, it creates missing queues and partitions. Call it outside a transaction.
 func (svc *Service) StartLookup(ctx context.Context, tenant uuid.UUID, items []PushItem) (*IDLookup, error) {
-	l := &IDLookup{history: svc.db.CurrentHistory(), indexes: map[*PushResult]int{}, cached: make([]Original, len(items))}
+	l := &IDLookup{
+		history: svc.db.CurrentHistory(), indexes: map[*PushResult]int{}, cached: make([]Original, len(items)),
+	}
 	results := make([]PushResult, len(items))
 	for i := range results {
 		l.indexes[&results[i]] = i

@@ -28,7 +28,10 @@ func TestMemoryForRecordsIsKeptOnlyWhenTheyFillIt(t *testing.T) {
 	t.Parallel()
 	items := make([]PushItem, 100)
 	for i := range items {
-		items[i] = PushItem{Queue: "q", Partition: "p", Payload: make([]byte, 1000), TransactionID: string(rune('a' + i)), HasTransactionID: true}
+		items[i] = PushItem{
+			Queue: "q", Partition: "p", Payload: make([]byte, 1000), TransactionID: string(rune('a' + i)),
+			HasTransactionID: true,
+		}
 	}
 	groups := groupItems(items, make([]PushResult, len(items)), "")
 	require.Len(t, groups[0].joined, groups[0].bytes)
@@ -71,27 +74,39 @@ func TestCauseOf(t *testing.T) {
 	t.Parallel()
 	sqlstate := func(code string) error { return &pgconn.PgError{Code: code, Message: "secret"} }
 	for reason, errs := range map[string][]error{
-		fault.DatabaseUnreachable:     {sqlstate("57P01"), sqlstate("08006"), io.ErrUnexpectedEOF, contract.Unavailable(errors.New("secret"))},
-		fault.DatabaseReadOnly:        {contract.Unavailable(sqlstate("25006")), schema.ErrStandby, pgconn.ErrReadOnlyConnection},
-		fault.DatabaseConnectionLimit: {sqlstate("53300"), &pgconn.PgError{Code: "08P01", Message: "no more connections allowed (max_client_conn)"}},
-		fault.DatabaseAuthentication:  {sqlstate("28P01"), &pgconn.PgError{Code: "08P01", Message: "SASL authentication failed"}},
-		fault.DatabaseDiskFull:        {sqlstate("53100")},
-		fault.DatabaseTimeout:         {sqlstate("57014"), context.DeadlineExceeded, contract.Unavailable(contract.ErrTimeout)},
-		fault.DatabaseError:           {sqlstate("XX001"), sqlstate("")},
-		fault.Contention:              {sqlstate("40P01"), sqlstate("55P03"), contract.ErrRegistering},
-		fault.Overloaded:              {sqlstate("53200"), contract.ErrOverloaded},
-		fault.BrokerOutdated:          {contract.Unavailable(pg.ErrFloor)},
-		fault.TenantLimit:             {contract.ErrLimit, errPushLimit},
-		fault.Encryption:              {&contract.SealedError{}, ErrNoKey},
-		fault.Draining:                {contract.ErrClosed},
-		fault.Internal:                {errors.New("secret")},
+		fault.DatabaseUnreachable: {
+			sqlstate("57P01"), sqlstate("08006"), io.ErrUnexpectedEOF, contract.Unavailable(errors.New("secret")),
+		},
+		fault.DatabaseReadOnly: {
+			contract.Unavailable(sqlstate("25006")), schema.ErrStandby, pgconn.ErrReadOnlyConnection,
+		},
+		fault.DatabaseConnectionLimit: {
+			sqlstate("53300"), &pgconn.PgError{Code: "08P01", Message: "no more connections allowed (max_client_conn)"},
+		},
+		fault.DatabaseAuthentication: {
+			sqlstate("28P01"), &pgconn.PgError{Code: "08P01", Message: "SASL authentication failed"},
+		},
+		fault.DatabaseDiskFull: {sqlstate("53100")},
+		fault.DatabaseTimeout: {
+			sqlstate("57014"), context.DeadlineExceeded, contract.Unavailable(contract.ErrTimeout),
+		},
+		fault.DatabaseError:  {sqlstate("XX001"), sqlstate("")},
+		fault.Contention:     {sqlstate("40P01"), sqlstate("55P03"), contract.ErrRegistering},
+		fault.Overloaded:     {sqlstate("53200"), contract.ErrOverloaded},
+		fault.BrokerOutdated: {contract.Unavailable(pg.ErrFloor)},
+		fault.TenantLimit:    {contract.ErrLimit, errPushLimit},
+		fault.Encryption:     {&contract.SealedError{}, ErrNoKey},
+		fault.Draining:       {contract.ErrClosed},
+		fault.Internal:       {errors.New("secret")},
 		fault.OutcomeUnknown: {
-			contract.ErrResponseLost, errors.Join(sqlstate("57P01"), pg.ErrUnknownOutcome), &pgconn.PgError{Code: "53100", SeverityUnlocalized: "PANIC"},
+			contract.ErrResponseLost, errors.Join(sqlstate("57P01"), pg.ErrUnknownOutcome),
+			&pgconn.PgError{Code: "53100", SeverityUnlocalized: "PANIC"},
 		},
 	} {
 		for _, err := range errs {
 			results := make([]PushResult, 2)
-			failGroups(groupItems([]PushItem{item("q", "p", 1), item("q", "p", 1)}, results, ""), fmt.Errorf("flush: %w", err))
+			failGroups(groupItems([]PushItem{item("q", "p", 1), item("q", "p", 1)}, results, ""),
+				fmt.Errorf("flush: %w", err))
 			for _, r := range results {
 				require.Equal(t, reason, r.Cause.Reason, err)
 				require.Equal(t, reason == fault.OutcomeUnknown, r.OutcomeUnknown(), err)

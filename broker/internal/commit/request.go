@@ -75,10 +75,14 @@ func (r *PushResult) setCause(cause fault.Cause) {
 // refusedClearText is what the producer is told of a queue that LacksKey.
 const refusedClearText = contract.CodeNoKey + " the queue requires encryption and this broker has no key"
 
-var errPushLimit = fault.Cause{Reason: fault.TenantLimit, Detail: "WG0404 the tenant has reached its queue or partition limit"}
+var errPushLimit = fault.Cause{
+	Reason: fault.TenantLimit, Detail: "WG0404 the tenant has reached its queue or partition limit",
+}
 
 // ErrName refuses a push to a queue or partition whose name cannot be stored.
-var ErrName = fault.Cause{Reason: fault.InvalidName, Detail: "WG0406 the queue or partition name is too long or contains invalid characters"}
+var ErrName = fault.Cause{
+	Reason: fault.InvalidName, Detail: "WG0406 the queue or partition name is too long or contains invalid characters",
+}
 
 // ErrNoKey refuses a push to an encrypted queue on a broker without a key.
 var ErrNoKey = fault.Cause{Reason: fault.Encryption, Detail: refusedClearText}

@@ -26,7 +26,6 @@ func (p *part) isSmall() bool { return len(p.builders) == 1 && p.count() <= deli
 
 // queueRiders is the flush's BeforeCommit.
 func (f *flight) queueRiders(appendings []pg.Appending, batch *pgx.Batch) {
-
 	for i, p := range f.parts {
 		a := &appendings[i]
 		if a.Outcome != pg.Appended || !p.isSmall() {

@@ -37,7 +37,8 @@ func newWriters(t *testing.T, count int, change ...func(*Config)) *writers {
 func (tb *writers) addAt(url string, change ...func(*Config)) *Service {
 	base := fixture.New(tb.t, url)
 	config := Config{
-		DB: base.DB, Logger: zap.NewNop(), Hints: contract.NoHints{}, Tasks: base.Tasks, Slots: base.Slots, Clock: base.Clock,
+		DB: base.DB, Logger: zap.NewNop(), Hints: contract.NoHints{}, Tasks: base.Tasks, Slots: base.Slots,
+		Clock:      base.Clock,
 		Activities: base.Activities, Catalog: base.Catalog, Segments: base.Segments, Codec: base.Codec,
 		Dispatcher: noConsumers{newest: -1}, Timing: DefaultTiming(),
 		Lanes: 2, DedupBytes: 256 << 20, PushBytes: 256 << 20,

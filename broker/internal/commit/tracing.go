@@ -62,7 +62,9 @@ func (p *part) tracePushes(s *process.Spans, base int64) *contract.TracedPush {
 			continue
 		}
 		c := g.span.SpanContext()
-		push := contract.TracedPush{TraceID: c.TraceID(), SpanID: c.SpanID(), First: base + int64(begin), Last: base + int64(at) - 1}
+		push := contract.TracedPush{
+			TraceID: c.TraceID(), SpanID: c.SpanID(), First: base + int64(begin), Last: base + int64(at) - 1,
+		}
 		s.AddPush(p.queue.LogName(p.partition.Name), push)
 		if first == nil {
 			first = &push

@@ -47,7 +47,9 @@ type TxOptions struct {
 }
 
 // ItemPushes returns the pushes of items that are routed as by Push. Publish fills in their results.
-func (svc *Service) ItemPushes(tenant uuid.UUID, producerSub string, items []PushItem, results []PushResult, options TxOptions) *Tx {
+func (svc *Service) ItemPushes(
+	tenant uuid.UUID, producerSub string, items []PushItem, results []PushResult, options TxOptions,
+) *Tx {
 	u := &Tx{svc: svc, options: options, tenant: tenant}
 	u.resolve = u.resolvePushes
 	u.push(items, results, producerSub)
@@ -170,7 +172,10 @@ func (u *Tx) resolvePushes(ctx context.Context) ([]*Batch, error) {
 		if cause == pg.ErrHistoryChanged {
 			return nil, cause
 		}
-		return nil, &contract.Rollback{Reason: contract.ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(), Cause: cause}
+		return nil, &contract.Rollback{
+			Reason: contract.ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(),
+			Cause: cause,
+		}
 	}
 	return ready, nil
 }
@@ -199,7 +204,9 @@ func (u *Tx) build(ctx context.Context) error {
 		if !g.requires.metBy(g.queue) {
 			return contract.ErrRetry
 		}
-		p := &part{queue: g.queue, partition: g.partition, groups: []*Batch{g}, known: g.check.known, epoch: g.check.epoch}
+		p := &part{
+			queue: g.queue, partition: g.partition, groups: []*Batch{g}, known: g.check.known, epoch: g.check.epoch,
+		}
 		known := u.learned[p.partition.ID]
 		if known != nil && p.known >= 0 {
 			p.known = max(p.known, known.head)
@@ -257,8 +264,12 @@ func (u *Tx) confirm(ctx context.Context) error {
 }
 
 func duplicateRollback(p *part, r *pushRecord) error {
-	return &contract.Rollback{Reason: contract.ReasonDuplicate, Text: fmt.Sprintf("QDUP transactionId %q is already stored in partition %q of queue %q; transaction rolled back",
-		r.result.TransactionID, p.partition.Name, p.queue.Name)}
+	return &contract.Rollback{
+		Reason: contract.ReasonDuplicate,
+		Text: fmt.Sprintf(
+			"QDUP transactionId %q is already stored in partition %q of queue %q; transaction rolled back",
+			r.result.TransactionID, p.partition.Name, p.queue.Name),
+	}
 }
 
 // outdated forgets what this broker remembered of the part's queue, and of its partition if that is gone.

@@ -25,7 +25,8 @@ func (svc *Service) RouteWithin(ctx context.Context, q *catalog.Queue, items []P
 		return routed, nil
 	}
 
-	if err := svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) }); err != nil {
+	err := svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) })
+	if err != nil {
 		return nil, err
 	}
 	return nil, contract.ErrQueueChanged
@@ -50,7 +51,9 @@ func (svc *Service) prepareWithin(ctx context.Context, q *catalog.Queue, format 
 
 // PushWithin stores routed items in exactly this version of the queue, and fills in their results. An item that meets
 // another version fails with ErrReroute. After an error, nothing has been stored.
-func (svc *Service) PushWithin(ctx context.Context, q *catalog.Queue, producerSub string, items []PushItem, results []PushResult) error {
+func (svc *Service) PushWithin(
+	ctx context.Context, q *catalog.Queue, producerSub string, items []PushItem, results []PushResult,
+) error {
 	groups, err := svc.PlaceItemsWithin(ctx, q, producerSub, items, results)
 	if err != nil {
 		return err
@@ -61,13 +64,17 @@ func (svc *Service) PushWithin(ctx context.Context, q *catalog.Queue, producerSu
 
 // PlaceItemsWithin encodes routed items for exactly this version of the queue, and creates their partitions. It returns
 // ErrQueueChanged if the version is known to be outdated.
-func (svc *Service) PlaceItemsWithin(ctx context.Context, q *catalog.Queue, producerSub string, items []PushItem, results []PushResult) ([]*Batch, error) {
+func (svc *Service) PlaceItemsWithin(
+	ctx context.Context, q *catalog.Queue, producerSub string, items []PushItem, results []PushResult,
+) ([]*Batch, error) {
 	return svc.placeWithin(ctx, q, groupItems(items, results, producerSub))
 }
 
 // PlaceMovedWithin is PlaceItemsWithin for messages that keep their IDs. It also keeps those that repeat a transaction
 // ID.
-func (svc *Service) PlaceMovedWithin(ctx context.Context, q *catalog.Queue, messages []Accepted, results []PushResult) ([]*Batch, error) {
+func (svc *Service) PlaceMovedWithin(
+	ctx context.Context, q *catalog.Queue, messages []Accepted, results []PushResult,
+) ([]*Batch, error) {
 	clear(results)
 	e := encoding{records: make([]pushRecord, len(messages))}
 	var groups []*namedGroup

@@ -20,7 +20,10 @@ func CauseOf(err error) fault.Cause {
 	case errors.As(err, &sealed):
 		return fault.Cause{Reason: fault.Encryption}
 	case errors.Is(err, ErrLimit):
-		return fault.Cause{Reason: fault.TenantLimit, Detail: "WG0404 the tenant has reached its queue, partition or consumer group limit"}
+		return fault.Cause{
+			Reason: fault.TenantLimit,
+			Detail: "WG0404 the tenant has reached its queue, partition or consumer group limit",
+		}
 	case errors.Is(err, ErrName):
 		return fault.Cause{Reason: fault.InvalidName}
 	case errors.Is(err, ErrClosed):
@@ -29,7 +32,8 @@ func CauseOf(err error) fault.Cause {
 		return ErrContention
 	case errors.Is(err, ErrTimeout):
 		return fault.Cause{Reason: fault.DatabaseTimeout}
-	case errors.Is(err, ErrRetry), errors.Is(err, ErrGone), errors.Is(err, ErrRegistering), errors.Is(err, ErrOptionsChanged), errors.Is(err, ErrCursorMoved):
+	case errors.Is(err, ErrRetry), errors.Is(err, ErrGone), errors.Is(err, ErrRegistering), errors.Is(err,
+		ErrOptionsChanged), errors.Is(err, ErrCursorMoved):
 		return ErrContention
 	}
 	if cause = pg.CauseOf(err); cause.Reason != "" {

@@ -13,7 +13,8 @@ import (
 func MessageAt(s segment.Segment, i int, createdAt time.Time, offset, partition int64) (Message, error) {
 	r := s.Record(i)
 	m := Message{
-		ID: r.ID, TraceID: r.TraceID, ProducerSub: r.ProducerSub, CreatedAt: createdAt, Payload: r.Payload, Metadata: r.Metadata,
+		ID: r.ID, TraceID: r.TraceID, ProducerSub: r.ProducerSub, CreatedAt: createdAt, Payload: r.Payload,
+		Metadata: r.Metadata,
 	}
 	if m.ID == uuid.Nil {
 		id, err := wireid.Message(createdAt, offset, partition)

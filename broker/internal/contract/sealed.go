@@ -29,7 +29,8 @@ type SealedError struct {
 
 func (e *SealedError) Error() string {
 	if e.Code == CodeKeyMissing {
-		return fmt.Sprintf("%s queue %q: %v; add it to --encryption-keys-file of every broker", e.Code, e.Queue, e.cause)
+		return fmt.Sprintf("%s queue %q: %v; add it to --encryption-keys-file of every broker", e.Code, e.Queue,
+			e.cause)
 	}
 	return fmt.Sprintf("%s queue %q: stored data %v", e.Code, e.Queue, e.cause)
 }

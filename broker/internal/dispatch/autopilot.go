@@ -91,7 +91,8 @@ func (s *ReadySet) filling(batch, most int) (partitions int) {
 
 // asksPilot says that the call leaves something to the autopilot, in a mode in which it has a say.
 func (c *Call) asksPilot(mode AutopilotMode) bool {
-	return mode != AutopilotOff && c.req.Autopilot && !c.req.Pinned && !c.req.Discovery && c.req.Group != contract.QueueMode
+	return mode != AutopilotOff && c.req.Autopilot && !c.req.Pinned && !c.req.Discovery &&
+		c.req.Group != contract.QueueMode
 }
 
 // steer lets the autopilot choose for the call, right before its claim is made; called with mu held.

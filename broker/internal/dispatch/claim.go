@@ -85,7 +85,8 @@ func (j *Claim) Messages() *delivery.Claimed {
 // Held describes what the lease holds by the i-th result, without its transaction IDs.
 func (j *Claim) Held(i int, c *pg.Claiming) leasecache.Part {
 	return leasecache.Part{
-		Partition: j.entries[i].partition, Queue: j.Queue, GroupID: j.Set.key.group, Generation: j.generation, GroupName: j.Set.name,
+		Partition: j.entries[i].partition, Queue: j.Queue, GroupID: j.Set.key.group, Generation: j.generation,
+		GroupName: j.Set.name,
 		Conflates: j.NewestOnly, Cursor: c.Cursor, First: c.First, Last: c.Last, Acked: c.First - 1,
 		Widened: j.Skips, Repeated: c.Repeated,
 	}

@@ -131,7 +131,8 @@ func (d *Dispatcher) entryAnswered(j *Claim, e *readyEntry, a *pg.Claiming) bool
 		return true
 	case pg.Empty:
 		e.next = max(e.next, a.Newest+1)
-		if e.newest == e.asked { // nothing was written since: what was thought to be there is not, and would be claimed for ever
+		// Nothing was written since: what was thought to be there is not, and would be claimed for ever.
+		if e.newest == e.asked {
 			e.newest, e.next = a.Newest, a.Newest+1
 		}
 		e.settle()

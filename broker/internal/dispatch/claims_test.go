@@ -38,16 +38,28 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 		answer    pg.Claiming
 		want      entryState
 	}{
-		"leased":                          {func() {}, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, leased},
-		"leased, but released since":      {func() { d.Released(q, p, 1000, 0, 3, false) }, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, suspect},
-		"leased, but a hint came":         {func() { d.markHinted(p) }, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, suspect},
-		"empty":                           {func() {}, pg.Claiming{Outcome: pg.Empty, Newest: 5}, idle},
-		"empty, but written since":        {write, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
-		"empty, but a hint came":          {func() { d.markHinted(p) }, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
-		"not visible yet":                 {func() {}, pg.Claiming{Outcome: pg.NotVisible, Remaining: time.Minute, Newest: 5}, delayed},
-		"locked by a neighbour":           {func() {}, pg.Claiming{Outcome: pg.Locked, Newest: -1}, ready},
-		"beyond what the pop could take":  {func() {}, pg.Claiming{Outcome: pg.Beyond, Newest: 5}, ready},
-		"given, and nothing more to give": {func() {}, pg.Claiming{Outcome: pg.Claimed, First: 0, Last: 5, Newest: 5}, leased},
+		"leased": {
+			func() {}, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, leased,
+		},
+		"leased, but released since": {func() {
+			d.Released(q, p, 1000, 0, 3, false)
+		}, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, suspect},
+		"leased, but a hint came": {func() {
+			d.markHinted(p)
+		}, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, suspect},
+		"empty":                    {func() {}, pg.Claiming{Outcome: pg.Empty, Newest: 5}, idle},
+		"empty, but written since": {write, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
+		"empty, but a hint came": {func() {
+			d.markHinted(p)
+		}, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
+		"not visible yet": {
+			func() {}, pg.Claiming{Outcome: pg.NotVisible, Remaining: time.Minute, Newest: 5}, delayed,
+		},
+		"locked by a neighbour":          {func() {}, pg.Claiming{Outcome: pg.Locked, Newest: -1}, ready},
+		"beyond what the pop could take": {func() {}, pg.Claiming{Outcome: pg.Beyond, Newest: 5}, ready},
+		"given, and nothing more to give": {
+			func() {}, pg.Claiming{Outcome: pg.Claimed, First: 0, Last: 5, Newest: 5}, leased,
+		},
 	} {
 		s, e, j := begin()
 		c.meanwhile()
@@ -88,7 +100,9 @@ func TestALateReleaseHidesNothing(t *testing.T) {
 func TestAPopThatGivesUpAsItsClaimEndsKnowsOfTheClaim(t *testing.T) {
 	t.Parallel()
 	d := idleDispatcher(t)
-	for err, mayHaveClaimed := range map[error]bool{contract.ErrResponseLost: true, pg.ErrUnknownOutcome: true, contract.ErrGone: false} {
+	for err, mayHaveClaimed := range map[error]bool{
+		contract.ErrResponseLost: true, pg.ErrUnknownOutcome: true, contract.ErrGone: false,
+	} {
 		c := callFor(contract.PopRequest{AutoAck: true})
 		d.finish(c, Outcome{err: err})
 		d.abandon(c)

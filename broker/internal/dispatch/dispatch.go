@@ -217,7 +217,8 @@ func (d *Dispatcher) job(s *ReadySet, c *Call, entries []*readyEntry, runs []rec
 		d.metrics.fillNanos.Add(int64(s.used.Sub(c.held)))
 	}
 	j := &Claim{
-		Call: c, Set: s, Queue: s.queue, NewestOnly: s.group.Conflation, Piloted: c.piloted, entries: entries, recalled: runs,
+		Call: c, Set: s, Queue: s.queue, NewestOnly: s.group.Conflation, Piloted: c.piloted, entries: entries,
+		recalled:   runs,
 		generation: s.group.Generation, Batch: c.batch(), Skips: s.skipsRecords(),
 		claims: make([]pg.Claim, 0, len(entries)),
 	}
@@ -321,7 +322,8 @@ func (d *Dispatcher) ClaimsForAcks(acks []*commit.Ack, limit int) (jobs []commit
 			continue
 		}
 		e, o := s.entries[a.Partition.ID], s.queue.Options
-		if e == nil || e.state != leased || e.holder == nil || e.holder.claims[0].Lease != a.Row.Lease || e.newest < e.next ||
+		if e == nil || e.state != leased || e.holder == nil || e.holder.claims[0].Lease != a.Row.Lease ||
+			e.newest < e.next ||
 			s.group.Conflation || o.DelayedProcessing > 0 || o.WindowBuffer > 0 || s.skipsRecords() {
 			continue
 		}

@@ -104,7 +104,7 @@ type Dispatcher struct {
 	// unknown bounds the concurrent lookups of partitions that wakes have named.
 	unknown chan struct{}
 
-	mu      sync.Mutex // guards everything below, and what it says in ready.go and park.go
+	mu      sync.Mutex // guards everything below, and all ready sets and calls
 	sets    map[setKey]*ReadySet
 	byQueue map[int64][]*ReadySet
 	named   map[namedSet]*ReadySet

@@ -25,7 +25,6 @@ func (d *Dispatcher) HandleWake(tenant *uuid.UUID, queue, partition string) {
 }
 
 func (d *Dispatcher) handleWake(tenant *uuid.UUID, queue, partition string, claimed []int64) {
-
 	d.logs.Hint(tenant, queue, partition)
 	queues := d.woken(tenant, queue, partition)
 	if partition == "" {

@@ -82,7 +82,10 @@ func (c *crowd) forgotten() (count int) {
 	for _, s := range held {
 		if c.catalog.Cached(s.queue.QueueKey) == nil {
 			count++
-			row := pg.Queue{ID: s.queue.ID, Tenant: s.queue.Tenant, Name: s.queue.Name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
+			row := pg.Queue{
+				ID: s.queue.ID, Tenant: s.queue.Tenant, Name: s.queue.Name, Options: []byte("{}"), Version: 1,
+				WriteFormat: 1,
+			}
 			c.catalog.Replace(0, row)
 		}
 	}
@@ -133,7 +136,8 @@ func hintsAmongTenants(t *testing.T, tenants int) {
 			require.EqualValues(t, row.want, testutil.ToFloat64(c.metrics.wakes["partition"])-wakes)
 			again := time.Now()
 			c.HandleInvalidation(row.tenant, row.name)
-			t.Logf("%d of %d queues: wake %v, invalidation %v", row.want, len(c.sets), woken.Sub(began), time.Since(again))
+			t.Logf("%d of %d queues: wake %v, invalidation %v", row.want, len(c.sets), woken.Sub(began),
+				time.Since(again))
 			require.Equal(t, row.want, c.forgotten(), "cache entries")
 			c.HandleCursorsMoved(row.tenant, row.name, "")
 		})

@@ -238,7 +238,9 @@ func (d *Dispatcher) dispatchMessages(s *ReadySet) []*Claim {
 }
 
 // appendMessageJobs makes claims for the oldest calls of a list. pinned is nil for a partition that is not known.
-func (d *Dispatcher) appendMessageJobs(jobs []*Claim, s *ReadySet, calls *list.List, pinned *catalog.Partition) []*Claim {
+func (d *Dispatcher) appendMessageJobs(
+	jobs []*Claim, s *ReadySet, calls *list.List, pinned *catalog.Partition,
+) []*Claim {
 	m := s.messages
 	first := calls.Front()
 	if first == nil {
@@ -391,7 +393,8 @@ func (d *Dispatcher) messageClaimFailed(j *Claim, err error) {
 	case unreadable:
 		d.finish(c, Outcome{err: d.codec.Report(j.Queue, err)})
 		return
-	case errors.Is(err, contract.ErrClosed), !c.req.Wait, c.concluding, !j.Leased && errors.Is(err, pg.ErrUnknownOutcome):
+	case errors.Is(err, contract.ErrClosed), !c.req.Wait, c.concluding, !j.Leased &&
+		errors.Is(err, pg.ErrUnknownOutcome):
 		d.finish(c, Outcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})
 	}
 

@@ -46,7 +46,7 @@ type Call struct {
 	// reading at allowedAt.
 	allowance int
 	allowedAt time.Time
-	// cutoff is the watch's sequence number from which news no longer keep a concluding call waiting, or 0.
+	// cutoff is the dispatcher's sequence number from which news no longer keep a concluding call waiting, or 0.
 	cutoff uint64
 	// displaced says that the call's set was dropped, and that interrupt has added the call to Dispatcher.expecting.
 	displaced bool
@@ -66,10 +66,8 @@ type parkedAt struct {
 	element *list.Element
 }
 
-var (
-	// errLateAutoAck is contract.ErrTimeout for a call that may have consumed messages.
-	errLateAutoAck = fmt.Errorf("%w: %w", contract.ErrTimeout, pg.ErrUnknownOutcome)
-)
+// errLateAutoAck is contract.ErrTimeout for a call that may have consumed messages.
+var errLateAutoAck = fmt.Errorf("%w: %w", contract.ErrTimeout, pg.ErrUnknownOutcome)
 
 // NewCall copies the request for one attempt. arrived is when the pop's first attempt began, and span may be nil.
 func NewCall(req Request, arrived time.Time, span trace.Span) *Call {
@@ -121,7 +119,9 @@ func (d *Dispatcher) park(c *Call, sets []*ReadySet) {
 				l = list.New()
 				s.pinned[c.req.Partition] = l
 			}
-			if p := d.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: c.req.Partition}); p != nil && s.entries[p.ID] != nil {
+			if p := d.catalog.CachedPartition(catalog.PartitionKey{
+				QueueID: s.key.queue, Name: c.req.Partition,
+			}); p != nil && s.entries[p.ID] != nil {
 				s.due[s.entries[p.ID]] = struct{}{}
 			}
 		}
@@ -238,7 +238,9 @@ func (d *Dispatcher) Serve(ctx context.Context, c *Call, sets []*ReadySet, deadl
 }
 
 // waitUntil returns over when the call has ended before the deadline.
-func (d *Dispatcher) waitUntil(ctx context.Context, c *Call, deadline time.Time) (outcome Outcome, over bool, err error) {
+func (d *Dispatcher) waitUntil(
+	ctx context.Context, c *Call, deadline time.Time,
+) (outcome Outcome, over bool, err error) {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
 	select {

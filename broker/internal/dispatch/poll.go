@@ -137,7 +137,8 @@ func (d *Dispatcher) looksEnded(began time.Time, err error) {
 		}
 	case d.tasks.Context().Err() == nil:
 		if !failed {
-			d.log.Warn("look at the database failed; parked pops keep waiting", zap.String("code", "WG0415"), zap.Error(err))
+			d.log.Warn("look at the database failed; parked pops keep waiting",
+				zap.String("code", "WG0415"), zap.Error(err))
 		}
 		// Whoever needs this look fails with it instead of waiting for ever.
 		d.failLookers(err, began)
@@ -276,7 +277,9 @@ func (d *Dispatcher) mark(ctx context.Context, written []pg.Written) error {
 }
 
 // markUnread marks the entries whose groups have not reached the places. Most have, through other brokers.
-func (d *Dispatcher) markUnread(ctx context.Context, entries []*readyEntry, groups []int64, places []store.Place) error {
+func (d *Dispatcher) markUnread(
+	ctx context.Context, entries []*readyEntry, groups []int64, places []store.Place,
+) error {
 	if len(entries) == 0 {
 		return nil
 	}
@@ -300,7 +303,9 @@ func (d *Dispatcher) markUnread(ctx context.Context, entries []*readyEntry, grou
 
 // seen applies what a look found of the groups it asked for, or makes all sets doubt what they know; called with mu
 // held.
-func (d *Dispatcher) seen(generations map[int64]int64, asked map[int64]bool, doubt bool) (jobs []*Claim, rebuild []*ReadySet) {
+func (d *Dispatcher) seen(
+	generations map[int64]int64, asked map[int64]bool, doubt bool,
+) (jobs []*Claim, rebuild []*ReadySet) {
 	now := time.Now()
 	for _, s := range slices.Collect(maps.Values(d.sets)) {
 		generation, there := generations[s.key.group]

@@ -125,7 +125,8 @@ func newReadySet(q *catalog.Queue, name string, group pg.Group, timing *Timing) 
 		ready: list.New(), suspects: list.New(), leased: map[*readyEntry]struct{}{}, history: q.History,
 		claiming: map[*readyEntry]struct{}{}, blocked: map[*readyEntry]struct{}{},
 		delayed: map[*readyEntry]struct{}{}, parked: list.New(), stalls: map[*readyEntry]*stall{},
-		pinned: map[string]*list.List{}, due: map[*readyEntry]struct{}{}, built: make(chan struct{}), hurry: make(chan struct{}), made: time.Now(), used: time.Now(), pruned: time.Now(),
+		pinned: map[string]*list.List{}, due: map[*readyEntry]struct{}{}, built: make(chan struct{}),
+		hurry: make(chan struct{}), made: time.Now(), used: time.Now(), pruned: time.Now(),
 	}
 }
 

@@ -18,7 +18,8 @@ import (
 func (d *Dispatcher) addSet(age time.Duration) *ReadySet {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := d.add(&catalog.Queue{QueueKey: catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}, ID: 1}, contract.QueueMode, pg.Group{ID: 1, Registered: true})
+	s := d.add(&catalog.Queue{QueueKey: catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}, ID: 1},
+		contract.QueueMode, pg.Group{ID: 1, Registered: true})
 	s.made = time.Now().Add(-age)
 	return s
 }
@@ -83,7 +84,9 @@ func TestSetsForgetWhatLongStoodStill(t *testing.T) {
 	t.Parallel()
 	s := newReadySet(&catalog.Queue{}, "g", pg.Group{}, DefaultTiming())
 	now := time.Now()
-	for id, tried := range map[int64]time.Time{1: now, 2: now.Add(-2 * s.timing.PruneAge), 3: now.Add(-2 * s.timing.PruneAge)} {
+	for id, tried := range map[int64]time.Time{
+		1: now, 2: now.Add(-2 * s.timing.PruneAge), 3: now.Add(-2 * s.timing.PruneAge),
+	} {
 		s.entry(&catalog.Partition{ID: id}).tried = tried
 	}
 	s.entries[3].become(leased)
@@ -111,7 +114,9 @@ func TestTheFirstPopOfAGroupWaitsForAPage(t *testing.T) {
 func TestAGroupWaitsForThePartitionThatItNames(t *testing.T) {
 	t.Parallel()
 	b := idleDispatcher(t)
-	q := &catalog.Queue{ID: 1, QueueKey: catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}, CreatedAt: time.Now()}
+	q := &catalog.Queue{
+		ID: 1, QueueKey: catalog.QueueKey{Tenant: contract.DefaultTenant, Name: "q"}, CreatedAt: time.Now(),
+	}
 	req := Request{PopRequest: contract.PopRequest{Tenant: contract.DefaultTenant, Queue: "q"}}
 	req.Group, req.Pinned, req.Partition = "g", true, "p"
 	b.Expect(&req, NewCall(req, time.Now(), nil))

@@ -161,7 +161,9 @@ func (d *Dispatcher) clearReplayFlag(s *ReadySet, q *catalog.Queue) {
 
 		ctx, cancel := d.contextOf(s, d.timing.Database)
 		defer cancel()
-		if err := d.slots.ForQueue(ctx, q.Activity, func() error { return d.db.PublishGroupLimits(ctx, q.ID) }); err == nil {
+		if err := d.slots.ForQueue(ctx, q.Activity, func() error {
+			return d.db.PublishGroupLimits(ctx, q.ID)
+		}); err == nil {
 			d.GroupLimitsChanged(ctx, q.QueueKey, q.ID)
 		}
 	})

@@ -72,7 +72,8 @@ func (r *Request) covers(q *catalog.Queue) bool {
 	if !r.Discovery {
 		return q.QueueKey == catalog.QueueKey{Tenant: r.Tenant, Name: r.Queue}
 	}
-	return r.Tenant == q.Tenant && (r.Namespace == nil || *r.Namespace == q.Namespace) && (r.Task == nil || *r.Task == q.Task)
+	return r.Tenant == q.Tenant && (r.Namespace == nil || *r.Namespace == q.Namespace) &&
+		(r.Task == nil || *r.Task == q.Task)
 }
 
 // leftOut is a queue that a discovery did not wait for, and how many registrations had ended there.
@@ -83,7 +84,8 @@ type leftOut struct {
 
 // expects tells whether a call that takes from the queue came before it.
 func (c *Call) expects(q *catalog.Queue, partition string, timing *Timing) bool {
-	return q.CreatedAt.After(c.arrived.Add(-timing.LateQueue)) && (partition == "" || !c.req.Pinned || c.req.Partition == partition)
+	return q.CreatedAt.After(c.arrived.Add(-timing.LateQueue)) &&
+		(partition == "" || !c.req.Pinned || c.req.Partition == partition)
 }
 
 // maxConflated bounds the partitions of a conflated pop that names no number of its own.

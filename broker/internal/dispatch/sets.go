@@ -237,7 +237,9 @@ func (d *Dispatcher) markHinted(p *catalog.Partition, except ...int64) {
 // Released offers a partition to pops after its lease has ended with the offset committed. signalled says that later
 // messages must be delivered again. generation is the group's during the lease; after a seek, committed is ignored. The
 // result says whether messages may be left that no local pop takes, in which case the caller wakes the peers.
-func (d *Dispatcher) Released(q *catalog.Queue, p *catalog.Partition, group, generation, committed int64, signalled bool) (left bool) {
+func (d *Dispatcher) Released(
+	q *catalog.Queue, p *catalog.Partition, group, generation, committed int64, signalled bool,
+) (left bool) {
 	d.mu.Lock()
 	left = true
 	var jobs []*Claim

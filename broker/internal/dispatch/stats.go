@@ -24,8 +24,11 @@ func (d *Dispatcher) ParkedByName() map[string]int64 {
 
 // Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last
 // minute.
-func (d *Dispatcher) Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error) {
-	q, err := d.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: queue}) // a configure has just made it forgotten
+func (d *Dispatcher) Consumers(
+	ctx context.Context, tenant uuid.UUID, queue, group string,
+) (parked int, popped bool, err error) {
+	// A configure has just made it forgotten.
+	q, err := d.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: queue})
 	if q == nil {
 		return 0, false, err
 	}

@@ -17,7 +17,10 @@ func TestLeaseMemory(t *testing.T) {
 	id := uuid.New()
 	p := &catalog.Partition{ID: 3}
 	m := New(10_000, process.Metrics{})
-	m.Add(id, contract.Consumer{}, []Part{{Partition: p, GroupName: "g", Cursor: 1, Acked: -1}, {Partition: &catalog.Partition{ID: 4}, GroupName: "g", Cursor: 2}})
+	m.Add(id, contract.Consumer{}, []Part{
+		{Partition: p, GroupName: "g", Cursor: 1, Acked: -1},
+		{Partition: &catalog.Partition{ID: 4}, GroupName: "g", Cursor: 2},
+	})
 	held, ok := m.Find(id, 3, "g")
 	require.True(t, ok)
 	require.Equal(t, int64(-1), held.Acked)
@@ -35,7 +38,8 @@ func TestLeaseMemory(t *testing.T) {
 	bytes, leases := m.stats()
 	require.Equal(t, []int{0, 0}, []int{bytes, leases})
 	for range 1000 {
-		m.Add(uuid.New(), contract.Consumer{UserAgent: strings.Repeat("x", 900)}, []Part{{Partition: p, IDs: make([]byte, 100)}})
+		m.Add(uuid.New(), contract.Consumer{UserAgent: strings.Repeat("x", 900)},
+			[]Part{{Partition: p, IDs: make([]byte, 100)}})
 	}
 	bytes, leases = m.stats()
 	require.LessOrEqual(t, bytes, 10_000)

@@ -93,7 +93,9 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant uuid.UUID, name stri
 }
 
 // DeleteQueueRow is DeleteQueue for the row with the ID only. It spares a newer queue of the same name.
-func (svc *Service) DeleteQueueRow(ctx context.Context, tenant uuid.UUID, name string, only int64) (existed bool, err error) {
+func (svc *Service) DeleteQueueRow(
+	ctx context.Context, tenant uuid.UUID, name string, only int64,
+) (existed bool, err error) {
 	if _, err := svc.deleteDeadLetters(ctx, pg.QueueName{Tenant: tenant, Name: name}, only, nil); err != nil {
 		return false, err
 	}

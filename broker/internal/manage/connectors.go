@@ -24,7 +24,9 @@ func (svc *Service) replayQueue(ctx context.Context, tenant uuid.UUID, letter *p
 		return letter.Queue, err
 	}
 	if letter.Sealed {
-		_, err = svc.Configure(ctx, ConfigureRequest{Tenant: tenant, Queue: q.Name, Options: map[string]any{"encryptionEnabled": true}})
+		_, err = svc.Configure(ctx, ConfigureRequest{
+			Tenant: tenant, Queue: q.Name, Options: map[string]any{"encryptionEnabled": true},
+		})
 	}
 	return q.Name, err
 }

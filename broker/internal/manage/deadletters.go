@@ -14,7 +14,9 @@ import (
 const DeadLetterBatch = 10_000
 
 // DeleteMessage deletes the dead letters of a message, and returns their number. The message stays in the log.
-func (svc *Service) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionID, transactionID string) (letters int64, err error) {
+func (svc *Service) DeleteMessage(
+	ctx context.Context, tenant uuid.UUID, partitionID, transactionID string,
+) (letters int64, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 	wire, err := uuid.Parse(partitionID)
@@ -35,7 +37,9 @@ func (svc *Service) DeleteMessage(ctx context.Context, tenant uuid.UUID, partiti
 
 // DeleteDeadLetters deletes a queue's dead letters, or only one group's, and returns their number. It works in batches;
 // after a failure, call it again.
-func (svc *Service) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
+func (svc *Service) DeleteDeadLetters(
+	ctx context.Context, tenant uuid.UUID, queue string, group *string,
+) (letters int64, err error) {
 	ctx = pg.OneHistory(ctx)
 	if !contract.ValidName(queue) {
 		return 0, nil

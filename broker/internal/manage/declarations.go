@@ -126,7 +126,8 @@ func (svc *Service) admitPreviewed(ctx context.Context, sent map[string]any, bef
 			continue
 		}
 		if name == "encryptionEnabled" && sent[name] == true && !svc.keys.CanSeal() {
-			return contract.InvalidSetting(name, "would fail every push, because this broker has no --encryption-keys-file")
+			return contract.InvalidSetting(name,
+				"would fail every push, because this broker has no --encryption-keys-file")
 		}
 
 		err := svc.admitOptions(ctx, map[string]any{name: sent[name]})

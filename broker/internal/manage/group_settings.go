@@ -295,14 +295,13 @@ func (r *ConfigureGroupRequest) merge(settings pg.GroupSettings) (pg.GroupSettin
 	}
 
 	settings.JobSettings = r.mergeJobs(settings.JobSettings)
-	return settings, checkJobSettings(settings.JobSettings, contract.Delivery(settings.Delivery) == contract.PerPartition)
+	return settings, checkJobSettings(settings.JobSettings,
+		contract.Delivery(settings.Delivery) == contract.PerPartition)
 }
 
-var (
-	errPartitionInFlight = contract.InvalidSetting(
-		"maxInFlight",
-		"needs key or message delivery: set it to 0, or change delivery",
-	)
+var errPartitionInFlight = contract.InvalidSetting(
+	"maxInFlight",
+	"needs key or message delivery: set it to 0, or change delivery",
 )
 
 // GroupSettings returns ErrNotFound if the queue or the group does not exist. The group is empty for queue mode.

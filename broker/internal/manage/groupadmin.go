@@ -41,14 +41,16 @@ func (svc *Service) Seek(ctx context.Context, req SeekRequest) (cursors int, err
 	if req.Group == "" {
 		req.Group = contract.QueueMode
 	}
-	if !contract.ValidName(req.Queue) || !contract.ValidName(req.Group) || req.Partition != nil && !contract.ValidName(*req.Partition) {
+	if !contract.ValidName(req.Queue) || !contract.ValidName(req.Group) ||
+		req.Partition != nil && !contract.ValidName(*req.Partition) {
 		return 0, ErrNoPartitions
 	}
 	if err := svc.admitSought(ctx, req); err != nil {
 		return 0, err
 	}
 	seek := pg.Seek{
-		Queue: pg.QueueName{Tenant: req.Tenant, Name: req.Queue}, Group: req.Group, Partition: req.Partition, ToEnd: req.ToEnd, At: req.At, Offset: req.Offset,
+		Queue: pg.QueueName{Tenant: req.Tenant, Name: req.Queue}, Group: req.Group, Partition: req.Partition,
+		ToEnd: req.ToEnd, At: req.At, Offset: req.Offset,
 	}
 	ctx, work := audit.Begin(ctx, req.change())
 	defer func() { work.End(ctx, err) }()
@@ -92,7 +94,9 @@ type GroupDeletion struct {
 
 // DeleteGroup deletes a group's cursors in one queue, or in all if queue is nil. With registration, it also deletes the
 // group and its settings. Each queue has its own transaction. A missing group is no error.
-func (svc *Service) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
+func (svc *Service) DeleteGroup(
+	ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool,
+) (out GroupDeletion, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
 	defer cancel()
 	if !contract.ValidName(group) || queue != nil && !contract.ValidName(*queue) {
@@ -126,7 +130,9 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant uuid.UUID, group str
 
 // Resubscribe sets where a group starts in partitions in which it has no cursor yet. It moves no cursor, and returns
 // the number of queues in which the group is registered.
-func (svc *Service) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (queues int, err error) {
+func (svc *Service) Resubscribe(
+	ctx context.Context, tenant uuid.UUID, group string, at time.Time,
+) (queues int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	if !contract.ValidName(group) {

@@ -69,7 +69,9 @@ func (svc *Service) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, er
 		return svc.replayForGroup(ctx, r.Tenant, letter)
 	}
 
-	place := codec.LetterPlace{Queue: letter.QueueID, Partition: letter.PartitionID, Offset: letter.Offset, Group: letter.Group}
+	place := codec.LetterPlace{
+		Queue: letter.QueueID, Partition: letter.PartitionID, Offset: letter.Offset, Group: letter.Group,
+	}
 	metadata, payload, err := svc.codec.DecodeLetter(place, letter.Payload, letter.Sealed)
 	if err != nil {
 		return Replayed{}, contract.AsSealedError(letter.Queue, err)

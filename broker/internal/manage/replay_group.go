@@ -92,7 +92,9 @@ func (r *ReplayRequest) check() error {
 }
 
 // replayForGroup is Replay with ScopeGroup.
-func (svc *Service) replayForGroup(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (Replayed, error) {
+func (svc *Service) replayForGroup(
+	ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter,
+) (Replayed, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	if err := svc.db.RequireStep(ctx, migration.OpenMessages); err != nil {
@@ -114,7 +116,9 @@ func (svc *Service) replayForGroup(ctx context.Context, tenant uuid.UUID, letter
 	return Replayed{
 		ID: letter.ID, Queue: letter.Queue, Partition: letter.Partition, Group: letter.Group,
 		TransactionID: letter.TransactionID, Offset: letter.Offset,
-		As: commit.PushResult{MessageID: letters[0].MessageID, TransactionID: letter.TransactionID, Status: commit.Queued},
+		As: commit.PushResult{
+			MessageID: letters[0].MessageID, TransactionID: letter.TransactionID, Status: commit.Queued,
+		},
 	}, nil
 }
 
@@ -191,7 +195,8 @@ func (svc *Service) replaySelected(ctx context.Context, r *ReplayManyRequest, se
 	for began := time.Now(); len(ids) > 0 && time.Since(began) < svc.timing.Replay; {
 		var count int
 		if r.Scope == ScopeGroup {
-			count, ids, err = svc.replayNextForGroups(ctx, catalog.QueueKey{Tenant: r.Tenant, Name: r.Queue}, selection.Queue, ids)
+			count, ids, err = svc.replayNextForGroups(ctx, catalog.QueueKey{Tenant: r.Tenant, Name: r.Queue},
+				selection.Queue, ids)
 		} else {
 			count, ids, err = svc.replayNextForQueue(ctx, r.Tenant, ids)
 		}
@@ -231,7 +236,9 @@ func (svc *Service) replayNextForGroups(ctx context.Context, key catalog.QueueKe
 }
 
 // makeReplays turns dead letters into replays, and tells their groups' consumers.
-func (svc *Service) makeReplays(ctx context.Context, key catalog.QueueKey, queue int64, letters []pg.ReplayLetter) (int, error) {
+func (svc *Service) makeReplays(
+	ctx context.Context, key catalog.QueueKey, queue int64, letters []pg.ReplayLetter,
+) (int, error) {
 	for i := range letters {
 		l := &letters[i]
 		if l.Payload == nil {
@@ -286,7 +293,8 @@ func (svc *Service) announceReplays(ctx context.Context, key catalog.QueueKey, q
 		}
 		group := delivery.GroupRef{ID: id, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}
 		if err := svc.delivery.Group(group).OpenReplays(); err != nil {
-			svc.log.Debug("replays not opened", zap.String("queue", key.Name), zap.String("group", name), zap.Error(err))
+			svc.log.Debug("replays not opened",
+				zap.String("queue", key.Name), zap.String("group", name), zap.Error(err))
 		}
 	}
 	svc.dispatcher.GroupLimitsChanged(ctx, key, queue)

@@ -60,7 +60,8 @@ func (svc *Service) answer(ctx context.Context, outcome dispatch.Outcome) (*PopA
 	}
 	req := job.Call.Request()
 	out := &PopAnswer{
-		Group: req.Group, Conflation: job.NewestOnly, ConflationConflict: req.Conflicts(job.NewestOnly), Autopilot: job.Piloted,
+		Group: req.Group, Conflation: job.NewestOnly, ConflationConflict: req.Conflicts(job.NewestOnly),
+		Autopilot: job.Piloted,
 	}
 	if job.Leased {
 		out.Lease = job.Lease()
@@ -148,7 +149,9 @@ func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *leasecache.Pa
 }
 
 // take adds the claimed records of one segment: those in selected, or all if that is nil.
-func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold *leasecache.Part, partition int64) error {
+func (part *PopPart) take(
+	s *tail.Entry, selected []int64, c *pg.Claiming, hold *leasecache.Part, partition int64,
+) error {
 	for at := max(s.Base, c.First); at < s.End() && at <= c.Last; at++ {
 		i := int(at - s.Base)
 		next := len(part.Messages)
@@ -196,7 +199,9 @@ func (a *PopAnswer) commit(svc *Service, held []leasecache.Part) (size int64, in
 	if len(lost) > 0 {
 		svc.dispatcher.GiveBack(a.Lease, lost)
 		a.Parts = slices.DeleteFunc(a.Parts, func(part PopPart) bool {
-			return slices.ContainsFunc(lost, func(h leasecache.Part) bool { return h.Partition.WireID == part.PartitionID })
+			return slices.ContainsFunc(lost, func(h leasecache.Part) bool {
+				return h.Partition.WireID == part.PartitionID
+			})
 		})
 	}
 	a.Lease = uuid.Nil

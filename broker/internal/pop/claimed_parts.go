@@ -120,7 +120,9 @@ func (svc *Service) segmentsOf(ctx context.Context, p *catalog.Partition, c *pg.
 }
 
 // addTiered downloads the segments and decodes them into their parts.
-func (svc *Service) addTiered(ctx context.Context, outcome dispatch.Outcome, parts []claimedPart, tiered []tieredSegment) error {
+func (svc *Service) addTiered(
+	ctx context.Context, outcome dispatch.Outcome, parts []claimedPart, tiered []tieredSegment,
+) error {
 	job := outcome.Claim
 	svc.downloadClaimed(ctx, job, tiered)
 

@@ -22,7 +22,9 @@ var errOnlyPoison = errors.New("all claimed messages were dead-lettered")
 
 // limitDeliveries edits the claims in place. An isolated message is the only one in its response, across all
 // partitions: otherwise one crash would count against several messages.
-func (svc *Service) limitDeliveries(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart) error {
+func (svc *Service) limitDeliveries(
+	ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart,
+) error {
 	if j.Queue.Options.DeliveryLimit == 0 || j.Call.Request().AutoAck {
 		return nil
 	}
@@ -62,7 +64,8 @@ func (svc *Service) reviewFailed(q *catalog.Queue, err error) error {
 		return contract.MarkUnreachable(err)
 	}
 	if svc.alarms.Due(q.QueueKey, "WG0430") {
-		svc.log.Warn("deliveryLimit is not enforced", zap.String("code", "WG0430"), zap.String("queue", q.Name), zap.Error(err))
+		svc.log.Warn("deliveryLimit is not enforced",
+			zap.String("code", "WG0430"), zap.String("queue", q.Name), zap.Error(err))
 	}
 	return nil
 }
@@ -80,7 +83,8 @@ func (svc *Service) keepOnly(ctx context.Context, j *dispatch.Claim, claims []pg
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
-	if err := svc.slots.ForQueue(ctx, j.Queue.Activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
+	err := svc.slots.ForQueue(ctx, j.Queue.Activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) })
+	if err != nil {
 		return contract.MarkUnreachable(err)
 	}
 	for i := range claims {

@@ -28,7 +28,9 @@ func (svc *Service) Pop(ctx context.Context, req contract.PopRequest) (*PopAnswe
 
 // Receive is Pop on the terms of an SQS receive. It also returns the claim, which has each message's delivery history.
 // Both are nil if there are no messages.
-func (svc *Service) Receive(ctx context.Context, req contract.PopRequest, terms dispatch.ReceiveTerms) (*PopAnswer, *delivery.Claimed, error) {
+func (svc *Service) Receive(
+	ctx context.Context, req contract.PopRequest, terms dispatch.ReceiveTerms,
+) (*PopAnswer, *delivery.Claimed, error) {
 	answer, err := svc.pop(ctx, dispatch.Request{PopRequest: req, Receive: &terms})
 	if err != nil || answer.empty() {
 		return nil, nil, err
@@ -84,7 +86,8 @@ func (svc *Service) pop(ctx context.Context, req dispatch.Request) (answer *PopA
 			continue
 		case errors.Is(err, contract.ErrGone) || errors.Is(err, contract.ErrRetry) || pg.HistoryEnded(err):
 			continue
-		case errors.Is(err, contract.ErrRegistering) && req.Discovery && !req.Wait && time.Since(arrived) < svc.timing.Database-2*svc.timing.DiscoveryRegister:
+		case errors.Is(err, contract.ErrRegistering) && req.Discovery && !req.Wait &&
+			time.Since(arrived) < svc.timing.Database-2*svc.timing.DiscoveryRegister:
 			beginnings-- // it has waited for a second
 			continue
 		case errors.Is(err, contract.ErrRegistering) && req.Wait:
@@ -137,7 +140,9 @@ func (svc *Service) rideOut(ctx context.Context, err error, since *time.Time, un
 }
 
 // popOnce may change where the request starts, for the case that the call begins anew.
-func (svc *Service) popOnce(ctx context.Context, req *dispatch.Request, arrived, deadline time.Time) (*PopAnswer, error) {
+func (svc *Service) popOnce(
+	ctx context.Context, req *dispatch.Request, arrived, deadline time.Time,
+) (*PopAnswer, error) {
 	call := dispatch.NewCall(*req, arrived, svc.spans.Of(ctx))
 	var sets []*dispatch.ReadySet
 	var err error
@@ -162,7 +167,8 @@ func (svc *Service) popOnce(ctx context.Context, req *dispatch.Request, arrived,
 		return svc.nothing(*req, sets), nil
 	}
 	if !req.Discovery {
-		visit := svc.tally.Enter(tally.Group{Queue: sets[0].QueueID(), Name: req.Group}, contract.WorkerOf(&req.Consumer))
+		visit := svc.tally.Enter(tally.Group{Queue: sets[0].QueueID(), Name: req.Group},
+			contract.WorkerOf(&req.Consumer))
 		defer visit.Leave()
 	}
 	if replay, err := svc.popReplay(ctx, call, sets); replay != nil || err != nil {
@@ -193,7 +199,8 @@ func (svc *Service) popOnce(ctx context.Context, req *dispatch.Request, arrived,
 func (svc *Service) Deliver(ctx context.Context, outcome dispatch.Outcome) (*PopAnswer, error) {
 	answer, err := svc.answer(pg.InHistory(ctx, outcome.Claim.Queue.History), outcome)
 	if (contract.IsUnavailable(err) || pg.HistoryEnded(err)) && !outcome.Claim.Leased {
-		return nil, contract.ErrResponseLost // the messages are consumed, so the call must not look as if nothing had happened
+		// The messages are consumed, so the call must not look as if nothing had happened.
+		return nil, contract.ErrResponseLost
 	}
 	if err != nil {
 		svc.dispatcher.GiveBackClaim(outcome.Claim, outcome.Results)
@@ -264,7 +271,9 @@ func (svc *Service) openGroup(ctx context.Context, q *catalog.Queue, req dispatc
 
 // pin finds the queue and the partition of a pinned pop, which makes neither; with Wait it waits for the queue. No
 // sets mean that there was none.
-func (svc *Service) pin(ctx context.Context, call *dispatch.Call, req *dispatch.Request, deadline time.Time) ([]*dispatch.ReadySet, error) {
+func (svc *Service) pin(
+	ctx context.Context, call *dispatch.Call, req *dispatch.Request, deadline time.Time,
+) ([]*dispatch.ReadySet, error) {
 	setup, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 
@@ -319,7 +328,9 @@ func (svc *Service) pinnedSet(ctx context.Context, q *catalog.Queue, req dispatc
 	return svc.openPinned(ctx, q, req)
 }
 
-func (svc *Service) openPinned(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
+func (svc *Service) openPinned(
+	ctx context.Context, q *catalog.Queue, req dispatch.Request,
+) (*dispatch.ReadySet, error) {
 	name := req.Group
 	group, found, err := svc.db.FindGroup(ctx, q.ID, name)
 	if err == nil && !found {

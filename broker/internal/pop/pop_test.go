@@ -40,7 +40,8 @@ func TestStartRules(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := &Service{subscriptionMode: c.server}
-			start := b.StartOf(&contract.PopRequest{Group: c.group, SubscriptionMode: c.mode, SubscriptionFrom: c.from}, c.pinned)
+			start := b.StartOf(&contract.PopRequest{Group: c.group, SubscriptionMode: c.mode, SubscriptionFrom: c.from},
+				c.pinned)
 			got := [...]string{"all", "new", start.At.UTC().Format("2006-01-02T15:04:05.999Z07:00")}[start.Mode]
 			require.Equal(t, c.want, got)
 		})

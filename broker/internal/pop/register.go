@@ -24,7 +24,8 @@ func (svc *Service) register(ctx context.Context, q *catalog.Queue, req dispatch
 		asked, at, known := time.Now(), time.UnixMicro(svc.clock.Micros()), svc.clock.HasReading()
 		var group pg.Group
 		err := svc.slots.ForRegistration(ctx, q.Activity, func() (err error) {
-			if start.Mode == pg.StartNew && time.Since(asked) > svc.timing.RegisterDelay && known { // what was pushed while it waited for its turn is new, too
+			// What was pushed while it waited for its turn is new, too.
+			if start.Mode == pg.StartNew && time.Since(asked) > svc.timing.RegisterDelay && known {
 				start = pg.Start{Mode: pg.StartFrom, At: at}
 			}
 			switch {
@@ -77,7 +78,9 @@ func (svc *Service) checkDelivery(ctx context.Context, req *dispatch.Request) er
 }
 
 // matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.
-func (svc *Service) matchMode(ctx context.Context, q *catalog.Queue, req dispatch.Request, group pg.Group) (pg.Group, error) {
+func (svc *Service) matchMode(
+	ctx context.Context, q *catalog.Queue, req dispatch.Request, group pg.Group,
+) (pg.Group, error) {
 	if group.Settings.Delivery == pg.DeliveryUnset {
 		err := svc.slots.ForQueue(ctx, q.Activity, func() (err error) {
 			group, err = svc.ChooseMode(ctx, q, req.Group, req.Mode(), svc.StartOf(&req.PopRequest, req.Pinned))
@@ -89,14 +92,18 @@ func (svc *Service) matchMode(ctx context.Context, q *catalog.Queue, req dispatc
 	}
 
 	if stored := contract.Delivery(group.Settings.Delivery); stored != req.Mode() {
-		return group, &contract.DeliveryMismatchError{Queue: q.Name, Group: req.Group, Stored: stored, Requested: req.Mode()}
+		return group, &contract.DeliveryMismatchError{
+			Queue: q.Name, Group: req.Group, Stored: stored, Requested: req.Mode(),
+		}
 	}
 	return group, nil
 }
 
 // ChooseMode registers the group if needed, and gives it the mode unless it has one. The caller holds a slot for the
 // queue.
-func (svc *Service) ChooseMode(ctx context.Context, q *catalog.Queue, group string, mode contract.Delivery, start pg.Start) (pg.Group, error) {
+func (svc *Service) ChooseMode(
+	ctx context.Context, q *catalog.Queue, group string, mode contract.Delivery, start pg.Start,
+) (pg.Group, error) {
 	choose := func(settings pg.GroupSettings) (pg.GroupSettings, error) {
 		if settings.Delivery != pg.DeliveryUnset {
 			return settings, nil

@@ -28,7 +28,9 @@ import (
 func (svc *Service) popReplay(ctx context.Context, call *dispatch.Call, sets []*dispatch.ReadySet) (*PopAnswer, error) {
 	for _, attempt := range svc.dispatcher.ReplayClaims(call, sets) {
 		if call.Request().Pinned {
-			p := svc.catalog.CachedPartition(catalog.PartitionKey{QueueID: attempt.Queue.ID, Name: call.Request().Partition})
+			p := svc.catalog.CachedPartition(catalog.PartitionKey{
+				QueueID: attempt.Queue.ID, Name: call.Request().Partition,
+			})
 			if p == nil {
 				continue
 			}
@@ -113,7 +115,9 @@ type takenReplay struct {
 	poisoned bool
 }
 
-func (svc *Service) leaseReplayIn(ctx context.Context, attempt *dispatch.ReplayClaim, p *catalog.Partition) (*PopAnswer, error) {
+func (svc *Service) leaseReplayIn(
+	ctx context.Context, attempt *dispatch.ReplayClaim, p *catalog.Partition,
+) (*PopAnswer, error) {
 	q := attempt.Queue
 	var taken takenReplay
 	err := svc.acks.LockCursor(ctx, q, p, attempt.Set.Name(), func(tx *pg.AckTx) error {
@@ -142,7 +146,9 @@ func (svc *Service) leaseReplayIn(ctx context.Context, attempt *dispatch.ReplayC
 }
 
 // takeReplay runs under the cursor's lock.
-func (svc *Service) takeReplay(tx *pg.AckTx, attempt *dispatch.ReplayClaim, p *catalog.Partition, taken *takenReplay) error {
+func (svc *Service) takeReplay(
+	tx *pg.AckTx, attempt *dispatch.ReplayClaim, p *catalog.Partition, taken *takenReplay,
+) error {
 	q := attempt.Queue
 	if tx.Cursor.Group != attempt.Set.GroupID() {
 		return pg.ErrNoCursor
@@ -194,7 +200,9 @@ func undoClaim(tx *pg.AckTx, a *dispatch.ReplayClaim) error {
 	return nil
 }
 
-func (svc *Service) replayMessage(q *catalog.Queue, p *catalog.Partition, group string, replay *pg.Replay) (contract.Message, error) {
+func (svc *Service) replayMessage(
+	q *catalog.Queue, p *catalog.Partition, group string, replay *pg.Replay,
+) (contract.Message, error) {
 	place := codec.LetterPlace{Queue: q.ID, Partition: p.ID, Offset: replay.Offset, Group: group}
 	metadata, payload, err := svc.codec.DecodeLetter(place, replay.Payload, replay.Sealed)
 	if err != nil {
@@ -227,7 +235,9 @@ func (svc *Service) replayAnswer(attempt *dispatch.ReplayClaim, p *catalog.Parti
 		Partition: p, Queue: q, GroupID: s.GroupID(), GroupName: s.Name(), Generation: taken.cursor.Generation,
 		Cursor: taken.cursor.ID, Acked: taken.cursor.Committed,
 	}
-	out.handed = &handedOut{dispatcher: svc.dispatcher, bytes: part.size(), parts: []leasecache.Part{held}, replay: true}
+	out.handed = &handedOut{
+		dispatcher: svc.dispatcher, bytes: part.size(), parts: []leasecache.Part{held}, replay: true,
+	}
 	svc.countDelivered(q, req, out.Parts)
 	svc.dispatcher.ReserveResponse(part.size())
 

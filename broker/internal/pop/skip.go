@@ -131,7 +131,9 @@ func narrowingOf(c *pg.Claiming, selected []int64, through int64) (pg.Narrowing,
 }
 
 // skipRecords selects the records to deliver, and narrows the claims to them, in the database and in place.
-func (svc *Service) skipRecords(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart) error {
+func (svc *Service) skipRecords(
+	ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, parts []claimedPart,
+) error {
 	if !j.Skips && allDense(claims, parts) {
 		return nil
 	}
@@ -219,7 +221,9 @@ func (svc *Service) narrowClaims(ctx context.Context, j *dispatch.Claim, claims 
 }
 
 // applyNarrowings stores the narrowings, and returns the cursors that still held the job's lease, in order.
-func (svc *Service) applyNarrowings(ctx context.Context, j *dispatch.Claim, narrowings []pg.Narrowing) ([]int64, error) {
+func (svc *Service) applyNarrowings(
+	ctx context.Context, j *dispatch.Claim, narrowings []pg.Narrowing,
+) ([]int64, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 	lease := j.Lease()

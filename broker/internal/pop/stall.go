@@ -26,7 +26,9 @@ func (e *stalledError) Error() string { return e.failure.Error() }
 func (e *stalledError) Unwrap() error { return e.failure }
 
 // stopClaims ends each claim before its unreadable segment, in the database and in place.
-func (svc *Service) stopClaims(ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, stops []tieredSegment) error {
+func (svc *Service) stopClaims(
+	ctx context.Context, j *dispatch.Claim, claims []pg.Claiming, stops []tieredSegment,
+) error {
 	if len(stops) == 0 {
 		return nil
 	}

@@ -159,8 +159,9 @@ func (a *Activity) take(queue int64) pg.QueueActivity {
 		PopRequests: a.popRequests.Swap(0), PopMessages: a.popMessages.Swap(0), PopEmpty: a.popEmpty.Swap(0),
 		AckRequests: a.ackRequests.Swap(0), AckSuccess: a.ackSuccess.Swap(0), AckFailed: a.ackFailed.Swap(0),
 		Transactions: a.transactions.Swap(0), PartitionsCreated: a.partitions.Swap(0), DeadLetters: a.letters.Swap(0),
-		Expired: a.expired.Swap(0), Completed: a.completed.Swap(0), Evicted: a.evicted.Swap(0), RetentionSteps: a.steps.Swap(0),
-		LagCount: a.lagCount.Swap(0), LagSumMillis: a.lagSumMillis.Swap(0), LagMaxMillis: a.lagMaxMillis.Swap(0),
+		Expired: a.expired.Swap(0), Completed: a.completed.Swap(0), Evicted: a.evicted.Swap(0),
+		RetentionSteps: a.steps.Swap(0),
+		LagCount:       a.lagCount.Swap(0), LagSumMillis: a.lagSumMillis.Swap(0), LagMaxMillis: a.lagMaxMillis.Swap(0),
 		Conflated: a.conflated.Swap(0),
 	}
 }

@@ -14,7 +14,9 @@ import (
 )
 
 func spanContextOf(p contract.TracedPush) trace.SpanContext {
-	return trace.NewSpanContext(trace.SpanContextConfig{TraceID: p.TraceID, SpanID: p.SpanID, TraceFlags: trace.FlagsSampled, Remote: true})
+	return trace.NewSpanContext(trace.SpanContextConfig{
+		TraceID: p.TraceID, SpanID: p.SpanID, TraceFlags: trace.FlagsSampled, Remote: true,
+	})
 }
 
 const (
@@ -64,8 +66,10 @@ func (s *Spans) StartFlush(ctx context.Context, calls []trace.Span, partitions, 
 	for _, call := range calls[1:] {
 		links = append(links, trace.Link{SpanContext: call.SpanContext()})
 	}
-	_, span := s.tracer.Start(trace.ContextWithSpan(ctx, calls[0]), "flush", trace.WithSpanKind(trace.SpanKindClient), trace.WithLinks(links...),
-		trace.WithAttributes(attribute.String("db.system.name", "postgresql"), attribute.Int("waggle.partitions", partitions),
+	_, span := s.tracer.Start(trace.ContextWithSpan(ctx, calls[0]), "flush", trace.WithSpanKind(trace.SpanKindClient),
+		trace.WithLinks(links...),
+		trace.WithAttributes(attribute.String("db.system.name", "postgresql"),
+			attribute.Int("waggle.partitions", partitions),
 			attribute.Int("waggle.acks", acks), attribute.Int("waggle.claims", claims)))
 	for _, call := range calls[1:] {
 		call.AddLink(trace.Link{SpanContext: span.SpanContext()})

@@ -28,13 +28,15 @@ func (c *produceCall) decide(ctx context.Context) error {
 
 	began := time.Now()
 	key := producer.Key{
-		Epoch: int64(c.partition.History), Partition: c.partition.ID, Window: contract.Options(c.queue.Options).ProducerWindow(),
+		Epoch: int64(c.partition.History), Partition: c.partition.ID,
+		Window: contract.Options(c.queue.Options).ProducerWindow(),
 	}
 	c.state = c.svc.producers.Get(key, began)
 
 	// An append reads what its state lacks while it holds the partition's lock, so that must be little.
 	_, current := c.state.Head()
-	if c.attempts == 1 && began.Sub(current) < c.svc.timing.CatchUpAfter && !c.queue.Full() { // a refusal confirms nothing
+	// A refusal confirms nothing.
+	if c.attempts == 1 && began.Sub(current) < c.svc.timing.CatchUpAfter && !c.queue.Full() {
 		c.verdicts, _ = c.state.Check(c.sequences)
 		if commit.AllNew(c.verdicts) {
 			return nil

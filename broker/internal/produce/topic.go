@@ -11,7 +11,9 @@ import (
 )
 
 // TopicQueue returns a marked queue that has the partition and writes at least the given record format.
-func (svc *Service) TopicQueue(ctx context.Context, key catalog.QueueKey, partition int, format int16) (*catalog.Queue, error) {
+func (svc *Service) TopicQueue(
+	ctx context.Context, key catalog.QueueKey, partition int, format int16,
+) (*catalog.Queue, error) {
 	if partition < 0 || !contract.ValidName(key.Name) {
 		return nil, contract.ErrUnknownTopic
 	}

@@ -70,8 +70,9 @@ func (c *Config) replayContent(group delivery.GroupRef, partition int64, stored 
 func (c *Config) messageLetter(group delivery.GroupRef, l delivery.Letter) (pg.DeadLetter, error) {
 	letter := pg.DeadLetter{
 		Queue: group.Queue, Partition: l.Partition, Group: group.Name, Offset: l.Offset, MessageID: l.ID,
-		TransactionID: contract.CleanText(l.TransactionID), ProducerSub: contract.CleanText(l.ProducerSub), Payload: l.Payload,
-		Error: l.Cause, RetryCount: l.Failures, PushedAt: l.CreatedAt,
+		TransactionID: contract.CleanText(l.TransactionID), ProducerSub: contract.CleanText(l.ProducerSub),
+		Payload: l.Payload,
+		Error:   l.Cause, RetryCount: l.Failures, PushedAt: l.CreatedAt,
 	}
 	err := c.Codec.EncodeLetter(&letter, l.Metadata, l.Sealed)
 	return letter, err

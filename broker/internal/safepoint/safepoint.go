@@ -1,4 +1,7 @@
-// Package safepoint tells a broker's polls how far back they must scan. The safe point is a time before which no append can still become visible; package pg computes it. Two things can put an append behind it all the same: a clock that is set back, which a [Reader] detects, and a very long transaction, which [LateWriters] tracks. After either, the ready sets must reload. Neither type is safe for concurrent use.
+// Package safepoint tells a broker's polls how far back they must scan. The safe point is a time before which no append
+// can still become visible; package pg computes it. Two things can put an append behind it all the same: a clock that
+// is set back, which a [Reader] detects, and a very long transaction, which [LateWriters] tracks. After either, the
+// ready sets must reload. Neither type is safe for concurrent use.
 package safepoint
 
 import (

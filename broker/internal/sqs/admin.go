@@ -34,7 +34,8 @@ func (q SQSQueue) EverCompacted() bool { return q.queue.Options.EverCompacted() 
 
 // CreateSQSQueue creates a queue with the operator's defaults and the change, and registers SQSGroup in the given
 // mode. If the queue exists, it changes nothing and returns false.
-func (svc *Service) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name string, change SQSChange, mode contract.Delivery,
+func (svc *Service) CreateSQSQueue(
+	ctx context.Context, tenant uuid.UUID, name string, change SQSChange, mode contract.Delivery,
 ) (created bool, err error) {
 	if !contract.ValidName(name) {
 		return false, contract.ErrName
@@ -55,12 +56,13 @@ func (svc *Service) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name s
 		return false, contract.MarkUnreachable(err)
 	}
 
-	q, err := svc.writeSQSQueue(ctx, catalog.QueueKey{Tenant: tenant, Name: name}, func(_ pg.Queue, created bool) ([]byte, error) {
-		if !created {
-			return nil, errSQSQueueExists
-		}
-		return document, nil
-	})
+	q, err := svc.writeSQSQueue(ctx, catalog.QueueKey{Tenant: tenant, Name: name},
+		func(_ pg.Queue, created bool) ([]byte, error) {
+			if !created {
+				return nil, errSQSQueueExists
+			}
+			return document, nil
+		})
 	if errors.Is(err, errSQSQueueExists) {
 		return false, nil
 	}
@@ -87,21 +89,22 @@ func (svc *Service) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name st
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	_, err := svc.writeSQSQueue(ctx, catalog.QueueKey{Tenant: tenant, Name: name}, func(row pg.Queue, created bool) ([]byte, error) {
-		if created {
-			return nil, contract.ErrUnknownQueue
-		}
+	_, err := svc.writeSQSQueue(ctx, catalog.QueueKey{Tenant: tenant, Name: name},
+		func(row pg.Queue, created bool) ([]byte, error) {
+			if created {
+				return nil, contract.ErrUnknownQueue
+			}
 
-		current, err := options.Parse(row.Options)
-		if err != nil {
-			return nil, err
-		}
-		change, err := edit(contract.Options(current), current.SQS())
-		if err != nil {
-			return nil, err
-		}
-		return change.apply(row.Options)
-	})
+			current, err := options.Parse(row.Options)
+			if err != nil {
+				return nil, err
+			}
+			change, err := edit(contract.Options(current), current.SQS())
+			if err != nil {
+				return nil, err
+			}
+			return change.apply(row.Options)
+		})
 	return err
 }
 

@@ -98,7 +98,9 @@ func (g *groupChanges) add(index int, change SQSHandleChange, receipt wireid.Rec
 	})
 }
 
-func (svc *Service) changeInGroup(ctx context.Context, q *catalog.Queue, id int64, g *groupChanges, outcomes []SQSOutcome) error {
+func (svc *Service) changeInGroup(
+	ctx context.Context, q *catalog.Queue, id int64, g *groupChanges, outcomes []SQSOutcome,
+) error {
 	for _, i := range g.indexes {
 		outcomes[i] = SQSGroupDeleted
 	}

@@ -73,7 +73,9 @@ func (svc *Service) MoveSQS(ctx context.Context, move SQSMove) (moved bool, err 
 }
 
 // placeMoved encodes the messages for the target's current version.
-func (svc *Service) placeMoved(ctx context.Context, move *SQSMove, results []commit.PushResult) ([]*commit.Batch, error) {
+func (svc *Service) placeMoved(
+	ctx context.Context, move *SQSMove, results []commit.PushResult,
+) ([]*commit.Batch, error) {
 	target, err := svc.catalog.Find(ctx, catalog.QueueKey{Tenant: move.Source.Tenant(), Name: move.Target})
 	if err != nil {
 		return nil, err
@@ -93,7 +95,9 @@ func (svc *Service) placeMoved(ctx context.Context, move *SQSMove, results []com
 
 	messages := make([]commit.Accepted, len(items))
 	for i, item := range items {
-		messages[i] = commit.Accepted{PushItem: item, ID: move.Messages[i].ID, ProducerSub: move.Messages[i].ProducerSub}
+		messages[i] = commit.Accepted{
+			PushItem: item, ID: move.Messages[i].ID, ProducerSub: move.Messages[i].ProducerSub,
+		}
 	}
 	return svc.commits.PlaceMovedWithin(ctx, target, messages, results)
 }

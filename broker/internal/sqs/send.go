@@ -57,7 +57,9 @@ func (svc *Service) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 	}
 
 	if !errors.Is(err, contract.ErrQueueChanged) { // the caller sends those again
-		svc.commits.CountResults(slices.DeleteFunc(results, func(r commit.PushResult) bool { return r.Cause == commit.ErrReroute }))
+		svc.commits.CountResults(slices.DeleteFunc(results, func(r commit.PushResult) bool {
+			return r.Cause == commit.ErrReroute
+		}))
 	}
 	return sent
 }

@@ -37,9 +37,14 @@ type uniqueSend struct {
 	results   []commit.PushResult
 }
 
-func (svc *Service) sendUnique(ctx context.Context, send *SQSSend, items []commit.PushItem, results []commit.PushResult) error {
+func (svc *Service) sendUnique(
+	ctx context.Context, send *SQSSend, items []commit.PushItem, results []commit.PushResult,
+) error {
 	q := send.Queue.queue
-	s := &uniqueSend{commits: svc.commits, queue: q, producerSub: send.ProducerSub, items: items, originals: map[uuid.UUID]uuid.UUID{}}
+	s := &uniqueSend{
+		commits: svc.commits, queue: q, producerSub: send.ProducerSub, items: items,
+		originals: map[uuid.UUID]uuid.UUID{},
+	}
 	for _, id := range send.UniqueIDs {
 		sum := sha256.Sum256([]byte(id))
 		s.digests = append(s.digests, uuid.UUID(sum[:16]))

@@ -88,7 +88,9 @@ func (svc *Service) changedIn(ctx context.Context, queue int64, entry *ChangedEn
 	}
 	answer.Partitions = make([]ChangedPartition, len(rows))
 	for i, row := range rows {
-		answer.Partitions[i] = ChangedPartition{Name: row.Name, Last: row.Last, Start: row.Start, WrittenAt: row.WrittenAt}
+		answer.Partitions[i] = ChangedPartition{
+			Name: row.Name, Last: row.Last, Start: row.Start, WrittenAt: row.WrittenAt,
+		}
 	}
 	return nil
 }

@@ -17,7 +17,9 @@ const EndOfLog = -1
 // DeleteRecords removes the records of a partition below an offset, as retention would, and returns the new start of
 // its log. The start never moves backwards. It returns ErrUnknownTopic or ErrOffsetOutOfRange, or a temporary error
 // after which some of the records may be gone.
-func (svc *Service) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPartition, offset int64) (int64, error) {
+func (svc *Service) DeleteRecords(
+	ctx context.Context, tenant uuid.UUID, at TopicPartition, offset int64,
+) (int64, error) {
 	ctx = pg.OneHistory(ctx)
 	known, err := svc.lookUpTopics(ctx, svc.UseTopic, tenant, []TopicPartition{at})
 	if err != nil {

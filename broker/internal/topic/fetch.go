@@ -100,7 +100,8 @@ func (svc *Service) Fetch(ctx context.Context, req FetchRequest) (answers []Fetc
 	for _, entry := range req.Entries {
 		sink.memory = min(sink.memory+min(max(entry.MaxBytes, 0), fetchBytes), fetchBytes)
 		request.Entries = append(request.Entries, logread.Entry{
-			Queue: contract.CleanText(entry.Queue), Partition: contract.CleanText(entry.Partition), Offset: entry.Offset,
+			Queue: contract.CleanText(entry.Queue), Partition: contract.CleanText(entry.Partition),
+			Offset:   entry.Offset,
 			MaxBytes: entry.MaxBytes, Verify: entry.Verify, LastMillis: entry.LastMillis,
 		})
 	}
@@ -125,7 +126,9 @@ func (svc *Service) Fetch(ctx context.Context, req FetchRequest) (answers []Fetc
 			continue
 		}
 
-		err := svc.codec.Report(&catalog.Queue{QueueKey: catalog.QueueKey{Tenant: req.Tenant, Name: req.Entries[i].Queue}}, log.Unreadable)
+		err := svc.codec.Report(&catalog.Queue{QueueKey: catalog.QueueKey{
+			Tenant: req.Tenant, Name: req.Entries[i].Queue,
+		}}, log.Unreadable)
 		if failure := log.StoreFailure(); failure != nil {
 			if len(answer.Records) == 0 {
 				answer.Problem, answer.Cause = StorageError, failure.Cause()
@@ -199,6 +202,8 @@ func (r *recordSink) Take(entry int, partition int64, s *tail.Entry, from int) (
 
 // detach gives the message bytes of its own.
 func detach(m *contract.Message) {
-	m.TransactionID, m.ProducerSub, m.Payload = strings.Clone(m.TransactionID), strings.Clone(m.ProducerSub), bytes.Clone(m.Payload)
+	m.TransactionID = strings.Clone(m.TransactionID)
+	m.ProducerSub = strings.Clone(m.ProducerSub)
+	m.Payload = bytes.Clone(m.Payload)
 	m.Metadata = bytes.Clone(m.Metadata)
 }

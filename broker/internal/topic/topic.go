@@ -61,7 +61,9 @@ type TopicLookup func(ctx context.Context, tenant uuid.UUID, name string, partit
 
 // TopicSettings returns Options.TopicSettings of a partition's queue, or ErrUnknownTopic. Unless reload is set, it
 // answers from the cache if it can, without checking the partition.
-func (svc *Service) TopicSettings(ctx context.Context, tenant uuid.UUID, at TopicPartition, reload bool) (string, error) {
+func (svc *Service) TopicSettings(
+	ctx context.Context, tenant uuid.UUID, at TopicPartition, reload bool,
+) (string, error) {
 	key := catalog.QueueKey{Tenant: tenant, Name: at.Topic}
 	if q := svc.catalog.Cached(key); q != nil && !reload {
 		return q.Options.TopicSettings(), nil

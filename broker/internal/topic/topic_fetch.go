@@ -112,7 +112,8 @@ func (svc *Service) FetchTopics(ctx context.Context, request TopicFetch) (logs [
 		case log.Problem == logread.OutOfRange:
 			answer.Err = ErrOffsetOutOfRange
 		case log.Unreadable != nil:
-			svc.topicUnreadable(catalog.QueueKey{Tenant: request.Tenant, Name: known.names[k].Queue}, &answer, log.Unreadable)
+			svc.topicUnreadable(catalog.QueueKey{Tenant: request.Tenant, Name: known.names[k].Queue}, &answer,
+				log.Unreadable)
 		}
 		logs[known.indexes[k]] = answer
 	}

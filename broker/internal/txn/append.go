@@ -42,7 +42,8 @@ func (svc *Service) Append(ctx context.Context, request AppendRequest) error {
 	place := func(ctx context.Context) ([]*commit.Batch, error) {
 		return svc.commits.PlaceAccepted(ctx, request.Messages, results)
 	}
-	pushes := svc.commits.BatchPushes(place, commit.TxOptions{DropDuplicates: true, KeepDuplicates: request.KeepDuplicates})
+	pushes := svc.commits.BatchPushes(place,
+		commit.TxOptions{DropDuplicates: true, KeepDuplicates: request.KeepDuplicates})
 
 	u := svc.newBundle(Bundle{Pushes: pushes, Also: request.Claim})
 	u.noWait = request.NoWait
@@ -77,7 +78,8 @@ func (svc *Service) Reject(ctx context.Context, tenant uuid.UUID, item commit.Pu
 func (svc *Service) reject(ctx context.Context, tenant uuid.UUID, item commit.PushItem, group, cause string) error {
 	// No append checks the queue's version here, so the cached options could miss that encryption has been enabled.
 	svc.catalog.Invalidate(catalog.QueueKey{Tenant: tenant, Name: item.Queue})
-	groups, err := svc.commits.PlaceAccepted(ctx, []commit.Accepted{{PushItem: item, Tenant: tenant}}, make([]commit.PushResult, 1))
+	groups, err := svc.commits.PlaceAccepted(ctx, []commit.Accepted{{PushItem: item, Tenant: tenant}},
+		make([]commit.PushResult, 1))
 	if err != nil {
 		return err
 	}
@@ -91,5 +93,8 @@ func (svc *Service) reject(ctx context.Context, tenant uuid.UUID, item commit.Pu
 	if err := svc.codec.EncodeLetterOf(q, &letter, item.Metadata, false); err != nil {
 		return err
 	}
-	return svc.Append(ctx, AppendRequest{Claim: func(_ context.Context, tx *pg.BundleTx) error { tx.Bury(letter); return nil }})
+	return svc.Append(ctx, AppendRequest{Claim: func(_ context.Context, tx *pg.BundleTx) error {
+		tx.Bury(letter)
+		return nil
+	}})
 }

@@ -111,7 +111,8 @@ func (u *bundle) run(ctx context.Context) error {
 		case errors.Is(err, pg.ErrFloor) && u.svc.floorRaised != nil:
 			u.svc.floorRaised()
 			return err
-		case errors.Is(err, commit.ErrUnchecked) && u.svc.commits.FailingFast() && retry.Sleep(ctx, u.svc.timing.OutageRetry) == nil:
+		case errors.Is(err, commit.ErrUnchecked) && u.svc.commits.FailingFast() &&
+			retry.Sleep(ctx, u.svc.timing.OutageRetry) == nil:
 			try--
 			continue
 		case download.IsPending(err):
@@ -236,21 +237,26 @@ func (svc *Service) Failure(err error) error {
 	case errors.As(err, new(*grant.MissingError)), objectread.IsReason(contract.CauseOf(err).Reason):
 		return err
 	case errors.As(err, &closed):
-		return &contract.Rollback{Reason: contract.ReasonDatabase, Text: closed.ClientText(), Cause: contract.CauseOf(err)}
+		return &contract.Rollback{
+			Reason: contract.ReasonDatabase, Text: closed.ClientText(), Cause: contract.CauseOf(err),
+		}
 	case contract.CauseOf(err).Reason == fault.MigrationRequired, contract.CauseOf(err).Reason == fault.QueueFull:
 		return &contract.Rollback{Reason: contract.ReasonDatabase, Text: err.Error(), Cause: contract.CauseOf(err)}
 	case errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome):
 		return contract.Unavailable(err)
-	case pg.Unreachable(err), errors.Is(err, commit.ErrUnchecked), errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, pg.ErrUnknownOutcome):
+	case pg.Unreachable(err), errors.Is(err, commit.ErrUnchecked), errors.Is(err, context.DeadlineExceeded) &&
+		!errors.Is(err, pg.ErrUnknownOutcome):
 		return contract.Unavailable(err)
 	}
 	svc.log.Error("bundle failed", zap.String("code", "WG0425"), zap.Error(err))
 	text := "the database rejected the transaction; it was rolled back"
 	switch {
 	case errors.Is(err, pg.ErrUnknownOutcome):
-		text = "connection lost during commit: outcome unknown; check whether the transaction was applied before retrying"
+		text = "connection lost during commit: outcome unknown; " +
+			"check whether the transaction was applied before retrying"
 	case errors.Is(err, contract.ErrRetry):
-		text = "queues or cursors changed concurrently on every attempt; the transaction was rolled back and can be retried"
+		text = "queues or cursors changed concurrently on every attempt; " +
+			"the transaction was rolled back and can be retried"
 	case pg.Classify(err) == pg.Contended:
 		text = "timed out waiting for locks; the transaction was rolled back and can be retried"
 	}

@@ -26,10 +26,10 @@ const (
 	maxStateBytes = 64 << 20
 )
 
-var (
-	// ErrStateTooLarge says that more rows match than one answer holds.
-	ErrStateTooLarge = fmt.Errorf("more than %d rows or %d MiB match: narrow the query with keys, key_prefix or ripe_at_or_before", maxStateRows, maxStateBytes>>20)
-)
+// ErrStateTooLarge says that more rows match than one answer holds.
+var ErrStateTooLarge = fmt.Errorf(
+	"more than %d rows or %d MiB match: narrow the query with keys, key_prefix or ripe_at_or_before", maxStateRows,
+	maxStateBytes>>20)
 
 // What a stream query is, what became of its registration, and a row of its state.
 type (
@@ -53,7 +53,10 @@ func (svc *Service) RegisterStream(ctx context.Context, q StreamQuery, reset boo
 	if err != nil {
 		return StreamRegistration{}, err
 	}
-	q.ID, q.Name, q.SourceQueue, q.ConfigHash = id, contract.CleanText(q.Name), contract.CleanText(q.SourceQueue), contract.CleanText(q.ConfigHash)
+	q.ID = id
+	q.Name = contract.CleanText(q.Name)
+	q.SourceQueue = contract.CleanText(q.SourceQueue)
+	q.ConfigHash = contract.CleanText(q.ConfigHash)
 	if q.SinkQueue != nil {
 		sink := contract.CleanText(*q.SinkQueue)
 		q.SinkQueue = &sink
@@ -95,7 +98,10 @@ func (svc *Service) streamState(ctx context.Context, r StateRequest) ([]StateRow
 	if err := grant.Require(ctx, grant.ToInspectGroup(owner.queue.Name, grant.EveryGroup)); err != nil {
 		return nil, err
 	}
-	filter := pg.StateFilter{Query: query, Partition: owner.partition.ID, RipeUpTo: r.RipeUpTo, Limit: maxStateRows + 1, MaxBytes: maxStateBytes}
+	filter := pg.StateFilter{
+		Query: query, Partition: owner.partition.ID, RipeUpTo: r.RipeUpTo, Limit: maxStateRows + 1,
+		MaxBytes: maxStateBytes,
+	}
 	for _, key := range r.Keys {
 		filter.Keys = append(filter.Keys, []byte(key))
 	}
@@ -126,7 +132,9 @@ type streamSource struct {
 }
 
 // streamPlace resolves the IDs of a stream request. The partition must be the tenant's.
-func (svc *Service) streamPlace(ctx context.Context, tenant uuid.UUID, queryID, partitionID string) (uuid.UUID, streamSource, error) {
+func (svc *Service) streamPlace(
+	ctx context.Context, tenant uuid.UUID, queryID, partitionID string,
+) (uuid.UUID, streamSource, error) {
 	query, err := uuid.Parse(queryID)
 	if err != nil {
 		return query, streamSource{}, contract.ErrNotFound
@@ -176,7 +184,9 @@ type CyclePush struct {
 func (svc *Service) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	room, ok := svc.commits.Admit(ctx, commit.SizeOf(c.Pushes))
 	if !ok {
-		return CycleAnswer{}, &contract.Rollback{Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded}
+		return CycleAnswer{}, &contract.Rollback{
+			Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded,
+		}
 	}
 	defer room.Release()
 	return pg.Reloaded(ctx, svc.db, func(ctx context.Context) (CycleAnswer, error) { return svc.cycle(ctx, c) })
@@ -243,7 +253,10 @@ func lastOps(ops []StateOp) (writes []pg.StateWrite, deletes [][]byte, err error
 	last := make(map[string]int, len(ops))
 	for i, op := range ops {
 		if len(op.Key) > maxStateKey {
-			return nil, nil, &contract.Rollback{Reason: contract.ReasonDatabase, Text: fmt.Sprintf("state key %d is longer than %d bytes", i, maxStateKey), Cause: contract.CauseOf(contract.ErrName)}
+			return nil, nil, &contract.Rollback{
+				Reason: contract.ReasonDatabase, Text: fmt.Sprintf("state key %d is longer than %d bytes", i,
+					maxStateKey), Cause: contract.CauseOf(contract.ErrName),
+			}
 		}
 		last[op.Key] = i
 	}

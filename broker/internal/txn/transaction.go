@@ -55,7 +55,9 @@ func (svc *Service) Transact(ctx context.Context, t Transaction) ([]OperationRes
 	}
 	room, ok := svc.commits.Admit(ctx, commit.SizeOf(items))
 	if !ok {
-		return nil, &contract.Rollback{Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded}
+		return nil, &contract.Rollback{
+			Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded,
+		}
 	}
 	defer room.Release()
 
@@ -98,7 +100,9 @@ func operationResults(operations []Operation, pushed []commit.PushResult, acked 
 			continue
 		}
 		r := &pushed[nextPush]
-		results[i] = OperationResult{TransactionID: r.TransactionID, MessageID: r.MessageID, Duplicate: r.Status == commit.Duplicate}
+		results[i] = OperationResult{
+			TransactionID: r.TransactionID, MessageID: r.MessageID, Duplicate: r.Status == commit.Duplicate,
+		}
 		nextPush++
 	}
 	return results

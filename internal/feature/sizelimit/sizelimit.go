@@ -2,7 +2,7 @@
 //
 // The leader counts what has changed in limited queues, ahead of the statistics job and whatever its interval is. It
 // marks a queue that rejects in its options, which raises its version. Every append checks that version, so brokers
-// need neither the mesh nor a poll (broker/size_limit.go). A queue that drops loses its oldest segments through the
+// need neither the mesh nor a poll (broker/internal/commit). A queue that drops loses its oldest segments through the
 // statement of retention.
 //
 // All writes are fenced, and name the version of the queue that they were decided for. Without a leader, queues keep
