@@ -27,9 +27,9 @@
   test: TestAppendPurgeAndRejectStayWithinTheTenant
 
 - name: an append mixes the messages of two tenants
-  file: broker/append.go
-  old: "key := queueKey{m.Tenant, m.Queue}"
-  new: "key := queueKey{DefaultTenant, m.Queue}"
+  file: broker/internal/commit/append.go
+  old: "Tenant: m.Tenant"
+  new: "Tenant: contract.DefaultTenant"
   package: broker
   test: TestAppendPurgeAndRejectStayWithinTheTenant
 
@@ -62,8 +62,8 @@
   test: TestUndoClaimsEndsOnlyItsOwnLease
 
 - name: a stale lease isolates a message
-  file: broker/poison.go
-  old: cursor.Lease != j.claims[0].Lease
+  file: broker/internal/ack/redelivery.go
+  old: "cursor.Lease != lease"
   new: "false"
   package: broker
   test: TestRedeliveryReviewNeedsTheCurrentLease

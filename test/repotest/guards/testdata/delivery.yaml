@@ -27,21 +27,21 @@
   test: TestRoundsWaitForTheGroupsLock
 
 - name: another tenant extends a lease
-  file: broker/message_acks.go
-  old: "q == nil || q.tenant != tenant"
+  file: broker/internal/ack/extend.go
+  old: "q == nil || q.Tenant != tenant"
   new: "q == nil"
   package: broker
   test: TestMessageLeasesBelongToTheirTenantAndGroup
 
 - name: another group uses a lease
-  file: broker/message_acks.go
-  old: " || group.Name != name"
+  file: broker/internal/ack/messages.go
+  old: "|| group.Name != name"
   new: ""
   package: broker
   test: TestMessageLeasesBelongToTheirTenantAndGroup
 
 - name: a transaction ignores its required leases
-  file: broker/message_bundle.go
+  file: broker/internal/ack/transaction_messages.go
   old: "s.required.byID[lease] != \"\""
   new: "true"
   package: broker

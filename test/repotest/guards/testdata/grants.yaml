@@ -27,51 +27,51 @@
   test: TestEveryRouteNeedsItsGrant
 
 - name: "broker bundle_acks skips Consume of s queue name"
-  file: broker/bundle_acks.go
-  old: "grant.Require(ctx, grant.ToConsume(s.queue.name, s.group)"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToConsume(s.queue.name, s.group)"
+  file: broker/internal/ack/transaction.go
+  old: "grant.Require(ctx, grant.ToConsume(s.queue.Name, s.group)"
+  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToConsume(s.queue.Name, s.group)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "broker groupadmin skips Manage of name"
-  file: broker/groupadmin.go
+  file: broker/internal/manage/groupadmin.go
   old: "grant.Require(ctx, grant.ToManage(name)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(name)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "broker message_acks skips Consume of queues group Queue name"
-  file: broker/message_acks.go
-  old: "grant.Require(ctx, grant.ToConsume(queues[group.Queue].name, group.Name)"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToConsume(queues[group.Queue].name, group.Name)"
+  file: broker/internal/ack/extend.go
+  old: "grant.Require(ctx,"
+  new: "grant.Require(grant.With(ctx, grant.All()),"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "broker replay skips Produce of item Queue"
-  file: broker/replay.go
+  file: broker/internal/manage/replay.go
   old: "grant.Require(ctx, grant.ToProduce(item.Queue)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToProduce(item.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "broker replay skips Manage of letter Queue"
-  file: broker/replay.go
+  file: broker/internal/manage/replay.go
   old: "grant.Require(ctx, grant.ToManage(letter.Queue)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(letter.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "broker stream skips InspectGroup of owner queue name"
-  file: broker/stream.go
-  old: "grant.Require(ctx, grant.ToInspectGroup(owner.queue.name, grant.EveryGroup)"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToInspectGroup(owner.queue.name, grant.EveryGroup)"
+  file: broker/internal/txn/stream.go
+  old: "grant.Require(ctx, grant.ToInspectGroup(owner.queue.Name, grant.EveryGroup)"
+  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToInspectGroup(owner.queue.Name, grant.EveryGroup)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "broker stream skips Consume of owner queue name"
-  file: broker/stream.go
-  old: "grant.Require(ctx, grant.ToConsume(owner.queue.name, grant.EveryGroup)"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToConsume(owner.queue.name, grant.EveryGroup)"
+  file: broker/internal/txn/stream.go
+  old: "grant.Require(ctx, grant.ToConsume(owner.queue.Name, grant.EveryGroup)"
+  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToConsume(owner.queue.Name, grant.EveryGroup)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
@@ -258,21 +258,21 @@
   test: TestEveryRouteNeedsItsGrant
 
 - name: "acks need no grant"
-  file: broker/ack.go
+  file: broker/internal/ack/ack.go
   old: "!access.Allows(need)"
   new: "false && !access.Allows(need)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "refused acks still pop"
-  file: broker/ack_pop.go
+  file: broker/internal/pop/ack_pop.go
   old: "&& early.done == nil {\n\t\treturn results"
   new: "&& false {\n\t\treturn results"
   package: test/granttest
   test: TestGrantsConfineATeam
 
 - name: "pops by namespace take every queue"
-  file: broker/discovery.go
+  file: broker/internal/pop/discovery.go
   old: "if !access.Allows("
   new: "if false && !access.Allows("
   package: test/granttest

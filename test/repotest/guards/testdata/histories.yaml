@@ -62,8 +62,8 @@
   test: TestWhenWorkIsReloaded
 
 - name: a waiting push keeps its row IDs
-  file: broker/flight.go
-  old: "g.queue.history == f.flush.History && g.partition.history == f.flush.History"
+  file: broker/internal/commit/flight.go
+  old: "g.queue.History == f.flush.History && g.partition.History == f.flush.History"
   new: "true"
   package: broker
   test: TestNoCallTrustsRowIDsFromBeforeARestore

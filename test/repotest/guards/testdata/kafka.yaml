@@ -356,7 +356,7 @@
   test: TestTopicsAreKeptApartByTenant
 
 - name: an ID finds another tenant's topic
-  file: broker/topic_list.go
+  file: broker/internal/topic/list.go
   old: "if row.Tenant == tenant {"
   new: "if true {"
   package: internal/frontend/kafka

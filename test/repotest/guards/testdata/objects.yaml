@@ -62,14 +62,14 @@
   test: TestColdJobsStayUntouchedDuringAnOutage
 
 - name: autoAck commits before the read
-  file: broker/dispatch.go
-  old: " || o.EverTiered()"
+  file: broker/internal/dispatch/dispatch.go
+  old: "|| o.EverTiered()"
   new: ""
   package: broker
   test: TestAutoAckSurvivesStaleOptionsAndALeaseThatExpiresDuringTheRead
 
 - name: an unreadable dead letter is dropped
-  file: broker/ack_tiered.go
+  file: broker/internal/ack/tiered.go
   old: "0, errBodyAbsent"
   new: "0, errRecordRemoved"
   package: broker
@@ -97,8 +97,8 @@
   test: TestAnotherTenantNeitherSeesNorSkipsADamagedObject
 
 - name: a seek skips the offsets of another tenant
-  file: broker/groupadmin.go
+  file: broker/internal/manage/groupadmin.go
   old: "Queue: pg.QueueName{Tenant: req.Tenant, Name: req.Queue}, Group: req.Group, Partition"
-  new: "Queue: pg.QueueName{Tenant: DefaultTenant, Name: req.Queue}, Group: req.Group, Partition"
+  new: "Queue: pg.QueueName{Tenant: contract.DefaultTenant, Name: req.Queue}, Group: req.Group, Partition"
   package: broker
   test: TestAnotherTenantNeitherSeesNorSkipsADamagedObject

@@ -83,7 +83,7 @@
   test: TestHoldRefuses
 
 - name: a handle works in another queue
-  file: broker/sqs_change.go
+  file: broker/internal/sqs/change.go
   old: "!authentic || receipt.Queue != q.ID()"
   new: "!authentic"
   package: internal/frontend/sqs/action

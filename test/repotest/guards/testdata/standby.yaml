@@ -48,15 +48,15 @@
   test: TestRepeatedRequestsWaitForTheStandby
 
 - name: a repeated ack of a partition is refused without the standby
-  file: broker/ack.go
-  old: if len(ended) == 0 {
-  new: if len(ended) >= 0 {
+  file: broker/internal/ack/ack.go
+  old: "if len(ended) == 0 {"
+  new: "if len(ended) >= 0 {"
   package: test/standbytest
   test: TestRepeatedRequestsWaitForTheStandby
 
 - name: a pop trusts a registration that the standby lacks
-  file: broker/pop.go
-  old: err == nil && group.Registered && group.Start.Mode == pg.StartNew
+  file: broker/internal/pop/pop.go
+  old: "err == nil && group.Registered && group.Start.Mode == pg.StartNew"
   new: "false"
   package: test/standbytest
   test: TestRepeatedRequestsWaitForTheStandby
@@ -69,9 +69,9 @@
   test: TestRepeatedRequestsWaitForTheStandby
 
 - name: a FIFO send trusts originals whose wait was cancelled
-  file: broker/sqs_send_unique.go
-  old: if errors.Is(s.bundle.lastError, errAgain) {
-  new: if true {
+  file: broker/internal/sqs/send_unique.go
+  old: "if errors.Is(err, contract.ErrRetry) {"
+  new: "if true {"
   package: test/standbytest
   test: TestRepeatedRequestsWaitForTheStandby
 

@@ -1,7 +1,7 @@
 - name: an uncommitted append enters the deduplication window
-  file: broker/push_lookup.go
-  old: if s.Base < uncommitted {
-  new: if true {
+  file: broker/internal/commit/push_lookup.go
+  old: "if s.Base < uncommitted {"
+  new: "if true {"
   package: internal/feature/timer
   test: TestDelayedPushesAreDeduplicated
 
