@@ -42,12 +42,14 @@ func (b *Broker) GiveBack(answer *PopAnswer) {
 }
 
 // Pop leases messages, or waits for some with Wait. A nil answer means that a database read which began after the call
-// found none. If ctx ends during an AutoAck claim, Pop waits for that claim and returns its messages.
+// found none, or that the pop was paused, drained, or out of time to filter messages or register its group. If ctx ends
+// during an AutoAck claim, Pop waits for that claim and returns its messages.
 func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, err error) {
 	return b.pops.Pop(ctx, req)
 }
 
-// PausePops stops or resumes all deliveries of this broker. Long polls keep waiting meanwhile.
+// PausePops stops or resumes all deliveries of this broker. Long polls keep waiting meanwhile, because their clients
+// would otherwise ask again at once.
 func (b *Broker) PausePops(on bool) {
 	b.dispatcher.Pause(on)
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+
+	"waggle/broker/internal/catalog"
 )
 
 func TestMessageDeliveryAcksEachMessageOnAnyBroker(t *testing.T) {
@@ -378,6 +380,10 @@ func TestNewsReachOnlyThePopsOfTheirPartition(t *testing.T) {
 	}
 	j.ack(0, first, 0, AckCompleted)
 	require.Equal(t, numbered(1), payloads(<-parked["a"]))
+
+	q, err := b.catalog.Find(t.Context(), catalog.QueueKey{Tenant: DefaultTenant, Name: "jobs"})
+	require.NoError(t, err)
+	require.False(t, b.dispatcher.Notified(b.dispatcher.Find(q, "workers"), "b"))
 
 	j.sendTo("b", "k")
 	require.Equal(t, numbered(2), payloads(<-parked["b"]))

@@ -30,13 +30,14 @@ func (b *Broker) StreamState(ctx context.Context, r StateRequest) ([]StateRow, e
 }
 
 // Cycle commits all of c or nothing. ErrNotFound when query or partition is not the tenant's; a *Rollback says why
-// nothing was done.
+// nothing was applied, unless its Cause is fault.OutcomeUnknown.
 func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	return b.transactions.Cycle(ctx, c)
 }
 
 // Transact commits the operations in one database transaction, and wakes the consumers. A *Rollback says why nothing
-// was applied. Other errors mean that a grant is missing, or that the database or the object store is unavailable.
+// was applied, unless its Cause is fault.OutcomeUnknown. Other errors mean that a grant is missing, or that the
+// database or the object store is unavailable.
 func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
 	return b.transactions.Transact(ctx, t)
 }

@@ -54,6 +54,11 @@ func (u *Tx) Queues() []*catalog.Queue {
 	return queues
 }
 
+// Touches reports whether one of the cursors is in the queue, after Authorize.
+func (u *Tx) Touches(q *catalog.Queue) bool {
+	return slices.ContainsFunc(u.sets, func(s *bundleSet) bool { return s.queue.ID == q.ID })
+}
+
 // Begin starts an attempt, and returns the cursors to lock. downloads collects the tiered bodies that the attempt
 // lacks.
 func (u *Tx) Begin(downloads *download.Wait) []pg.CursorName {

@@ -18,7 +18,7 @@ const (
 // free, because a million small entries cost the garbage collector a third of a broker's time. The lanes evict their
 // windows after it has returned.
 func (svc *Service) EvictIdle() {
-	idleTicks := uint32(svc.timing.EvictAfter / svc.timing.EvictInterval)
+	idleTicks := uint32(max(svc.timing.EvictAfter/svc.timing.EvictInterval, 1))
 	svc.tail.Tick(idleTicks, coolAtOnce)
 
 	for _, l := range svc.lanes {

@@ -23,7 +23,7 @@ func TestWhatStandsStillIsForgottenAndReadAgain(t *testing.T) {
 		_, segments, _, _ = b.tail.Stats()
 		return len(l.warm), segments
 	}
-	const idleTicks = 600
+	idleTicks := uint32(DefaultTiming().EvictAfter / DefaultTiming().EvictInterval)
 	age := func(ticks uint32) {
 		for range ticks {
 			b.tail.Tick(idleTicks, coolAtOnce)

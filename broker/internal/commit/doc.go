@@ -10,8 +10,9 @@
 // 32,768 records, 512 claims and 2,048 acks. In the code, a flight is one flush, and a part is its share for one
 // partition.
 //
-// Claims have a lane of their own, whose commits need not be durable. The [Dispatcher] may also add a claim to the
-// flush that appends or frees its messages. A [Tx] commits outside the lanes, but uses them to find duplicates.
+// Claims have a lane of their own, whose commits need not be durable unless they carry an autoAck claim. The
+// [Dispatcher] may also add a claim to the flush that appends or frees its messages. A [Tx] commits outside the lanes,
+// but uses them to find duplicates.
 //
 // # Deduplication
 //
@@ -23,7 +24,7 @@
 //	clash     another broker has stored one of the IDs: retry without the duplicates
 //	stale     the queue's options have changed: reload them, and route again
 //	gone      the queue or partition was deleted: create it again
-//	skipped   the partition is locked: retry, and after three skips wait in a flush of its own
+//	skipped   the partition is locked: retry, and after three skips or Timing.MaxSkip wait in a flush of its own
 //
 // # Suspended partitions
 //

@@ -27,7 +27,7 @@ const (
 	flushAcks    = 2048
 	// flushCandidates bounds the partitions that the claims of a flush may try.
 	flushCandidates = 4096
-	// A partition that a neighbour holds is skipped this often or this long, then waits alone.
+	// A partition that a neighbour holds is skipped this often or for Timing.MaxSkip, then waits alone.
 	maxSkips = 3
 	// companyStays is for how many flushes after a meeting with others the next one is expected.
 	companyStays = 32

@@ -1,10 +1,9 @@
 package commit
 
 import (
-	"slices"
-
 	"github.com/jackc/pgx/v5"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
@@ -55,7 +54,15 @@ func (f *flight) expectsRiders() bool {
 	if len(f.parts) > maxRiders {
 		return false
 	}
-	return slices.ContainsFunc(f.parts, func(p *part) bool {
-		return p.isSmall() && f.l.svc.dispatcher.ExpectsRiders(p.queue)
-	})
+	var asked *catalog.Queue
+	for _, p := range f.parts {
+		if !p.isSmall() || p.queue == asked {
+			continue
+		}
+		if f.l.svc.dispatcher.ExpectsRiders(p.queue) {
+			return true
+		}
+		asked = p.queue
+	}
+	return false
 }

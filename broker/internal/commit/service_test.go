@@ -144,3 +144,17 @@ func traceFlush(ctx context.Context, f *flight, p *part) {
 	off.EndFlush(f.startSpan(ctx, off), nil)
 	p.tracePushes(off, 0)
 }
+
+func TestAFewSlowFlushesDoNotCountAsDistance(t *testing.T) {
+	t.Parallel()
+	l := newLane(&Service{timing: DefaultTiming()}, 0)
+	isDistant := func() bool { return time.Duration(l.quickest.Load()) >= l.svc.timing.OverlapAbove }
+	for range 16 {
+		require.False(t, isDistant())
+		l.noteDuration(time.Hour)
+	}
+	require.True(t, isDistant())
+
+	l.noteDuration(time.Microsecond)
+	require.False(t, isDistant())
+}

@@ -132,7 +132,7 @@ var ErrQueueChanged = errors.New("the queue was changed or deleted")
 // ErrInFlightLimit ends a receive without a wait, when its group may lease no more messages.
 var ErrInFlightLimit = errors.New("the consumer group has reached its limit of leased messages")
 
-// Rollback is the error of a transaction that was not applied.
+// Rollback is the error of a transaction that was not applied, unless its Cause is fault.OutcomeUnknown.
 type Rollback struct {
 	// Reason is ReasonDuplicate, ReasonAckRejected or ReasonDatabase.
 	Reason string

@@ -30,14 +30,15 @@
 // # Polls
 //
 // Wakes may be lost, so one goroutine polls for all sets, in one statement: for appends since the safe point, moved
-// cursors and new options. Private names call a poll a look. A call ends empty only after a poll that began after it
-// arrived, so it sees every push that any broker had acknowledged by then. [Timing] has the intervals.
+// cursors and new options. Private names call a poll a look. Unless it is paused, drained or out of scan time, a call
+// ends empty only after a poll that began after it arrived, so it sees every push that any broker had acknowledged by
+// then. [Timing] has the intervals.
 //
 // # Failures
 //
-// A failed claim or poll fails only the calls that cannot wait any longer. When a set is dropped, its calls end with
-// contract.ErrGone and start again. A lease whose call has left is given back. An autoAck claim cannot be, so its call
-// always waits for the result.
+// A failed claim or poll fails only the calls that cannot wait any longer, or whose autoAck claim may have committed.
+// When a set is dropped, its calls end with contract.ErrGone and start again. A lease whose call has left is given
+// back. An autoAck claim cannot be, so its call always waits for the result.
 //
 // # Locks
 //

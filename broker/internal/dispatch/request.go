@@ -23,7 +23,7 @@ type Request struct {
 	// RegisterBy ends the wait for the registration of the group, unless it is zero.
 	RegisterBy time.Time
 
-	// expecting is the first call for which expect was called, or nil.
+	// expecting is the first call for which Expect was called, or nil.
 	expecting *Call
 }
 

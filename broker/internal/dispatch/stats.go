@@ -74,3 +74,10 @@ func (d *Dispatcher) Claims() (inFlight, owed int) {
 	}
 	return inFlight, owed
 }
+
+// Notified reports whether the pinned pops of a partition have had news of their own, with key or message delivery.
+func (d *Dispatcher) Notified(s *ReadySet, partition string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return s.messages != nil && s.messages.lists[partition].news != 0
+}

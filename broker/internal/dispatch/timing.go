@@ -40,7 +40,8 @@ type Timing struct {
 	PruneInterval time.Duration
 	// PruneAge is how long those must have been idle.
 	PruneAge time.Duration
-	// LeaseRetry is the least time before a poll has a leased partition tried again.
+	// LeaseRetry is the least time before a poll has a leased partition tried again. At half of PollInterval, each
+	// periodic poll does, but not those that hints request in between.
 	LeaseRetry time.Duration
 	// LockedRetry delays the next claim after lock conflicts.
 	LockedRetry time.Duration
@@ -63,7 +64,8 @@ type Timing struct {
 	NextPop time.Duration
 	// Reservation is how long new messages are reserved for a consumer that is expected back.
 	Reservation time.Duration
-	// PeerHorizon is how soon a peer's lease or retry delay must end to get a timer instead of the next poll.
+	// PeerHorizon is how soon a peer's lease or retry delay must end to get a timer instead of the next poll. It must
+	// exceed PollInterval.
 	PeerHorizon time.Duration
 	// RateReadGap is the least time between two readings of a group's token bucket.
 	RateReadGap time.Duration

@@ -15,6 +15,6 @@
 // # Failures
 //
 // Seeks, purges, bulk replays and deletions use several transactions. After an error, part of the work may be done, and
-// repeating the request completes it. Such work names the queue by its row ID, so it spares a queue that is created
-// under the same name meanwhile.
+// repeating the request completes it. A purge or a queue's deletion names the queue by its row ID, so it spares a queue
+// that is created under the same name meanwhile.
 package manage

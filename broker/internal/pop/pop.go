@@ -21,7 +21,8 @@ const (
 )
 
 // Pop leases messages, or waits for some with Wait. A nil answer means that a database read which began after the call
-// found none. If ctx ends during an AutoAck claim, Pop waits for that claim and returns its messages.
+// found none, or that the pop was paused, drained, or out of time to filter messages or register its group. If ctx ends
+// during an AutoAck claim, Pop waits for that claim and returns its messages.
 func (svc *Service) Pop(ctx context.Context, req contract.PopRequest) (*PopAnswer, error) {
 	return svc.pop(ctx, dispatch.Request{PopRequest: req})
 }

@@ -34,7 +34,7 @@ type Clock struct {
 const setForward = 2 * time.Second
 
 // setBack is by how much a reading must lie behind what the last one projects before the clock counts as set back: none
-// is late by more, however slow the database is.
+// is late by more, because commit's Timing.WindowLoad bounds the slowest read.
 const setBack = time.Minute
 
 // NewClock returns a clock that shows the local time until its first reading.

@@ -10,7 +10,7 @@
 // # Slots
 //
 // A statement that waits for a row lock holds a connection. Without a bound, one locked queue would take the whole
-// pool. Work therefore acquires semaphore slots first, the more specific before the more general:
+// pool. Work therefore acquires semaphore slots first, in this order:
 //
 //	registration: the queue's, the broker's, then as a statement
 //	statement:    the queue's, the broker's

@@ -9,7 +9,7 @@ import (
 )
 
 // Slots divides the database connections between kinds of work, so that work that waits for a row lock cannot take all
-// of them. Each field is a semaphore.
+// of them. Each channel is a semaphore.
 type Slots struct {
 	db     *pg.DB
 	tasks  *Tasks

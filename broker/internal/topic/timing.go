@@ -14,7 +14,8 @@ type Timing struct {
 	DeleteGroup time.Duration
 	// MarkAge is how long UseTopic trusts a cached Kafka mark. Without the mesh, nothing announces its removal.
 	MarkAge time.Duration
-	// FetchPollInterval applies to waiting fetches. It is below the 500 ms that Kafka clients wait.
+	// FetchPollInterval applies to waiting fetches. It is below the 500 ms that Kafka clients wait, so an idle consumer
+	// needs no statement of its own.
 	FetchPollInterval time.Duration
 	// MeshlessFetchPollInterval replaces it without a mesh.
 	MeshlessFetchPollInterval time.Duration

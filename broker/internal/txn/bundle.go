@@ -23,7 +23,7 @@ import (
 	"waggle/pg"
 )
 
-// Bundle describes a bundle: pushes, acks and further writes that commit together or not at all.
+// Bundle is pushes, acks and further writes that commit together or not at all.
 type Bundle struct {
 	// Pushes is required, but may have no items.
 	Pushes *commit.Tx

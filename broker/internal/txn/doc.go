@@ -18,6 +18,7 @@
 // # Failures
 //
 // An attempt rolls back and is repeated if a cache was outdated, a lock timed out, or a tiered body must be downloaded
-// first; up to twelve are made. The first has a short lock timeout. After that, the bundle waits in one of the slots
-// for blocking transactions. A commit with an unknown outcome is never repeated.
+// first. Conflicts end the bundle after twelve attempts. Attempts have a short lock timeout until one expires, in this
+// bundle or recently in one of its queues. After that, the bundle waits in one of the slots for blocking transactions.
+// A commit with an unknown outcome is never repeated.
 package txn

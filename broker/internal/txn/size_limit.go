@@ -3,7 +3,6 @@ package txn
 import (
 	"slices"
 
-	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/fault"
@@ -34,7 +33,7 @@ func (u *bundle) refuseIfFull() error {
 	for _, lookup := range u.delayed {
 		full = append(full, commit.FullQueuesOf(lookup)...)
 	}
-	full = slices.DeleteFunc(full, u.acknowledges)
+	full = slices.DeleteFunc(full, u.Acks.Touches)
 	if len(full) == 0 {
 		return nil
 	}
@@ -51,10 +50,6 @@ func (u *bundle) refuseIfFull() error {
 		return contract.ErrRetry
 	}
 	return refusal
-}
-
-func (u *bundle) acknowledges(q *catalog.Queue) bool {
-	return slices.ContainsFunc(u.Acks.Queues(), func(acked *catalog.Queue) bool { return acked.ID == q.ID })
 }
 
 // delayedPushes returns the lookups of the riders that schedule pushes.

@@ -180,7 +180,7 @@ type CyclePush struct {
 }
 
 // Cycle commits all of c or nothing. ErrNotFound when query or partition is not the tenant's; a *Rollback says why
-// nothing was done.
+// nothing was applied, unless its Cause is fault.OutcomeUnknown.
 func (svc *Service) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	room, ok := svc.commits.Admit(ctx, commit.SizeOf(c.Pushes))
 	if !ok {

@@ -40,7 +40,8 @@ type OperationResult struct {
 }
 
 // Transact commits the operations in one database transaction, and wakes the consumers. A *Rollback says why nothing
-// was applied. Other errors mean that a grant is missing, or that the database or the object store is unavailable.
+// was applied, unless its Cause is fault.OutcomeUnknown. Other errors mean that a grant is missing, or that the
+// database or the object store is unavailable.
 func (svc *Service) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
 	var items []commit.PushItem
 	var acks []ack.AckItem
