@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit"
 )
 
 func TestContract11Acks(t *testing.T) {
@@ -174,7 +176,7 @@ func TestAGoneClientGivesBackWithoutCharge(t *testing.T) {
 				}
 			}()
 			tb.push(b, "q", "p", 10+i, 11+i)
-			time.Sleep(time.Duration(i%6) * 200 * time.Microsecond)
+			testkit.Pace(time.Duration(i%6) * 200 * time.Microsecond)
 			cancel()
 			<-done
 			answer := tb.pop(b, req)

@@ -38,7 +38,7 @@ type InvalidOptionError = contract.InvalidOptionError
 //	Error() string
 type DeliveryMismatchError = contract.DeliveryMismatchError
 
-// Rollback is the error of a transaction that was not applied.
+// Rollback is the error of a transaction that was not applied, unless its Cause is fault.OutcomeUnknown.
 //
 //	Reason string                  // Reason is ReasonDuplicate, ReasonAckRejected or ReasonDatabase.
 //	Text string                    // Text explains it to the client.

@@ -66,3 +66,13 @@ func (tb *testBundle) claim(b *Broker, req PopRequest) dispatch.Outcome {
 	require.NotNil(tb.t, outcome.Claim)
 	return outcome
 }
+
+// requireUnanswered runs a poll, waits for the claims that follow from it, and requires the only pop to wait on.
+func (tb *testBundle) requireUnanswered(b *Broker, answered <-chan *PopAnswer) {
+	tb.t.Helper()
+	isSettled := func() bool { return len(answered) > 0 || !isClaiming(b) && b.Parked() == 1 }
+	tb.await("the pop to wait", isSettled)
+	b.dispatcher.Poll()
+	tb.await("its claims to end", isSettled)
+	require.Empty(tb.t, answered, "the pop has been answered")
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 )
@@ -83,7 +84,7 @@ func TestTakingIdlePartitionsAwayLosesNothing(t *testing.T) {
 				}
 				switch n % 10 {
 				case 4: // retention takes a second, so the next push races with the removal
-					time.Sleep(1200 * time.Millisecond)
+					testkit.Pace(1200 * time.Millisecond)
 				case 9:
 					tb.await("the partition's removal", func() bool { return tb.number(partitionsOf, name) == 0 })
 				}

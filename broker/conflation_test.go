@@ -325,11 +325,7 @@ func TestConflationMeetsPausedPops(t *testing.T) {
 	plain.Conflation = nil
 	require.Nil(t, tb.pop(a, plain), "the stored policy is not read")
 	tb.push(a, "q", "p", 0, 3)
-	select {
-	case answer := <-got:
-		t.Fatalf("a parked pop was answered while pops are paused: %v", answer)
-	case <-time.After(100 * time.Millisecond):
-	}
+	tb.requireUnanswered(a, got)
 	a.PausePops(false)
 	require.Equal(t, []string{`{"n":2}`}, payloads(<-got))
 }

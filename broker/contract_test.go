@@ -17,6 +17,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
+	"waggle/internal/testkit"
 )
 
 // Data-plane behavior that clients rely on. Package conformance checks it over HTTP.
@@ -244,11 +245,7 @@ func TestBytesBeingAnsweredAreBounded(t *testing.T) {
 		answer, _ := b.Pop(context.Background(), request("q"))
 		second <- answer
 	}()
-	select {
-	case <-second:
-		t.Fatal("there was no room")
-	case <-time.After(100 * time.Millisecond):
-	}
+	tb.requireUnanswered(b, second)
 	first.Release()
 	first.Release()
 	answer := <-second
@@ -278,7 +275,7 @@ func TestContract5MinPopWaitTime(t *testing.T) {
 	t.Run("until it is full", func(t *testing.T) {
 		got := tb.park(b, req)
 		tb.push(b, "q", "p", 10, 12)
-		time.Sleep(50 * time.Millisecond)
+		tb.requireUnanswered(b, got)
 		tb.push(b, "q", "p", 12, 14)
 		answer := <-got
 		require.Equal(t, numbers(10, 14), payloads(answer))
@@ -349,9 +346,8 @@ func TestContract8Subscriptions(t *testing.T) {
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
 	tb.push(a, "q", "p", 0, 2)
-	time.Sleep(5 * time.Millisecond)
-	middle := time.Now().UTC()
-	time.Sleep(5 * time.Millisecond)
+	middle := time.Now().UTC().Add(5 * time.Millisecond)
+	testkit.AwaitTime(middle.Add(5 * time.Millisecond))
 	tb.push(b, "q", "p", 2, 4)
 	pop := func(b *Broker, group, mode, from string) []string {
 		req := request("q")

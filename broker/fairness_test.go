@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/pop"
+	"waggle/internal/testkit"
 )
 
 // A group loses nothing that is written after its first pop, also where that waited for a partition or a queue to appear.
@@ -40,15 +41,14 @@ func TestAnExpiredLeaseDoesNotWaitForTheBacklog(t *testing.T) {
 		tb.push(b, "q", fmt.Sprint(i), 1, 2)
 	}
 	req.LeaseSeconds = 60
-	for next, started := 2, time.Now(); ; next++ {
-		require.Less(t, time.Since(started), 20*time.Second, "the dead consumer's message does not come")
+	next := 2
+	testkit.Eventually(t, "the dead consumer's message", func() bool {
 		answer := tb.pop(b, req)
 		tb.ackAll(b, "", answer)
-		if answer.Parts[0].Partition == "dead" {
-			return
-		}
 		tb.push(b, "q", answer.Parts[0].Partition, next, next+1)
-	}
+		next++
+		return answer.Parts[0].Partition == "dead"
+	})
 }
 
 // However much is written to however many partitions, no pop is answered "nothing" while there is something.
@@ -128,7 +128,7 @@ func TestAPopOutlivesManyBeginnings(t *testing.T) {
 	got := tb.park(b, req)
 	for range 2 * pop.MaxAttempts {
 		b.HandleWake(&req.Tenant, "q", "p") // which was deleted again
-		time.Sleep(2 * time.Millisecond)
+		testkit.Pace(2 * time.Millisecond)
 	}
 	tb.push(b, "q", "p", 0, 1)
 	require.Equal(t, numbers(0, 1), payloads(<-got))

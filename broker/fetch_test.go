@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,9 @@ import (
 
 func (tb *testBundle) fetch(b *Broker, req FetchRequest) []Fetched {
 	tb.t.Helper()
+	ctx, cancel := context.WithTimeout(tb.t.Context(), hangLimit)
+	defer cancel()
+
 	if req.Tenant == uuid.Nil {
 		req.Tenant = DefaultTenant
 	}
@@ -23,7 +27,7 @@ func (tb *testBundle) fetch(b *Broker, req FetchRequest) []Fetched {
 			req.Entries[i].MaxBytes = 1 << 20
 		}
 	}
-	answers, release, err := b.Fetch(tb.t.Context(), req)
+	answers, release, err := b.Fetch(ctx, req)
 	require.NoError(tb.t, err)
 	release()
 	return answers
@@ -107,7 +111,7 @@ func TestFetchWaits(t *testing.T) {
 		answered := make(chan []Fetched, 1)
 		go func() {
 			answers, release, err := a.Fetch(t.Context(), FetchRequest{
-				Tenant: DefaultTenant, MaxWait: 20 * time.Second, MinBytes: 1,
+				Tenant: DefaultTenant, MaxWait: longWait, MinBytes: 1,
 				Entries: []FetchEntry{{Queue: "q", Partition: "p", Offset: int64(1 + i), MaxBytes: 100}},
 			})
 			if err == nil {
@@ -122,10 +126,8 @@ func TestFetchWaits(t *testing.T) {
 	}
 	tb.await("the subscriptions to be evicted", func() bool { return len(a.topics.Logs().Queues()) == 0 })
 	// A problem is told at once, and so is that nothing was asked.
-	began = time.Now()
-	tb.fetch(a, FetchRequest{MaxWait: time.Minute, MinBytes: 1, Entries: []FetchEntry{{Queue: "none", Partition: "p"}}})
-	require.Empty(t, tb.fetch(a, FetchRequest{MaxWait: time.Minute, MinBytes: 1}))
-	require.Less(t, time.Since(began), 20*time.Second)
+	tb.fetch(a, FetchRequest{MaxWait: longWait, MinBytes: 1, Entries: []FetchEntry{{Queue: "none", Partition: "p"}}})
+	require.Empty(t, tb.fetch(a, FetchRequest{MaxWait: longWait, MinBytes: 1}))
 }
 
 func TestChangedPartitions(t *testing.T) {
@@ -214,16 +216,15 @@ func TestFetchWaitsOnlyForWhatIsMissing(t *testing.T) {
 		}
 		b.Push(t.Context(), DefaultTenant, "", items)
 	}
-	began := time.Now()
 	got := tb.fetch(b, FetchRequest{
-		MaxWait: 30 * time.Second, MinBytes: 5000, Entries: []FetchEntry{{Queue: "q", Partition: "p", Offset: 19, MaxBytes: 10_000}},
+		MaxWait: longWait, MinBytes: 5000,
+		Entries: []FetchEntry{{Queue: "q", Partition: "p", Offset: 19, MaxBytes: 10_000}},
 	})
 	require.Len(t, got[0].Records, 10, "the rest of one segment, and the next")
 	got = tb.fetch(b, FetchRequest{
-		MaxWait: 30 * time.Second, MinBytes: 5000, Entries: []FetchEntry{{Queue: "q", Partition: "p", MaxBytes: 3000}},
+		MaxWait: longWait, MinBytes: 5000, Entries: []FetchEntry{{Queue: "q", Partition: "p", MaxBytes: 3000}},
 	})
 	require.Len(t, got[0].Records, 3, "more does not fit")
-	require.Less(t, time.Since(began), 30*time.Second, "neither fetch has used up its MaxWait")
 }
 
 // What cannot be opened is told with its code, and does not keep the other entries from being read.

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -69,7 +70,7 @@ func (h *history) produce(partition string, stop <-chan struct{}) {
 		count := 1 + rand.IntN(8)
 		began := time.Now()
 		for !h.push(partition, n, n+count) {
-			time.Sleep(5 * time.Millisecond)
+			testkit.Pace(5 * time.Millisecond)
 		}
 		n += count
 		h.mu.Lock()
@@ -147,7 +148,7 @@ func (h *history) failed(err error) {
 	h.errors++
 	h.last = err
 	h.mu.Unlock()
-	time.Sleep(5 * time.Millisecond)
+	testkit.Pace(5 * time.Millisecond)
 }
 
 func (h *history) delivered(group string, answer *PopAnswer, before map[string]int) {
@@ -283,7 +284,7 @@ func TestNothingIsLostWhenBrokersComeAndGo(t *testing.T) {
 	h := newHistory(t, newBundle(t, 3, quiet))
 	h.run(5, func() {
 		for range 12 {
-			time.Sleep(time.Duration(rand.IntN(250)) * time.Millisecond)
+			testkit.Pace(time.Duration(rand.IntN(250)) * time.Millisecond)
 			h.replace(rand.IntN(3))
 		}
 	})
@@ -298,12 +299,12 @@ func TestNothingIsLostWhenTheServerRestarts(t *testing.T) {
 	h := newHistory(t, newBundleOn(t, 3, server, quiet))
 	h.run(4, func() {
 		restart := func(end func()) (away time.Duration) {
-			time.Sleep(700 * time.Millisecond)
+			testkit.Pace(700 * time.Millisecond)
 			began := time.Now()
 			end()
 			server.Start()
 			away = time.Since(began)
-			time.Sleep(700 * time.Millisecond)
+			testkit.Pace(700 * time.Millisecond)
 			return away
 		}
 		away := max(restart(server.Stop), restart(server.Stop))
@@ -327,7 +328,7 @@ func TestNothingIsLostOnABadLine(t *testing.T) {
 	h := newHistory(t, tb)
 	h.run(4, func() {
 		for range 60 {
-			time.Sleep(time.Duration(rand.IntN(50)) * time.Millisecond)
+			testkit.Pace(time.Duration(rand.IntN(50)) * time.Millisecond)
 			switch rand.IntN(3) {
 			case 0:
 				proxy.CutOnSync(pgtest.BeforeAnswer, func(string) bool { return true })

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
@@ -186,12 +187,12 @@ func TestLockOrder(t *testing.T) {
 	run(1, func(b *Broker, i int) {
 		_, err := b.Configure(t.Context(), ConfigureRequest{Tenant: DefaultTenant, Queue: queue(), Options: map[string]any{"retryLimit": i % 5}})
 		require.NoError(t, err)
-		time.Sleep(5 * time.Millisecond)
+		testkit.Pace(5 * time.Millisecond)
 	})
 	run(1, func(b *Broker, i int) {
 		_, err := b.DeleteQueue(t.Context(), DefaultTenant, queue())
 		require.NoError(t, err)
-		time.Sleep(20 * time.Millisecond)
+		testkit.Pace(20 * time.Millisecond)
 	})
 	wg.Wait()
 }
@@ -224,7 +225,7 @@ func TestAQueueDeletedUnderAppendsLeavesNoOrphans(t *testing.T) {
 	for i := range 30 {
 		_, err := tb.brokers[i%3].DeleteQueue(t.Context(), DefaultTenant, "q")
 		require.NoError(t, err)
-		time.Sleep(10 * time.Millisecond)
+		testkit.Pace(10 * time.Millisecond)
 	}
 	close(stop)
 	wg.Wait()
@@ -528,14 +529,7 @@ func shorterDelay(t *testing.T, told bool) {
 	here, there := tb.brokers[0], tb.brokers[1]
 	tb.configure(here, "q", map[string]any{"delayedProcessing": int64(3600)})
 	tb.push(here, "q", "p", 0, 1)
-	req := request("q")
-	req.Wait, req.Timeout = true, time.Minute
-	got := make(chan *PopAnswer, 1)
-	began := time.Now()
-	go func() {
-		answer, _ := here.Pop(context.Background(), req)
-		got <- answer
-	}()
+	got := tb.park(here, request("q"))
 	require.Eventually(t, func() bool {
 		return here.dispatcher.Stats().Delayed > 0
 	}, 30*time.Second, time.Millisecond)
@@ -544,7 +538,6 @@ func shorterDelay(t *testing.T, told bool) {
 		here.HandleInvalidation(nil, "q")
 	}
 	require.Equal(t, numbers(0, 1), payloads(<-got))
-	require.Less(t, time.Since(began), 30*time.Second)
 }
 
 // blockedCalls runs calls that wait for a lock which the test holds.

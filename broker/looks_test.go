@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/process"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
@@ -40,8 +41,9 @@ func (tb *testBundle) park(b *Broker, req PopRequest) <-chan *PopAnswer {
 // A segment stamped before a look but committed after it is found by a later look: they reach back to the safe point.
 func TestALateCommitIsFound(t *testing.T) {
 	t.Parallel()
-	tb := newBundle(t, 1)
-	b := tb.brokers[0]
+	tb := newBundle(t, 0)
+	tb.retime = func(timing timings) { timing.dispatch.SafePointInterval = 0 }
+	b := tb.add()
 	tb.push(b, "q", "p", 0, 1)
 	tb.ackAll(b, "", tb.pop(b, request("q")))
 	// A neighbour of the same role appends, and its commit takes its time.
@@ -55,11 +57,10 @@ func TestALateCommitIsFound(t *testing.T) {
 	require.NoError(t, err)
 	req := request("q")
 	got := tb.park(b, req)
-	select {
-	case <-got:
-		t.Fatal("given what is not committed")
-	case <-time.After(3500 * time.Millisecond): // several looks, and the second by which they reach back in any case
-	}
+	// Polls reach back by a second in any case. The first one advances the safe point, and the second uses it.
+	testkit.AwaitTime(time.Now().Add(1100 * time.Millisecond))
+	tb.requireUnanswered(b, got)
+	tb.requireUnanswered(b, got)
 	require.NoError(t, tx.Commit(t.Context()))
 	require.Len(t, payloads(<-got), 1)
 }
@@ -132,10 +133,9 @@ func TestAThousandParkedPops(t *testing.T) {
 	// Outside of flushes each statement of an idle broker is one acquisition.
 	_, before := acquired()
 	started, held := time.Now(), int32(0)
-	for time.Since(started) < 3*time.Second {
+	for range testkit.Polls(3*time.Second, 10*time.Millisecond) {
 		now, _ := acquired()
 		held = max(held, now)
-		time.Sleep(10 * time.Millisecond)
 	}
 	_, after := acquired()
 	rate := float64(after-before) / time.Since(started).Seconds()

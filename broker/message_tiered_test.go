@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/fault"
 	"waggle/internal/storage/objectread"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
 )
@@ -54,6 +55,7 @@ func (j *coldJobs) awaitDownload() {
 
 func TestColdJobsArriveInAFullBatch(t *testing.T) {
 	j := newColdJobs(t, PerMessage)
+	j.brokers[1].delivery.Downloads().SetPatience(longWait)
 	var all []int
 	for n := range 100 {
 		j.send("-")
@@ -168,6 +170,7 @@ func TestColdJobsGetTheirFairShare(t *testing.T) {
 
 func TestColdJobsFillABatchThatBeginsWithACachedOne(t *testing.T) {
 	j := newColdJobs(t, PerMessage)
+	j.brokers[1].delivery.Downloads().SetPatience(longWait)
 	j.send("--")
 	j.move()
 	j.take(1, 1, 0) // its download also brings job 1
@@ -177,7 +180,7 @@ func TestColdJobsFillABatchThatBeginsWithACachedOne(t *testing.T) {
 
 	// An instant download could arrive during the claim, and fill the batch without a wait.
 	j.store.SetHook(func(context.Context, string, string) error {
-		time.Sleep(25 * time.Millisecond)
+		testkit.Pace(25 * time.Millisecond)
 		return nil
 	})
 	j.take(1, 2, 1, 2)

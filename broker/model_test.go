@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"waggle/internal/testkit"
 )
 
 // model states the ack rules for one group of one partition that holds messages 0 to n-1, in the
@@ -253,7 +255,7 @@ func TestAcksOfTwoBrokersAgreeWithTheModel(t *testing.T) {
 			case !state.live && expiries == 0: // rare, because it takes its time
 				expiries++
 				m.pop(t, b, group, 5, 1)
-				time.Sleep(1100 * time.Millisecond)
+				testkit.AwaitTime(time.Now().Add(1100 * time.Millisecond)) // the lease has expired by then
 				state.live = false
 			}
 			m.same(t, broker(), group)

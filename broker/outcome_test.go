@@ -13,6 +13,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/wireid"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -220,11 +221,13 @@ func TestNothingIsADuplicateBeforeItsStandbysHaveIt(t *testing.T) {
 	require.Eventually(t, func() bool { // the server follows a little later
 		go func() { again <- b.Push(context.Background(), DefaultTenant, "", []PushItem{item("q", "p", 0)})[0] }()
 		const waiting = "select count(*) from pg_stat_activity where wait_event = 'SyncRep'"
-		for len(again) == 0 {
-			if tb.count(admin, waiting) > 0 {
-				return true
-			}
-			time.Sleep(time.Millisecond)
+		var isWaiting bool
+		testkit.Eventually(t, "a response, or a wait for the standby", func() bool {
+			isWaiting = len(again) == 0 && tb.count(admin, waiting) > 0
+			return isWaiting || len(again) > 0
+		})
+		if isWaiting {
+			return true
 		}
 		<-again
 		return false

@@ -24,11 +24,7 @@ func TestPausedPopsGetNothingAndGoOnAfterwards(t *testing.T) {
 
 	waiting.Timeout = longWait
 	parked := tb.park(b, waiting)
-	select {
-	case <-parked:
-		t.Fatal("a paused pop was answered")
-	case <-time.After(100 * time.Millisecond):
-	}
+	tb.requireUnanswered(b, parked)
 	b.PausePops(false)
 	answer := <-parked
 	require.NotNil(t, answer)
@@ -46,11 +42,7 @@ func TestPauseReachesPopsThatAreParked(t *testing.T) {
 	require.Eventually(t, func() bool { return b.Parked() == 1 }, 30*time.Second, time.Millisecond)
 	b.PausePops(true)
 	tb.push(b, "q", "p", 0, 2)
-	select {
-	case answer := <-parked:
-		t.Fatalf("a parked pop was served while pops are paused: %v", answer)
-	case <-time.After(300 * time.Millisecond):
-	}
+	tb.requireUnanswered(b, parked)
 	b.PausePops(false)
 	answer := <-parked
 	require.NotNil(t, answer)

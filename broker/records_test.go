@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/schema"
 )
@@ -56,7 +57,7 @@ func TestAQueueMovesBetweenRecordFormatsUnderLoad(t *testing.T) {
 					}
 				}
 				pushed[p] = n + together
-				time.Sleep(20 * time.Millisecond) // it is rewritten faster than it grows
+				testkit.Pace(20 * time.Millisecond) // it is rewritten faster than it grows
 			}
 		})
 		popping.Go(func() {
@@ -243,7 +244,7 @@ func TestASlowLeaderRewritesInSmallerBatches(t *testing.T) {
 	require.NoError(t, err)
 
 	records := tb.reign(tb.brokers[0]).Records(func(from, to int16, count int, body []byte) ([]byte, error) {
-		time.Sleep(130 * time.Millisecond)
+		testkit.Pace(130 * time.Millisecond)
 		return segment.Reformat(from, to, count, body)
 	})
 	for more := true; more; {

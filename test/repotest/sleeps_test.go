@@ -23,7 +23,6 @@ func TestNoTestSleepsOnTheRealClock(t *testing.T) {
 			folders[s.folder] = append(folders[s.folder], file)
 		}
 	}
-	delete(folders, "broker") // TODO: remove this line when the tests in broker/*.go no longer sleep.
 
 	for _, files := range folders {
 		for _, sleep := range realSleeps(files) {

@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	// patience is how long readable messages wait for tiered ones, and how often a waiting request runs again.
+	// patience is the default of SetPatience.
 	patience = 250 * time.Millisecond
 	// retryPause precedes the download of a body that has failed before.
 	retryPause = 100 * time.Millisecond
@@ -49,10 +49,11 @@ var errNoMemory = errors.New("timed out waiting for other downloads; consider a 
 
 // Pool holds the downloads of all consumer groups of a broker. It is safe for concurrent use.
 type Pool struct {
-	ctx     context.Context // ends the downloads
-	objects *objectread.Reader
-	spawn   func(func()) bool
-	memory  *budget.Budget
+	patience time.Duration
+	ctx      context.Context // ends the downloads
+	objects  *objectread.Reader
+	spawn    func(func()) bool
+	memory   *budget.Budget
 
 	mu sync.Mutex // guards the rest, and all batches and bodies
 	// bodies are indexed by their references, which never name other bytes.
@@ -103,8 +104,12 @@ func NewPool(ctx context.Context, objects *objectread.Reader, spawn func(func())
 	if objects != nil {
 		memory = objects.Kept()
 	}
-	return &Pool{ctx: ctx, objects: objects, spawn: spawn, memory: memory, bodies: map[string]*body{}}
+	return &Pool{ctx: ctx, objects: objects, spawn: spawn, memory: memory, bodies: map[string]*body{}, patience: patience}
 }
+
+// SetPatience sets how long readable messages wait for tiered ones, and how often a waiting request runs again. Call it
+// before the first download.
+func (p *Pool) SetPatience(wait time.Duration) { p.patience = wait }
 
 // Fetch waits for the download of one body, which is then kept for a later Resolve. It returns nil or an
 // *objectread.Error. The caller must hold no lock.
@@ -203,7 +208,7 @@ func (p *Pool) isSlow() bool {
 	}
 
 	oldest := p.running.Front()
-	return oldest != nil && time.Since(oldest.Value.(*batch).startedAt) >= patience
+	return oldest != nil && time.Since(oldest.Value.(*batch).startedAt) >= p.patience
 }
 
 // start begins a download. The caller holds mu.

@@ -187,7 +187,7 @@ func (w *Wait) Await() bool {
 		return retry.Sleep(w.pool.ctx, patience) == nil
 	}
 
-	timeout := time.After(patience)
+	timeout := time.After(w.pool.patience)
 	for b := range batches {
 		select {
 		case <-b.done:
