@@ -6,7 +6,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
-mkdir -p deploy/test pg/schema client internal/cache broker/internal/contract api cli
+mkdir -p deploy/test pg/schema client internal/cache broker/internal/contract broker/internal/pop api cli
 printf 'module waggle\n\ngo 1.26\n' >go.mod
 echo 'package schema; const BuildKnows, RecordKnows, RecordNeeds = 11, 2, 1; func Apply() {}' >pg/schema/schema.go
 echo 'package client; func New() {}' >client/client.go
@@ -38,10 +38,18 @@ package api
 
 import "waggle/broker"
 
+type Job interface{ job() }
+
+type Email struct{}
+
+func (Email) job() {}
+
 type handle struct{ ID int }
 
 func Serve[T any](map[string][]*broker.Request, func(broker.Status) T) *handle { return nil }
 END
+echo 'package pop; type Part struct{ Size int }' >broker/internal/pop/pop.go
+echo 'package broker; import "waggle/broker/internal/pop"; func Pop() (p pop.Part) { return }' >broker/pop.go
 git init --quiet
 git add .
 git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --quiet --message release
@@ -97,6 +105,8 @@ rejects $contract 's/\.\.\.string/[]string/' 'broker.Request.Check: changed'
 rejects $contract 's/Wake()/Wake(); Sleep()/' 'broker.Hints: changed'
 rejects $contract 's/= 1/= 2/' 'broker.Queued value: changed'
 rejects api/api.go 's/T any/T comparable/' 'api.Serve: changed'
+rejects api/api.go '/(Email) job/d' 'api.Email as waggle/api.Job: removed'
+rejects broker/internal/pop/pop.go 's/Size int//' 'pop.Part.Size: removed'
 rejects api/api.go 's/ID int//' 'api.handle.ID: removed'
 
 echo 'package schema; const BuildKnows, RecordNeeds = 12, 2' >pg/schema/schema.go

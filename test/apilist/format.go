@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// privateInterface describes every interface that has a private method, because no program can implement one.
+const privateInterface = "interface{private}"
+
 var channelKinds = map[types.ChanDir]string{types.SendRecv: "chan", types.SendOnly: "chan<-", types.RecvOnly: "<-chan"}
 
 // format returns the same text for every spelling of a type.
@@ -57,7 +60,7 @@ func (l *lister) typeName(named *types.Named) string {
 // formatNamed also adds the entries of a private type, because programs can use the members of one that an API returns.
 func (l *lister) formatNamed(named *types.Named) string {
 	name := l.typeName(named)
-	if !named.Obj().Exported() && slices.Contains(l.module.selected, named.Obj().Pkg()) && l.entries[name] == "" {
+	if l.isListedWhereUsed(named.Obj()) && l.entries[name] == "" {
 		l.addType(name, named.Origin())
 	}
 
@@ -66,6 +69,14 @@ func (l *lister) formatNamed(named *types.Named) string {
 		arguments = append(arguments, l.format(argument))
 	}
 	return name + enclose("[", arguments, "]")
+}
+
+// isListedWhereUsed reports whether a type is private, or belongs to a component of the broker and has no alias.
+func (l *lister) isListedWhereUsed(object *types.TypeName) bool {
+	if !object.Exported() {
+		return slices.Contains(l.module.selected, object.Pkg())
+	}
+	return l.aliases[object] == "" && strings.Contains(object.Pkg().Path(), "/broker/internal/")
 }
 
 func (l *lister) formatSignature(signature *types.Signature) string {
@@ -106,7 +117,7 @@ func (l *lister) formatInterface(t *types.Interface) string {
 	var parts []string
 	for method := range t.Methods() {
 		if !method.Exported() {
-			return "interface{private}" // no program implements it
+			return privateInterface
 		}
 		parts = append(parts, method.Name()+" "+l.format(method.Type()))
 	}

@@ -97,6 +97,7 @@ func (l *lister) addType(name string, named *types.Named) {
 	if types.Comparable(named) {
 		l.entries[name+" comparability"] = "comparable"
 	}
+	l.addImplementations(name, named)
 	l.addMethods(name, named)
 	l.addMethods("(*"+name+")", types.NewPointer(named))
 }
@@ -134,6 +135,25 @@ func (l *lister) addMethods(name string, receiver types.Type) {
 	for method := range types.NewMethodSet(receiver).Methods() {
 		if method.Obj().Exported() {
 			l.entries[name+"."+method.Obj().Name()] = l.format(method.Type())
+		}
+	}
+}
+
+// addImplementations adds the types that implement an interface with private methods, which no other entry shows.
+func (l *lister) addImplementations(name string, named *types.Named) {
+	sealed, isInterface := named.Underlying().(*types.Interface)
+	if !isInterface || l.formatInterface(sealed) != privateInterface {
+		return
+	}
+
+	for _, object := range exported(l.module.selected) {
+		if _, isType := object.(*types.TypeName); !isType {
+			continue
+		}
+		for _, candidate := range []types.Type{object.Type(), types.NewPointer(object.Type())} {
+			if types.Implements(candidate, sealed) {
+				l.entries[l.format(candidate)+" as "+name] = "implements"
+			}
 		}
 	}
 }

@@ -5,7 +5,7 @@
 //
 // A type in an internal package is named by its public alias, so moving a type behind an alias changes nothing. Nor do
 // private fields, unless they make a type incomparable, or the names of parameters. An internal type without an alias
-// is named by the last element of its package's path, and its members are not listed.
+// is named by the last element of its package's path, and its members are listed only if it is in broker/internal.
 //
 // The exit status is 0 even if there are changes: deploy/release/check-api.sh decides which of them are allowed.
 package main
