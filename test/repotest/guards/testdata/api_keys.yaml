@@ -102,3 +102,31 @@
   new: "x.identity.Validity, func() {}"
   package: internal/feature/apikey
   test: TestKeysInACluster
+
+- name: a rotation extends a secret
+  file: internal/feature/apikey/rules.go
+  old: "secret.Until.After(overlapEnd)"
+  new: "true"
+  package: internal/feature/apikey
+  test: TestARotationExtendsNoSecret
+
+- name: the poll ignores an earlier version of the API keys
+  file: internal/feature/apikey/service.go
+  old: "*loaded == mark"
+  new: "loaded.Version >= mark.Version"
+  package: internal/feature/apikey
+  test: TestThePollFollowsARestore
+
+- name: an upload outlasts its API key
+  file: api/body.go
+  old: "err == nil && x.keyHasEnded()"
+  new: "false"
+  package: internal/feature/apikey
+  test: TestKeysInACluster
+
+- name: the end of an API key drops consumed messages
+  file: api/pop.go
+  old: "x.mustRespond()"
+  new: ""
+  package: api
+  test: TestAPopWhoseKeyEndsReportsWhatHasCommitted

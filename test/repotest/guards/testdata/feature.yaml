@@ -95,3 +95,10 @@
   new: ""
   package: internal/feature/ephemeral
   test: TestEphemeralQueuesSpanBrokers
+
+- name: ephemeral queues of other tenants count toward the quota
+  file: internal/feature/ephemeral/declare.go
+  old: other.Tenant == name.Tenant && other != name
+  new: other != name
+  package: internal/feature/ephemeral
+  test: TestTenantsAreIsolated

@@ -46,3 +46,10 @@
   new: n.base_offset < (select
   package: pg
   test: TestRetentionKeepsTheRowThatHoldsTheLogStart
+
+- name: a hold is granted to a stale holder
+  file: internal/feature/connector/archive/store/hold.sql
+  old: "and holder = $3"
+  new: "and $3::uuid is not null"
+  package: internal/feature/connector/archive
+  test: TestAStaleHolderDoesNotReplaceACutObject

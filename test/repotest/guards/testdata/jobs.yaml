@@ -74,3 +74,10 @@
   new: "$1::uuid is not null"
   package: admin
   test: TestCancelledMessagesAreNotPending
+
+- name: an ID leads to another queue
+  file: internal/feature/job/store/find_slot.sql
+  old: "p.queue_id = $1"
+  new: "$1::bigint is not null"
+  package: internal/feature/job
+  test: TestTenantsDoNotReachEachOthersJobs

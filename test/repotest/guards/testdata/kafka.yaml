@@ -403,3 +403,38 @@
   new: "case false:"
   package: internal/frontend/kafka
   test: TestTopicRequestsNeedTheirRoles
+
+- name: the tenant header is ignored silently
+  file: node/kafka.go
+  old: 'c.Tenancy && c.JWT.TenantClaim == ""'
+  new: 'false'
+  package: node
+  test: TestKafkaSettingsAreValidated
+
+- name: an abort admits the producer of a lost epoch
+  file: internal/feature/kafkatxn/store/save.sql
+  old: "then t.history"
+  new: "then excluded.history"
+  package: internal/feature/kafkatxn
+  test: TestNoTransactionCommitsAcrossARestore
+
+- name: a transaction commits before the epoch of a restore has begun
+  file: internal/feature/kafkatxn/service.go
+  old: "return s.env.DB.ConfirmServer(ctx)"
+  new: "return nil"
+  package: internal/feature/kafkatxn
+  test: TestATransactionAbortsAfterARestoreThatGrantsPrivilegesLast
+
+- name: an epoch is below a lost one
+  file: pg/internal/kafkaepoch/sql/add.sql
+  old: "$2::int + 1"
+  new: "$2::int * 0"
+  package: pg
+  test: TestWhichEventsOfAServerEvictKafkaMembers
+
+- name: a build below the floor begins an epoch
+  file: pg/internal/kafkaepoch/keeper.go
+  old: "k.config.Gate(ctx, tx); err != nil"
+  new: "error(nil); err != nil"
+  package: pg
+  test: TestABrokerThatMayNotWriteConnectsAndBeginsTheEpochLater

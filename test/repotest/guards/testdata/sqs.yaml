@@ -144,3 +144,17 @@
   new: "$6::uuid is not null"
   package: internal/frontend/sqs/action
   test: TestCountsIncludeOnlyHeldTimers
+
+- name: an old signature is accepted
+  file: internal/frontend/sqs/access/verify.go
+  old: "now.After(s.signedAt.Add(s.lifetime))"
+  new: "false"
+  package: internal/frontend/sqs/access
+  test: TestClockTolerance
+
+- name: unparsed query parameters escape the signature
+  file: internal/frontend/sqs/access/access.go
+  old: "if err != nil {\n\t\treturn claim{}, mismatch("
+  new: "if err != nil && false {\n\t\treturn claim{}, mismatch("
+  package: internal/frontend/sqs/access
+  test: TestChangedRequestsAreRefused

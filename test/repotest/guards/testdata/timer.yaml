@@ -81,3 +81,17 @@
   new: (queue, timer_key) = (f.queue, f.timer_key)
   package: internal/feature/cron
   test: TestFailedTicksAreBounded
+
+- name: schedules of other tenants count toward the quota
+  file: internal/feature/cron/store/count.sql
+  old: tenant = $1
+  new: $1::uuid is not null
+  package: internal/feature/cron
+  test: TestTenantsAreIsolated
+
+- name: another tenant's failed ticks lower the timer count
+  file: internal/feature/timer/store/count_tenant.sql
+  old: "t.tenant = s.tenant and "
+  new: ""
+  package: internal/feature/cron
+  test: TestFailedTicksDoNotUseUpTheTimerQuota
