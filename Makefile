@@ -93,7 +93,7 @@ test-long: postgres ## Run the packages that have long scenarios, with those sce
 	cd test && $(TEST_LONG)
 
 # The packages that test-stress runs (by default, those with real brokers), how often, and beside how many busy processes.
-PACKAGES ?= ./broker ./node ./api ./internal/frontend/... ./internal/feature/... ./client/... ./engine/... ./cli ./leader ./conformance ./bench ./test/browsertest
+PACKAGES ?= ./broker/... ./node ./api ./internal/frontend/... ./internal/feature/... ./client/... ./engine/... ./cli ./leader ./conformance ./bench ./test/browsertest
 COUNT    ?= 3
 LOAD     ?= $(shell getconf _NPROCESSORS_ONLN)
 

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 
@@ -98,7 +97,7 @@ var (
 	programPath string
 )
 
-// program returns the path of nats-server in the build cache.
+// program builds nats-server unless it is up to date, and returns its path.
 func program(t testing.TB) string {
 	programMu.Lock()
 	defer programMu.Unlock()
@@ -107,15 +106,17 @@ func program(t testing.TB) string {
 	}
 
 	// Without the lock, test processes that start together would each compile the server.
-	lock := flock.New(filepath.Join(os.TempDir(), fmt.Sprintf("waggle-program-%d-nats.lock", os.Getuid())))
+	path := filepath.Join(os.TempDir(), fmt.Sprintf("waggle-program-%d-nats", os.Getuid()))
+	lock := flock.New(path + ".lock")
 	require.NoError(t, lock.Lock())
 	defer func() { _ = lock.Unlock() }()
 
-	build := exec.Command("go", "-C", testkit.Path(t, "test"), "tool", "-n", "nats-server")
+	// Unlike `go tool`, this reuses the packages that were compiled with the flags in GOFLAGS.
+	const server = "github.com/nats-io/nats-server/v2"
+	build := exec.Command("go", "-C", testkit.Path(t, "test"), "build", "-buildvcs=false", "-o", path, server)
 	build.Stderr = t.Output()
-	output, err := build.Output()
-	require.NoError(t, err, "build nats-server")
+	require.NoError(t, build.Run(), "build nats-server")
 
-	programPath = strings.TrimSpace(string(output))
+	programPath = path
 	return programPath
 }
