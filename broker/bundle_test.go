@@ -83,6 +83,9 @@ func (tb *testBundle) addAt(url string, change ...func(*Config)) *Broker {
 
 	timing := defaultTimings()
 	timing.pop.Scan, timing.dispatch.Scan = hangLimit, hangLimit // a slow machine must not end a filtered pop empty
+
+	// Nor must a discovery leave out a queue whose registration is slow.
+	timing.pop.DiscoveryRegister = hangLimit
 	if tb.retime != nil {
 		tb.retime(timing)
 	}

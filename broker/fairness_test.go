@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/pop"
@@ -128,7 +129,11 @@ func TestAPopOutlivesManyBeginnings(t *testing.T) {
 	got := tb.park(b, req)
 	for range 2 * pop.MaxAttempts {
 		b.HandleWake(&req.Tenant, "q", "p") // which was deleted again
-		testkit.Pace(2 * time.Millisecond)
+		testkit.Eventually(t, "the pop to wait for the queue again", func() bool {
+			waits := false
+			b.EachInterest(func(uuid.UUID, string) { waits = true })
+			return waits || len(got) > 0
+		})
 	}
 	tb.push(b, "q", "p", 0, 1)
 	require.Equal(t, numbers(0, 1), payloads(<-got))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/pop"
 	"waggle/fault"
 	"waggle/internal/storage/objectread"
 	"waggle/internal/testkit"
@@ -155,6 +156,7 @@ func TestColdJobsAtTheDeliveryLimitWaitForTheirLetter(t *testing.T) {
 
 func TestColdJobsGetTheirFairShare(t *testing.T) {
 	j := newColdJobs(t, PerMessage)
+	j.brokers[1].delivery.Downloads().SetPatience(longWait)
 	j.configure(ConfigureGroupRequest{Fair: new(true)})
 	for _, partition := range []string{"a", "b", "c"} {
 		j.sendTo(partition, "-")
@@ -209,11 +211,6 @@ func TestColdJobsStopAtDamageUntilASeek(t *testing.T) {
 func TestColdJobsLetADiscoveryReachOtherQueues(t *testing.T) {
 	j, req := newColdNamespace(t)
 
-	// A discovery leaves out a queue whose registration is slow, so the group is registered first.
-	direct := req
-	direct.Queue, direct.Discovery, direct.Namespace = "jobs.other", false, nil
-	j.takeWith(2, direct)
-
 	for n := 1; n <= 3; n++ {
 		j.push(j.brokers[0], "jobs.other", "p", n, n+1)
 		j.takeWith(2, req, n)
@@ -227,6 +224,7 @@ func TestColdJobsDoNotHideAQueueThatRegistersSlowly(t *testing.T) {
 	j.push(j.brokers[0], "jobs.other", "p", 1, 2)
 
 	b := j.brokers[2]
+	b.timing.pop.DiscoveryRegister = pop.DefaultTiming().DiscoveryRegister
 	other, err := b.catalog.Find(t.Context(), catalog.QueueKey{Tenant: DefaultTenant, Name: "jobs.other"})
 	require.NoError(t, err)
 	release := j.holdSlot(func(ctx context.Context, hold func() error) error {

@@ -29,7 +29,7 @@ func TestAnExpiredTokenIsRefreshed(t *testing.T) {
 	scenario(t)
 	eachQueueWithTokens(t, func(t *testing.T, q *queue) {
 		file := filepath.Join(t.TempDir(), "token")
-		expiry := time.Now().Add(4 * time.Second)
+		expiry := time.Now().Add(12 * time.Second) // both programs must have started by then
 		expiring := writeToken(t, file, expiry)
 
 		options := q.options(&Worker{LeaseMs: shortLeaseMs})

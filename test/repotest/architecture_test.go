@@ -138,7 +138,9 @@ func readSources(t *testing.T) []source {
 		if err != nil {
 			return err
 		}
-		s := source{file: name, folder: path.Dir(name), pkg: parsed.Name.Name, isTest: strings.HasSuffix(name, "_test.go")}
+		s := source{
+			file: name, folder: path.Dir(name), pkg: parsed.Name.Name, isTest: strings.HasSuffix(name, "_test.go"),
+		}
 		for _, spec := range parsed.Imports {
 			target, err := strconv.Unquote(spec.Path.Value)
 			if err != nil {
@@ -307,7 +309,8 @@ func TestPackageNamesSayWhatIsInside(t *testing.T) {
 	}
 }
 
-// Only pg and the features' stores speak to waggle's tables. The yardsticks of bench measure a bare PostgreSQL, with statements of their own.
+// Only pg and the features' stores speak to waggle's tables. The yardsticks of bench measure a bare PostgreSQL, with
+// statements of their own.
 func TestOnlyPgHoldsSQL(t *testing.T) {
 	t.Parallel()
 	err := fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {
@@ -319,7 +322,8 @@ func TestOnlyPgHoldsSQL(t *testing.T) {
 			return fs.SkipDir
 		}
 		folder, _ := room(path.Dir(name))
-		if err == nil && strings.HasSuffix(name, ".sql") && folder != "pg" && folder != "bench" && path.Base(path.Dir(name)) != "store" && path.Dir(name) != "client/inbox/sql" {
+		if err == nil && strings.HasSuffix(name, ".sql") && folder != "pg" && folder != "bench" &&
+			path.Base(path.Dir(name)) != "store" && path.Dir(name) != "client/inbox/sql" {
 			t.Errorf("%s: SQL outside pg and the store packages", name)
 		}
 		return err

@@ -23,8 +23,9 @@ func (c *Codec) LacksKey(q *catalog.Queue) bool {
 		return false
 	}
 	if c.alarms.Due(q.QueueKey, contract.CodeNoKey) {
-		c.log.Error("queue wants encryption and this broker has no key, pushes to it fail: "+
-			"set --encryption-key or --encryption-keys-file", zap.String("code", "WG0031"),
+		//nolint:lll // Operators search for the whole message.
+		c.log.Error("queue wants encryption and this broker has no key, pushes to it fail: set --encryption-key or --encryption-keys-file",
+			zap.String("code", "WG0031"),
 			zap.String("reason", contract.CodeNoKey), zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant))
 	}
 	return true

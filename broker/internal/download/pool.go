@@ -104,7 +104,9 @@ func NewPool(ctx context.Context, objects *objectread.Reader, spawn func(func())
 	if objects != nil {
 		memory = objects.Kept()
 	}
-	return &Pool{ctx: ctx, objects: objects, spawn: spawn, memory: memory, bodies: map[string]*body{}, patience: patience}
+	return &Pool{
+		ctx: ctx, objects: objects, spawn: spawn, memory: memory, bodies: map[string]*body{}, patience: patience,
+	}
 }
 
 // SetPatience sets how long readable messages wait for tiered ones, and how often a waiting request runs again. Call it
