@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
@@ -588,6 +589,7 @@ func TestAPopOfManyQueuesDoesNotWaitForOne(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 1)
 	b := tb.brokers[0]
+	b.timing.pop.DiscoveryRegister = pop.DefaultTiming().DiscoveryRegister
 	namespace := "n"
 	for _, name := range []string{"held", "free"} {
 		_, err := b.Configure(t.Context(), ConfigureRequest{Tenant: DefaultTenant, Queue: name, Namespace: &namespace})
