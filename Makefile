@@ -35,7 +35,7 @@ TEST_SHUFFLED  = $(GOTESTSUM) --format pkgname-and-test-fails -- -vet=off -p 2 -
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-postgres test-proxies test-race test-restore test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-growth test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-postgres test-proxies test-race test-restore test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -111,6 +111,10 @@ test-guards: postgres ## Remove guards one at a time and check that a test fails
 
 test-trips: postgres ## Count the database round trips of each message path on three brokers. ONLY=kafka selects a path.
 	WAGGLE_TEST_LONG=1 $(GO) test -C test -count=1 -timeout 30m -v -run '/$(if $(ONLY),^$(ONLY)$$)' ./triptest
+
+test-growth: postgres ## Count database pages at a usual size, at ten times that, and under a held snapshot. ONLY=Snapshot selects.
+	WAGGLE_TEST_GROWTH=1 WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(GO) test -C test -vet=off -count=1 -timeout 30m -v \
+		-run '$(ONLY)' ./growthtest
 
 test-modules: postgres ## Vet and test the separate modules deploy/kubernetes and bench/peers.
 	$(GO) -C deploy/kubernetes vet .

@@ -15,8 +15,8 @@ import (
 // sqlFolders are the folders of the module that have statements.
 var sqlFolders = []string{"pg", "broker", "internal"}
 
-// fileNames maps the first line of each .sql file to its name. Variants of a statement differ only in later lines.
-func fileNames(t testing.TB) map[string]string {
+// FileNames maps the first line of each .sql file to its name. Variants of a statement differ only in later lines.
+func FileNames(t testing.TB) map[string]string {
 	t.Helper()
 	names := map[string]string{}
 	add := func(path string, _ fs.DirEntry, err error) error {

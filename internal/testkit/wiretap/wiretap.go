@@ -39,7 +39,7 @@ type Tap struct {
 // New starts a tap in front of the server of a connection URL, and ends it with the test.
 func New(t testing.TB, url string) *Tap {
 	t.Helper()
-	tap := &Tap{Proxy: pgtest.NewProxy(t, url), names: fileNames(t), current: map[string]*Trip{}}
+	tap := &Tap{Proxy: pgtest.NewProxy(t, url), names: FileNames(t), current: map[string]*Trip{}}
 	tap.Tap(tap.record)
 	return tap
 }
