@@ -27,9 +27,23 @@ var poolTimeouts = []pgsettings.Setting{
 // Before PostgreSQL 17, only EndStuckSessions ends such a transaction.
 var flushTimeouts = []pgsettings.Setting{{Name: "transaction_timeout", Value: "30s"}}
 
-// indexPlanner makes row counts the only cost, so a plan probes the index for each key even if the table was small at planning time.
-// For an empty table both plans cost the same, and a plain join may read the whole index for each row. Statements therefore use
-// lateral subqueries with a limit instead of joins, and scalar subqueries instead of EXISTS.
+// generalPlanner makes the general pool use indexes for small tables too, because a connection keeps its plans while
+// the tables grow. Without a cost for pages, a plan costs what it reads in rows. cpu_operator_cost must stay above
+// zero here: PostgreSQL derives the cost of planning from it, and would plan every execution again.
+var generalPlanner = []pgsettings.Setting{
+	{Name: "enable_seqscan", Value: "off"},
+	{Name: "enable_mergejoin", Value: "off"},
+	{Name: "random_page_cost", Value: "0"},
+	{Name: "seq_page_cost", Value: "1"},
+	{Name: "cpu_operator_cost", Value: "0.0025"},
+	{Name: "cpu_index_tuple_cost", Value: "0.005"},
+	{Name: "cpu_tuple_cost", Value: "0.01"},
+}
+
+// indexPlanner makes rows and index entries the only cost, so a plan probes the index for each key even if the table
+// was small at planning time. If entries were free, reading a whole index to find one row would cost no more than a
+// probe. For an empty table all plans cost the same, so the statement must leave no choice: see
+// docs/internals/tables.md.
 var indexPlanner = []pgsettings.Setting{
 	{Name: "plan_cache_mode", Value: "force_generic_plan"},
 	{Name: "enable_seqscan", Value: "off"},
@@ -39,7 +53,7 @@ var indexPlanner = []pgsettings.Setting{
 	{Name: "enable_mergejoin", Value: "off"},
 	{Name: "random_page_cost", Value: "0"},
 	{Name: "cpu_operator_cost", Value: "0"},
-	{Name: "cpu_index_tuple_cost", Value: "0"},
+	{Name: "cpu_index_tuple_cost", Value: "0.005"},
 	{Name: "seq_page_cost", Value: "1"},
 	{Name: "cpu_tuple_cost", Value: "0.01"},
 	{Name: "max_parallel_workers_per_gather", Value: "0"},
@@ -54,9 +68,6 @@ func (d *DB) ready(ctx context.Context, conn *pgx.Conn, prepare func(context.Con
 	}
 	if err := d.prepareWrites(ctx, conn); err != nil {
 		return err
-	}
-	if prepare == nil {
-		return nil
 	}
 	return prepare(ctx, conn)
 }
@@ -124,6 +135,14 @@ func prepareFlush(ctx context.Context, conn *pgx.Conn) error {
 // planLikeFlush gives a connection the planner of flushes.
 func planLikeFlush(ctx context.Context, conn *pgx.Conn) error {
 	if err := pgsettings.Add(ctx, conn.PgConn(), indexPlanner); err != nil {
+		return fmt.Errorf("set planner: %w", err)
+	}
+	return nil
+}
+
+// planGenerally gives a connection the planner of the general pool.
+func planGenerally(ctx context.Context, conn *pgx.Conn) error {
+	if err := pgsettings.Add(ctx, conn.PgConn(), generalPlanner); err != nil {
 		return fmt.Errorf("set planner: %w", err)
 	}
 	return nil

@@ -160,7 +160,7 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 	})
 	d.sequences = sequences.NewKeeper(cmp.Or(config.Logger, zap.NewNop()))
 	generalConns, bundleConns := config.shares()
-	general := d.poolConfig(generalConns, nil)
+	general := d.poolConfig(generalConns, planGenerally)
 	general.Keep = generalIdleConns
 	group, err := pgconnect.NewGroup(ctx, config.poolCap(), general, d.poolConfig(config.FlushConns, prepareFlush),
 		d.poolConfig(bundleConns, planLikeFlush), d.poolConfig(probeConns, planLikeFlush))

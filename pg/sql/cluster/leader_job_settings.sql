@@ -12,4 +12,5 @@ select set_config('statement_timeout', '1000', true),
        set_config('enable_bitmapscan', 'off', true),
        set_config('enable_hashjoin', case when $2::boolean then 'on' else 'off' end, true),
        set_config('enable_mergejoin', 'off', true),
+       set_config('cpu_operator_cost', '0', true),
        set_config('jit', 'off', true)

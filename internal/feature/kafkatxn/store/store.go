@@ -128,7 +128,7 @@ func Due(ctx context.Context, db *pg.DB, tenant *uuid.UUID, limit int, idle time
 // WriteSlowly runs a transaction on the general pool, where only ctx limits its time.
 func WriteSlowly(ctx context.Context, db *pg.DB, run func(pg.Tx) error) error {
 	return db.Write(ctx, func(tx pg.Tx) error {
-		if _, err := tx.Exec(ctx, sql("use_indexes")); err != nil {
+		if _, err := tx.Exec(ctx, sql("lock_timeout")); err != nil {
 			return err
 		}
 		return run(tx)

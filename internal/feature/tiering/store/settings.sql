@@ -7,4 +7,5 @@ select set_config('idle_in_transaction_session_timeout', '10000', true),
        set_config('enable_bitmapscan', 'off', true),
        set_config('enable_hashjoin', 'off', true),
        set_config('enable_mergejoin', 'off', true),
+       set_config('cpu_operator_cost', '0', true),
        set_config('jit', 'off', true)
