@@ -122,7 +122,7 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		}},
 		{Name: "forget_ids", Every: time.Minute, Batch: retention.Forget},
 		{Name: "purge", Every: 30 * time.Second, Batch: fenced.Purge},
-		{Name: "registry", Every: rarely, Batch: fenced.CleanRegistry},
+		{Name: "registry", Every: rarely, Batch: n.registryCleaner(fenced)},
 		{Name: "statistics", Every: n.config.StatsInterval, Batch: statistics.Batch},
 		{Name: "roll_up", Every: 10 * time.Minute, Timeout: 10 * time.Minute, Batch: fenced.RollUpMetrics},
 		{Name: "metrics", Every: 10 * time.Minute, Batch: func(ctx context.Context) (int64, bool, error) {

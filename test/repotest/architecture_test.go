@@ -28,7 +28,10 @@ var mayImport = map[string][]string{
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
 	"bench": {"node", "engine", "client", "pg", "api", "broker"},
 	"node": append(
-		[]string{"api", "api/auth", "admin", "mesh", "leader", "pg", "client", "internal/frontend", "internal/feature"},
+		[]string{
+			"api", "api/auth", "admin", "mesh", "leader", "pg", "client", "internal/frontend", "internal/feature",
+			changeFeed,
+		},
 		dataPlane...,
 	),
 	// A front end checks tokens, and may keep the state of its protocol in a store package.
@@ -47,10 +50,11 @@ var mayImport = map[string][]string{
 		"broker/segment",
 		"broker/wireid",
 	},
-	"internal/feature": append([]string{"client", "pg"}, dataPlane...),
+	"internal/feature": append([]string{"client", "pg", changeFeed}, dataPlane...),
 	"internal/testkit": append([]string{"client", "engine", "pg", "internal/feature"}, dataPlane...),
 	"admin":            {"pg", "broker/seal", "broker/segment", "broker/wireid"},
-	"broker":           {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"broker":           {"pg", changeFeed, "broker/seal", "broker/segment", "broker/wireid"},
+	changeFeed:         {"pg"},
 	// The bottom: these import nothing of ours.
 	"api/auth":       nil,
 	"broker/seal":    nil,
@@ -76,6 +80,8 @@ var mayImport = map[string][]string{
 	"deploy/test/kafka":      nil,
 	"deploy/test/kubernetes": nil,
 }
+
+const changeFeed = "internal/changefeed"
 
 const kafkaFixture = "internal/frontend/kafka/kafkatest"
 

@@ -70,5 +70,11 @@ func (g *Group) NextDue() (at time.Time, calm bool) {
 	return v.dueAt, v.calm
 }
 
+// MayHaveOpen is HasOpen, but also true without a cached state.
+func (g *Group) MayHaveOpen() bool {
+	v := g.view.Load()
+	return v.open > 0 || v.since.Version < 0
+}
+
 // HasOpen reports whether the cached state has open messages.
 func (g *Group) HasOpen() bool { return g.view.Load().open > 0 }

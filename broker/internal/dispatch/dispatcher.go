@@ -15,6 +15,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/logread"
+	"waggle/broker/internal/pollscope"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/safepoint"
 	"waggle/broker/internal/tail"
@@ -115,7 +116,7 @@ type Dispatcher struct {
 	waiting int // calls that wait
 	// missing are the pinned pops whose queue does not exist; discoveries the pops that take any queue of a namespace
 	// or task, newest the youngest queue whose first write made them look for others.
-	missing     catalog.NameIndex[[]chan struct{}]
+	missing     *pollscope.Missing
 	discoveries map[*Call]struct{}
 	newest      int64
 	// expecting are the pops that have looked for queues and would take from others, parked or not, until EndExpecting
@@ -135,8 +136,8 @@ type Dispatcher struct {
 	pending *look
 	running *look
 	soon    bool      // somebody would like a look
-	looked  time.Time // when the last look at the database began that succeeded
-	began   time.Time // when the last look began
+	looked  time.Time // when the last successful poll for all sets began
+	began   time.Time // when the last poll for all sets began
 	failing bool      // the last look failed
 	signal  chan struct{}
 	// onDemand turns the periodic polls off, and leaves those that a pop or a hint asks for.
@@ -179,7 +180,7 @@ func New(config Config) *Dispatcher {
 		byQueue:     map[int64][]*ReadySet{},
 		named:       map[namedSet]*ReadySet{},
 		hintable:    catalog.NewNameIndex[[]int64](),
-		missing:     catalog.NewNameIndex[[]chan struct{}](),
+		missing:     pollscope.NewMissing(),
 		discoveries: map[*Call]struct{}{},
 		expecting:   map[*Call]struct{}{},
 		drained:     make(chan struct{}),

@@ -29,10 +29,11 @@
 //
 // # Polls
 //
-// Wakes may be lost, so one goroutine polls for all sets, in one statement: for appends since the safe point, moved
-// cursors and new options. Private names call a poll a look. Unless it is paused, drained or out of scan time, a call
-// ends empty only after a poll that began after it arrived, so it sees every push that any broker had acknowledged by
-// then. [Timing] has the intervals.
+// Wakes may be lost, so one goroutine polls: for appends since the safe point, moved cursors, new options and open
+// messages. Private names call a poll a look. Unless it is paused, drained or out of scan time, a call ends empty only
+// after a poll that began after it arrived, so it sees every push that any broker had acknowledged by then. A poll for
+// such calls reads only their sets. A periodic one covers all sets, but reads only those that are new, that may have
+// open messages, or whose queues package pollscope selects. [Timing] has the intervals.
 //
 // # Failures
 //

@@ -140,8 +140,8 @@ func (d *Dispatcher) setCutoff(c *Call, sets []*ReadySet) {
 	if c.cutoff != 0 || c.finished || len(sets) == 0 || sets[0].messages == nil {
 		return
 	}
-	if !d.looked.After(c.arrived) {
-		d.lookAfter(c.arrived)
+	if !d.hasPolled(c, sets) {
+		d.lookFor(c, sets)
 		return
 	}
 	if slices.ContainsFunc(sets, func(s *ReadySet) bool { return !s.gone && !s.isBuilt() }) {

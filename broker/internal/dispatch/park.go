@@ -54,6 +54,8 @@ type Call struct {
 	abandonedClaim bool
 	// gone withdraws a claim that has not been sent yet. It is set once the call has finished or is cancelled.
 	gone atomic.Bool
+	// confirmed says that a poll has found the same queues as the discovery, and that none has changed since.
+	confirmed bool
 	// triedReplays are the sets whose replays the call has looked for.
 	triedReplays []*ReadySet
 	// unreadableClaims is for key and message delivery; see deferUnreadable.
@@ -351,8 +353,8 @@ func (d *Dispatcher) lastTry(c *Call, sets []*ReadySet) (next <-chan struct{}, o
 		return nil, true
 	case c.claiming:
 		return c.settled, false
-	case !d.looked.After(c.arrived):
-		return d.lookAfter(c.arrived), false
+	case !d.hasPolled(c, sets):
+		return d.lookFor(c, sets), false
 	}
 	for _, s := range sets {
 		if !s.gone && !s.isBuilt() {

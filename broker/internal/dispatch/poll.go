@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -13,12 +12,10 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/pollscope"
 	"waggle/broker/internal/safepoint"
 	"waggle/pg"
 )
-
-// look is a look at the database that begins after whoever holds it asked.
-type look struct{ done chan struct{} }
 
 const (
 	// seenAtOnce is how many written partitions are marked before others get their turn.
@@ -29,19 +26,9 @@ const (
 
 // look returns a channel that closes after a look at the database which began after the call; called with mu held.
 func (d *Dispatcher) look() <-chan struct{} {
-	if d.pending == nil {
-		d.pending = &look{done: make(chan struct{})}
-	}
+	d.nextLook().all = true
 	d.wake()
 	return d.pending.done
-}
-
-// lookAfter is look for a call that is content with one that is under way, if that began after the given time.
-func (d *Dispatcher) lookAfter(at time.Time) <-chan struct{} {
-	if d.running != nil && d.began.After(at) {
-		return d.running.done
-	}
-	return d.look()
 }
 
 // lookSoon asks for a look without waiting for it; called with mu held. Without anybody parked none is needed: every
@@ -54,11 +41,11 @@ func (d *Dispatcher) lookSoon() {
 }
 
 // run makes the looks: at once when a pop cannot be answered without one, in a steady rhythm while pops are parked.
-// One statement serves everything that is due, however many pops and queues that is.
 func (d *Dispatcher) run() {
 	timer := time.NewTimer(d.timing.IdlePollInterval)
 	defer timer.Stop()
 	safe := safepoint.NewReader(d.db, d.timing.SafePointInterval, d.timing.LateWriterAge)
+	selector := &pollscope.Selector{DB: d.db, Sweep: d.timing.PollSweep}
 	for {
 		select {
 		case <-d.tasks.Context().Done():
@@ -69,7 +56,7 @@ func (d *Dispatcher) run() {
 		}
 		wait := d.untilDue()
 		if wait <= 0 {
-			d.recheck(safe)
+			d.recheck(safe, selector)
 			wait = d.untilDue()
 		}
 		timer.Reset(max(wait, d.timing.MinPollGap))
@@ -80,14 +67,20 @@ func (d *Dispatcher) run() {
 func (d *Dispatcher) untilDue() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.pending != nil && !d.failing {
+		return 0
+	}
+	return d.untilAllDue()
+}
+
+// untilAllDue is how long the next poll for all sets may wait. It is called with mu held.
+func (d *Dispatcher) untilAllDue() time.Duration {
 	rhythm := d.timing.IdlePollInterval
 	switch {
 	case d.failing && d.pending != nil:
 		rhythm = d.timing.UrgentPollInterval
 	case d.failing:
 		rhythm = d.timing.FailedPollInterval
-	case d.pending != nil:
-		return 0
 	case d.soon:
 		rhythm = d.timing.HintPollInterval
 	case d.onDemand:
@@ -99,31 +92,37 @@ func (d *Dispatcher) untilDue() time.Duration {
 }
 
 // recheck is one look.
-func (d *Dispatcher) recheck(safe *safepoint.Reader) {
+func (d *Dispatcher) recheck(safe *safepoint.Reader, selector *pollscope.Selector) {
 	d.mu.Lock()
-	began := time.Now()
-	waiting := cmp.Or(d.pending, &look{done: make(chan struct{})})
-	d.running = waiting
-	d.pending, d.soon, d.began = nil, false, began
+	l := d.nextLook()
+	l.began = time.Now()
+	l.all = l.all || d.untilAllDue() <= 0 || len(l.sets) >= len(d.sets)
+	if l.all {
+		d.soon, d.began = false, l.began
+	}
+	d.running, d.pending = l, nil
 	d.mu.Unlock()
 	ctx, cancel := context.WithTimeout(d.tasks.Context(), d.timing.Poll)
 	defer cancel()
-	err := d.db.Reloading(ctx, func(ctx context.Context) error { return d.lookAt(ctx, safe) })
+	err := d.db.Reloading(ctx, func(ctx context.Context) error { return d.lookAt(ctx, l, safe, selector) })
 	if err == nil {
-		err = d.pollOpenMessages(ctx)
+		err = d.pollOpenMessages(ctx, l)
 	}
-	if err == nil {
+	if err == nil && l.all {
 		err = d.findMissing(ctx)
 	}
-	if err == nil {
+	if err == nil && l.all {
 		err = d.discoverAgain(ctx)
 	}
-	d.looksEnded(began, err)
-	close(waiting.done)
+	if err != nil {
+		selector.Reset()
+	}
+	d.looksEnded(l, err)
+	close(l.done)
 	d.metrics.rechecks.Inc()
 }
 
-func (d *Dispatcher) looksEnded(began time.Time, err error) {
+func (d *Dispatcher) looksEnded(l *look, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.running = nil
@@ -131,7 +130,12 @@ func (d *Dispatcher) looksEnded(began time.Time, err error) {
 	d.failing = err != nil
 	switch {
 	case err == nil:
-		d.looked = began
+		if l.all {
+			d.looked = l.began
+		}
+		for s := range l.sets {
+			s.polled = l.began
+		}
 		if failed {
 			d.log.Info("looks at the database succeed again")
 		}
@@ -141,13 +145,13 @@ func (d *Dispatcher) looksEnded(began time.Time, err error) {
 				zap.String("code", "WG0415"), zap.Error(err))
 		}
 		// Whoever needs this look fails with it instead of waiting for ever.
-		d.failLookers(err, began)
+		d.failLookers(err, l.began)
 	}
 }
 
 // lookAt finds what was written since the last look, groups whose cursors were moved, and what was deleted.
-func (d *Dispatcher) lookAt(ctx context.Context, safe *safepoint.Reader) error {
-	if len(d.setList()) == 0 {
+func (d *Dispatcher) lookAt(ctx context.Context, l *look, safe *safepoint.Reader, selector *pollscope.Selector) error {
+	if l.all && len(d.setList()) == 0 {
 		return nil
 	}
 	if err := d.StartPolling(ctx); err != nil {
@@ -167,16 +171,18 @@ func (d *Dispatcher) lookAt(ctx context.Context, safe *safepoint.Reader) error {
 	}
 	d.mu.Lock()
 	since := d.since
-	queues, groups := make([]int64, 0, len(d.byQueue)), make([]int64, 0, len(d.sets))
-	for id := range d.byQueue {
-		queues = append(queues, id)
-	}
-	for key := range d.sets {
-		groups = append(groups, key.group)
-	}
 	d.mu.Unlock()
 	if since.IsZero() {
 		return nil // every set has gone meanwhile
+	}
+	if l.all || !next.Since.IsZero() { // the safe point moves for all sets at once
+		if err := d.widen(ctx, l, selector, since); err != nil {
+			return err
+		}
+	}
+	var queues, groups []int64
+	for s := range l.sets {
+		queues, groups = append(queues, s.key.queue), append(groups, s.key.group)
 	}
 	found, err := d.db.Recheck(ctx, queues, groups, since)
 	if err != nil {
@@ -190,16 +196,12 @@ func (d *Dispatcher) lookAt(ctx context.Context, safe *safepoint.Reader) error {
 			return err
 		}
 	}
-	asked := make(map[int64]bool, len(groups))
-	for _, id := range groups {
-		asked[id] = true
-	}
 	d.mu.Lock()
 	if !next.Since.IsZero() && d.since.Equal(since) {
 		d.since = next.Since
 	}
 	ended := d.late.Update(late, next.Late)
-	jobs, rebuild := d.seen(found.Generations, asked, safe.TakeSetBack() || ended)
+	jobs, rebuild := d.seen(l, found.Generations, l.all && safe.TakeSetBack() || ended)
 	d.mu.Unlock()
 	d.send(jobs)
 	for _, s := range rebuild {
@@ -212,8 +214,8 @@ func (d *Dispatcher) lookAt(ctx context.Context, safe *safepoint.Reader) error {
 func (d *Dispatcher) reconfigure(ctx context.Context, versions map[int64]int64) error {
 	var stale []int64
 	d.mu.Lock()
-	for id, sets := range d.byQueue {
-		if slices.ContainsFunc(sets, func(s *ReadySet) bool { return s.queue.Version < versions[id] }) {
+	for id, version := range versions {
+		if slices.ContainsFunc(d.byQueue[id], func(s *ReadySet) bool { return s.queue.Version < version }) {
 			stale = append(stale, id)
 		}
 	}
@@ -303,16 +305,21 @@ func (d *Dispatcher) markUnread(
 
 // seen applies what a look found of the groups it asked for, or makes all sets doubt what they know; called with mu
 // held.
-func (d *Dispatcher) seen(
-	generations map[int64]int64, asked map[int64]bool, doubt bool,
-) (jobs []*Claim, rebuild []*ReadySet) {
+func (d *Dispatcher) seen(l *look, generations map[int64]int64, doubt bool) (jobs []*Claim, rebuild []*ReadySet) {
 	now := time.Now()
-	for _, s := range slices.Collect(maps.Values(d.sets)) {
+	covered := maps.Keys(l.sets)
+	if l.all {
+		covered = maps.Values(d.sets)
+	}
+	for _, s := range slices.Collect(covered) {
 		generation, there := generations[s.key.group]
+		if !l.sets[s] {
+			generation, there = s.group.Generation, true
+		}
 		waiters := s.waiters()
 		switch {
-		case !asked[s.key.group]:
-			continue // made meanwhile
+		case s.gone:
+			continue
 		case !there:
 			d.remove(s, contract.ErrGone)
 			continue
@@ -381,10 +388,9 @@ func (d *Dispatcher) endLooks() {
 
 // AwaitQueue waits until the queue may exist. It reports false after the deadline, a cancellation or Drain.
 func (d *Dispatcher) AwaitQueue(ctx context.Context, key catalog.QueueKey, deadline time.Time) bool {
-	arrived := make(chan struct{})
 	d.Interested(key)
 	d.mu.Lock()
-	d.missing.Set(key, append(d.missing.Get(key), arrived))
+	arrived := d.missing.Add(key)
 	d.waiting++
 	drained := d.drained
 	if d.draining {
@@ -410,27 +416,13 @@ func (d *Dispatcher) forgetMissing(key catalog.QueueKey, arrived chan struct{}) 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.waiting--
-	waiting := d.missing.Get(key)
-	kept := waiting[:0]
-	for _, other := range waiting {
-		if other != arrived {
-			kept = append(kept, other)
-		}
-	}
-	if len(kept) == 0 {
-		d.missing.Delete(key)
-	} else {
-		d.missing.Set(key, kept)
-	}
+	d.missing.Remove(key, arrived)
 }
 
 // findMissing looks for all queues that pinned pops wait for.
 func (d *Dispatcher) findMissing(ctx context.Context) error {
 	d.mu.Lock()
-	var names []pg.QueueName
-	for key := range d.missing.Keys() {
-		names = append(names, pg.QueueName{Tenant: key.Tenant, Name: key.Name})
-	}
+	names := d.missing.Names()
 	d.mu.Unlock()
 	if len(names) == 0 {
 		return nil
@@ -442,17 +434,9 @@ func (d *Dispatcher) findMissing(ctx context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, row := range rows {
-		d.appeared(catalog.QueueKey{Tenant: row.Tenant, Name: row.Name})
+		d.missing.Appeared(catalog.QueueKey{Tenant: row.Tenant, Name: row.Name})
 	}
 	return nil
-}
-
-// appeared is called with mu held.
-func (d *Dispatcher) appeared(key catalog.QueueKey) {
-	for _, arrived := range d.missing.Get(key) {
-		close(arrived)
-	}
-	d.missing.Delete(key)
 }
 
 // requestPoll is lookSoon for callers that do not hold mu.
@@ -469,6 +453,9 @@ func (d *Dispatcher) discoverAgain(ctx context.Context) error {
 	calls := map[discovery][]*Call{}
 	var order []discovery
 	for c := range d.discoveries {
+		if c.confirmed {
+			continue
+		}
 		key := c.req.discovery()
 		if calls[key] == nil {
 			asked = append(asked, pg.Discovery{Tenant: c.req.Tenant, Namespace: c.req.Namespace, Task: c.req.Task})
@@ -491,6 +478,7 @@ func (d *Dispatcher) discoverAgain(ctx context.Context) error {
 			registered := slices.ContainsFunc(c.leftOut, func(l leftOut) bool {
 				return l.activity.Registrations() > l.registrations
 			})
+			c.confirmed = fingerprints[i] == c.discovered && len(c.places) > 0 && !c.HasLeftOut()
 			if (registered || fingerprints[i] != c.discovered) && !c.claiming {
 				d.finish(c, Outcome{err: ErrQueueAppeared})
 			}
@@ -501,11 +489,11 @@ func (d *Dispatcher) discoverAgain(ctx context.Context) error {
 
 // pollOpenMessages finds what other brokers have made deliverable. It covers lost hints, and the leases of brokers that
 // have died. Sets without waiting pops are included, because their next long poll may make no claim.
-func (d *Dispatcher) pollOpenMessages(ctx context.Context) error {
+func (d *Dispatcher) pollOpenMessages(ctx context.Context, l *look) error {
 	var groups []delivery.GroupRef
 	sets := map[int64]*ReadySet{}
-	for _, s := range d.setList() {
-		if s.messages != nil {
+	for s := range l.sets {
+		if s.messages != nil && d.db.IsCurrent(s.history) {
 			groups = append(groups, s.GroupRef())
 			sets[s.key.group] = s
 		}
@@ -518,6 +506,7 @@ func (d *Dispatcher) pollOpenMessages(ctx context.Context) error {
 	for id, wait := range due {
 		s := sets[id]
 		d.mu.Lock()
+		s.resting = false
 		if wait <= 0 {
 			s.messages.stale = true
 		} else if wait < d.timing.PeerHorizon {

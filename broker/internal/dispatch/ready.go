@@ -60,6 +60,11 @@ type ReadySet struct {
 	holders, held int
 	distrust      int // so many claims recall nothing
 
+	// polled is when the last successful poll began that read the set. resting says that later ones need not, unless
+	// its queue changes or its group has open messages.
+	polled  time.Time
+	resting bool
+
 	// messages is nil unless the group uses key or message delivery.
 	messages *messageSet
 	throttle throttle
@@ -155,7 +160,10 @@ func (s *ReadySet) isFresh() bool { return !s.paged && time.Since(s.made) < s.ti
 func (s *ReadySet) closeBuilt() { closeOnce(s.built) }
 
 // buildAnew lets calls wait again for what build is going to read.
-func (s *ReadySet) buildAnew() { s.built, s.hurry = make(chan struct{}), make(chan struct{}) }
+func (s *ReadySet) buildAnew() {
+	s.built, s.hurry = make(chan struct{}), make(chan struct{})
+	s.resting = false
+}
 
 // awaitBuilt is closed once the set is built, which hurries from now on.
 func (s *ReadySet) awaitBuilt() <-chan struct{} {

@@ -208,7 +208,7 @@ func (d *Dispatcher) Appended(q *catalog.Queue, p *catalog.Partition, first, new
 		jobs = append(jobs, d.dispatch(s)...)
 	}
 	if !d.missing.IsEmpty() {
-		d.appeared(q.QueueKey)
+		d.missing.Appeared(q.QueueKey)
 	}
 	if len(d.discoveries) > 0 && q.ID > d.newest {
 		d.newest = q.ID
@@ -316,7 +316,7 @@ func (d *Dispatcher) woken(tenant *uuid.UUID, queue, partition string) []*catalo
 	d.mu.Lock()
 	for key := range d.missing.Matching(tenant, queue) {
 		if tenant != nil {
-			d.appeared(key)
+			d.missing.Appeared(key)
 		} else {
 			d.lookSoon() // it may be another tenant's
 		}

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"time"
 
+	"waggle/broker/internal/pollscope"
 	"waggle/broker/internal/process"
 )
 
@@ -24,6 +25,8 @@ type Timing struct {
 	MinPollGap time.Duration
 	// Poll bounds one poll.
 	Poll time.Duration
+	// PollSweep is how many unchanged queues a periodic poll reads.
+	PollSweep int
 	// SafePointInterval is how often a poll advances the time from which the next ones scan.
 	SafePointInterval time.Duration
 	// LateWriterAge bounds how far an open transaction can hold that time back.
@@ -90,6 +93,7 @@ func DefaultTiming() *Timing {
 		UrgentPollInterval: 100 * time.Millisecond,
 		MinPollGap:         time.Millisecond,
 		Poll:               4 * time.Second,
+		PollSweep:          pollscope.DefaultSweep,
 		SafePointInterval:  3 * time.Second,
 		LateWriterAge:      15 * time.Second,
 		PageLoad:           time.Minute,

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"waggle/broker/internal/logwatch"
+	"waggle/broker/internal/pollscope"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/budget"
 	"waggle/internal/storage/objectread"
@@ -83,7 +84,14 @@ func New(config Config) *Reader {
 }
 
 // Poll runs the poll that waiting requests share, until ctx ends.
-func (r *Reader) Poll(ctx context.Context) { r.Run(ctx, r.config.PollInterval, r.Ends) }
+func (r *Reader) Poll(ctx context.Context) {
+	logs := pollscope.NewLogs(pollscope.Selector{DB: r.config.DB, Sweep: pollscope.DefaultSweep}, r.Ends)
+	r.Run(ctx, r.config.PollInterval, func(ctx context.Context, names []pg.LogName) ([]pg.LogState, error) {
+		ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
+		defer cancel()
+		return logs.Poll(ctx, names)
+	})
+}
 
 // Ends reads the state of each log from the database.
 func (r *Reader) Ends(ctx context.Context, names []pg.LogName) ([]pg.LogState, error) {

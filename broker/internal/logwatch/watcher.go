@@ -2,7 +2,6 @@ package logwatch
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,8 +14,6 @@ import (
 const (
 	// keepIdle is how long a log without subscribers is kept.
 	keepIdle = 2 * time.Second
-	// pollPage is how many logs one statement reads.
-	pollPage = 4096
 	// After a slow poll, the pause is pauseFactor times its duration, up to maxPause.
 	pauseFactor = 4
 	maxPause    = 2 * time.Second
@@ -114,8 +111,8 @@ func (w *Watcher) Run(ctx context.Context, interval time.Duration, poll Poll) {
 
 		began := time.Now()
 		watched, done := w.beginPoll()
-		for page := range slices.Chunk(watched, pollPage) {
-			w.pollLogs(ctx, page, poll)
+		if len(watched) > 0 {
+			w.pollLogs(ctx, watched, poll)
 		}
 		close(done)
 		timer.Reset(max(interval, min(pauseFactor*time.Since(began), maxPause)))

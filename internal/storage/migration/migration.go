@@ -38,4 +38,6 @@ const (
 	Objects = 26
 	// JobEndings records what became of delayed, spooled and dropped jobs.
 	JobEndings = 27
+	// IdleQueues is the same migration. It adds idle periods, and its builds write change notices.
+	IdleQueues = JobEndings
 )

@@ -9,5 +9,8 @@ with held as materialized (
   update waggle.queue q set write_format = $3::smallint, read_floor = greatest(q.read_floor, $3::smallint), version = q.version + 1
   from held h where q.id = h.id
   returning q.tenant, q.name, q.write_format, q.read_floor
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), id), 'null' from held on conflict do nothing
 )
 select tenant, name, write_format, read_floor from moved order by tenant, name

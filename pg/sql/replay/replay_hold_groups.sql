@@ -4,6 +4,11 @@ with held as materialized (
   select g.id from waggle.consumer_group g
   where g.queue_id = $1 and exists (select from waggle.replay r where r.queue_id = $1 and r.group_name = g.name)
   order by g.id for no key update
+), changed as (
+  update waggle.consumer_group g set generation = g.generation + 1 from held h where g.id = h.id
+  returning g.name, g.queue_id
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null' from changed on conflict do nothing
 )
-update waggle.consumer_group g set generation = g.generation + 1 from held h where g.id = h.id
-returning g.name
+select name from changed

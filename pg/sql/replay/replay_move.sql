@@ -18,5 +18,9 @@ with taken as (
   join waggle.consumer_group g on g.queue_id = t.queue_id and g.name = t.group_name
   order by t.ord
   on conflict (partition_id, group_name, record_offset) do nothing
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null'
+  from (select distinct queue_id from taken) t on conflict do nothing
 )
 select count(*) from taken

@@ -37,6 +37,10 @@ with log as materialized (
   insert into waggle.log_start as l (partition_id, live_offset)
   select $1, g.start from goal g where g.start > g.live
   on conflict (partition_id) do update set live_offset = greatest(l.live_offset, excluded.live_offset)
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), p.queue_id), 'null'
+  from goal g, waggle.partition p where p.id = $1 and g.start > g.live on conflict do nothing
 ), told as (
   insert into waggle.touched (partition_id) select $1 from goal g where g.start > g.live
 ), behind as materialized (

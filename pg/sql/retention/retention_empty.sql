@@ -99,6 +99,10 @@ with clock as materialized (
     from taken t group by t.partition_id, t.live
   ) c
   where s.partition_id = c.partition_id and s.start = c.live
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), ($2::bigint[])[array_position($1::bigint[], d.partition_id)]), 'null'
+  from done d on conflict do nothing
 ), told as (
   insert into waggle.touched (partition_id) select d.partition_id from done d
 ), behind as materialized (

@@ -19,5 +19,9 @@ with limits as materialized (
       version = q.version + 1
   from limits l
   where q.id = $1 and q.options -> 'groupLimits' is distinct from l.document
+  returning q.id
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), id), 'null' from published on conflict do nothing
 )
 select l.groups from limits l

@@ -9,5 +9,9 @@ with ahead as materialized (
   set options = options || jsonb_build_object('sqsDedupSince', (extract(epoch from now()) * 1000000)::bigint), version = version + 1
   where id = any (array(
     select id from waggle.queue where id in (select id from ahead) order by id limit 1000 for no key update skip locked))
+  returning id
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), id), 'null' from ended on conflict do nothing
 )
 select min($1::timestamptz) from ahead

@@ -6,5 +6,8 @@ with finished as (
     select from waggle.object o
     where o.queue_id = $1 and (select true from waggle.segment s where s.object_id = o.id limit 1))
   returning q.id
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), id), 'null' from finished on conflict do nothing
 )
 delete from waggle.tier_partition t where t.queue_id = (select id from finished)

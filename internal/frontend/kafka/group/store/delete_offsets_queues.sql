@@ -6,5 +6,11 @@ with queues as materialized (
   select g.id from waggle.consumer_group g
   where g.queue_id = any (array(select id from queues)) and g.name = $2 and g.id > 0
   order by g.id for no key update
+), changed as (
+  update waggle.consumer_group set generation = generation + 1 where id = any (array(select id from groups))
+  returning queue_id
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null' from changed on conflict do nothing
 )
-update waggle.consumer_group set generation = generation + 1 where id = any (array(select id from groups))
+select from changed
