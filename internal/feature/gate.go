@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"waggle/internal/storage/migration"
+	"waggle/pg"
 
 	"github.com/google/uuid"
 	"golang.org/x/time/rate"
@@ -21,10 +22,16 @@ const (
 	// A count is reused for recountEvery, or for recountFull if it would refuse. Slow counts are reused for longer.
 	recountEvery = time.Minute
 	recountFull  = time.Second
+	// ampleRoom is far more than a broker adds before it counts again.
+	ampleRoom = 500_000
 )
 
 // Gate enforces one feature's grant, rate limit and row quota. The quota is soft: a broker sees the rows of its peers at its next count.
 type Gate struct {
+	// MostRows, if set, returns a cheap upper bound for the rows of all tenants. It replaces the count of a tenant
+	// while it is far below the quota.
+	MostRows func(context.Context, *pg.DB) (int64, error)
+
 	env   Env
 	quota int64
 	count func(context.Context, uuid.UUID) (int64, error)
@@ -88,7 +95,7 @@ func (g *Gate) Room(ctx context.Context, tenant uuid.UUID, wanted int) (int64, e
 			valid = max(recountFull, 10*u.took)
 		}
 		if began := time.Now(); began.Sub(time.Unix(0, u.countedAt.Load())) > valid {
-			rows, err := g.count(ctx, tenant)
+			rows, err := g.measure(ctx, tenant)
 			if err != nil {
 				return 0, err
 			}
@@ -98,6 +105,18 @@ func (g *Gate) Room(ctx context.Context, tenant uuid.UUID, wanted int) (int64, e
 		}
 	}
 	return max(g.quota-u.rows.Load(), 0), nil
+}
+
+// measure returns the tenant's rows, or an upper bound that leaves ample room.
+func (g *Gate) measure(ctx context.Context, tenant uuid.UUID) (int64, error) {
+	farBelow := min(g.quota/4*3, g.quota-ampleRoom)
+	if g.MostRows != nil && farBelow > 0 {
+		most, err := g.MostRows(ctx, g.env.DB)
+		if err != nil || most <= farBelow {
+			return most, err
+		}
+	}
+	return g.count(ctx, tenant)
 }
 
 // Add records a committed change in the tenant's number of rows.

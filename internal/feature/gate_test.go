@@ -82,3 +82,21 @@ func TestTheQuotaFollowsCommitsAndRecounts(t *testing.T) {
 		require.Zero(t, room(tenant), "rows from peer brokers count after a minute")
 	})
 }
+
+func TestATenantIsCountedOnlyIfItMayBeNearItsQuota(t *testing.T) {
+	t.Parallel()
+	const stored = 7
+	for _, c := range []struct{ quota, most, room int64 }{
+		{quota: 10_000_000, most: 2_000_000, room: 8_000_000},
+		{quota: 10_000_000, most: 9_000_000, room: 10_000_000 - stored},
+		{quota: 1000, most: 100, room: 1000 - stored},
+	} {
+		count := func(context.Context, uuid.UUID) (int64, error) { return stored, nil }
+		gate := feature.NewGate(feature.Env{}, c.quota, count)
+		gate.MostRows = func(context.Context, *pg.DB) (int64, error) { return c.most, nil }
+
+		room, err := gate.Room(t.Context(), uuid.New(), 1)
+		require.NoError(t, err)
+		require.Equal(t, c.room, room)
+	}
+}

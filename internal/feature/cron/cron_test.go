@@ -44,7 +44,7 @@ func (f fixture) put(tenant uuid.UUID, d Definition) *Schedule {
 // tick runs one step and returns the number of timers that exist afterwards.
 func (f fixture) tick() int {
 	f.t.Helper()
-	_, err := f.step(f.t.Context())
+	_, err := f.step(f.t.Context(), &poller{})
 	require.NoError(f.t, err)
 
 	timers, err := pg.ReadValue[int](f.t.Context(), f.env.DB, `select count(*) from waggle.timer`)

@@ -24,13 +24,16 @@ const (
 var catchUpTicks = map[string]int{"none": 0, "last": 1, "all": maxCatchUp}
 
 // Run turns ticks into timers until the context ends. It is safe to run on several brokers at once.
-func (s *Service) Run(ctx context.Context) { s.Loop.Run(ctx, s.step) }
+func (s *Service) Run(ctx context.Context) {
+	var p poller
+	s.Loop.Run(ctx, func(ctx context.Context) (time.Duration, error) { return s.step(ctx, &p) })
+}
 
-func (s *Service) step(ctx context.Context) (time.Duration, error) {
+func (s *Service) step(ctx context.Context, p *poller) (time.Duration, error) {
 	if !s.timers.Firing() {
 		return pollEvery, nil
 	}
-	wait, err := store.Next(ctx, s.env.DB)
+	tick, wait, err := p.next(ctx, s.env.DB)
 	if err != nil || wait > 0 {
 		return wait, err
 	}
@@ -38,7 +41,7 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 	var timers []*timer.Timer
 	var dropped int64
 	err = s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) (err error) {
-		if due, err = store.Due(ctx, tx.Tx(), tx.Clock.Server); err != nil {
+		if due, err = store.Due(ctx, tx.Tx(), tick, tx.Clock.Server); err != nil {
 			return err
 		}
 		timers = nil

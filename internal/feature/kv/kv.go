@@ -41,6 +41,7 @@ type Service struct {
 func New(env feature.Env, maxKeys int64) *Service {
 	s := &Service{env: env, group: feature.NewGroup(env, groupKeys, apply)}
 	s.Gate = feature.NewGate(env, maxKeys, func(ctx context.Context, tenant uuid.UUID) (int64, error) { return store.Count(ctx, env.DB, tenant) })
+	s.Gate.MostRows = store.MostKeys
 	s.operations = promauto.With(env.Registerer).NewCounterVec(
 		prometheus.CounterOpts{Name: "waggle_kv_operations_total", Help: "Completed key-value operations."}, []string{"op"},
 	)

@@ -38,14 +38,17 @@ func timersOf(rows []row) []*Timer {
 }
 
 // Run fires timers until the context ends. It is safe to run on several brokers at once.
-func (s *Service) Run(ctx context.Context) { s.Loop.Run(ctx, s.step) }
+func (s *Service) Run(ctx context.Context) {
+	var p poller
+	s.Loop.Run(ctx, func(ctx context.Context) (time.Duration, error) { return s.step(ctx, &p) })
+}
 
 // Firing reports whether the schema has timers and firing is switched on.
 func (s *Service) Firing() bool {
 	return s.env.DB.HasStep(migration.KVTimers) && !s.env.Switches.Current().Has(switches.TimerFiringDisabled)
 }
 
-func (s *Service) step(ctx context.Context) (time.Duration, error) {
+func (s *Service) step(ctx context.Context, p *poller) (time.Duration, error) {
 	if !s.Firing() {
 		return pollEvery, nil
 	}
@@ -53,7 +56,7 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	due, err := store.Due(ctx, s.env.DB, fireTimers, fireBytes, full...)
+	due, err := p.next(ctx, s.env.DB, full)
 	if err != nil {
 		return 0, err
 	}
@@ -71,6 +74,8 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 	case removed < len(due.Timers):
 		return 0, err
 	}
+
+	p.fired(due)
 	return time.Until(next), err
 }
 

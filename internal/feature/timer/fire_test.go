@@ -27,7 +27,7 @@ func (f fixture) due(t *testing.T, limit, maxBytes int) []*timer.Timer {
 
 func (f fixture) dueBatch(t *testing.T, limit, maxBytes int) store.Batch {
 	t.Helper()
-	due, err := store.Due(t.Context(), f.Env.DB, limit, maxBytes)
+	due, err := store.Due(t.Context(), f.Env.DB, store.Poll{Limit: limit, MaxBytes: maxBytes})
 	require.NoError(t, err)
 	return due
 }

@@ -25,9 +25,9 @@ func TestAPollDoesNotReadTheTimersAndSchedulesThatAreDueLater(t *testing.T) {
 		analyze waggle.timer, waggle.schedule`)
 
 	for name, args := range map[string][]any{
-		"store/due.sql":          {1000, 1 << 20},
-		"../cron/store/due.sql":  {time.Now()},
-		"../cron/store/next.sql": nil,
+		"store/due.sql":          {1000, 1 << 20, nil, nil},
+		"../cron/store/due.sql":  {time.Now(), time.Time{}},
+		"../cron/store/next.sql": {time.Time{}},
 	} {
 		statement, err := os.ReadFile(name)
 		require.NoError(t, err)

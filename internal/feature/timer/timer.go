@@ -62,6 +62,7 @@ func New(env feature.Env, maxTimers int64) *Service {
 	s.Gate = feature.NewGate(env, maxTimers, func(ctx context.Context, tenant uuid.UUID) (int64, error) {
 		return store.CountTenant(ctx, env.DB, tenant)
 	})
+	s.Gate.MostRows = store.MostTimers
 	metrics := promauto.With(env.Registerer)
 	s.events = metrics.NewCounterVec(prometheus.CounterOpts{Name: "waggle_timer_events_total", Help: "Timer operations and firing attempts, by outcome."}, []string{"event"})
 	for _, event := range []string{Scheduled, Rescheduled, Cancelled, Absent, "duplicate", "fired", "failed", "dead"} {

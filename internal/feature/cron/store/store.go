@@ -81,9 +81,9 @@ func List(ctx context.Context, db *pg.DB, tenant uuid.UUID, after string, limit 
 	return pg.Read(ctx, db, scanSchedule, sql("list"), tenant, after, limit, grant.Inspectable(ctx))
 }
 
-// Due locks and returns a batch of due schedules.
-func Due(ctx context.Context, tx pg.Tx, now time.Time) ([]*Schedule, error) {
-	return pg.Collect(ctx, tx, scanSchedule, sql("due"), now)
+// Due locks and returns a batch of the schedules that are due from a time on.
+func Due(ctx context.Context, tx pg.Tx, from, now time.Time) ([]*Schedule, error) {
+	return pg.Collect(ctx, tx, scanSchedule, sql("due"), now, from)
 }
 
 // LockPage locks and returns the next schedules after the given one that are not paused, without content.
@@ -118,7 +118,17 @@ func Count(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
 	return pg.ReadValue[int64](ctx, db, sql("count"), tenant)
 }
 
-// Next returns the time until the earliest tick.
-func Next(ctx context.Context, db *pg.DB) (time.Duration, error) {
-	return pg.ReadValue[time.Duration](ctx, db, sql("next"))
+// NextTick is the result of Next.
+type NextTick struct {
+	// At is at most two seconds after Now, the database's time.
+	At, Now time.Time
+}
+
+// Next returns the earliest tick from a time on.
+func Next(ctx context.Context, db *pg.DB, from time.Time) (NextTick, error) {
+	ticks, err := pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[NextTick], sql("next"), from)
+	if err != nil {
+		return NextTick{}, err
+	}
+	return ticks[0], nil
 }

@@ -114,6 +114,11 @@ func Count(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
 	return pg.ReadValue[int64](ctx, db, sql("count"), tenant)
 }
 
+// MostKeys returns an upper bound for the keys of all tenants, from the size of their table.
+func MostKeys(ctx context.Context, db *pg.DB) (int64, error) {
+	return pg.ReadValue[int64](ctx, db, sql("most_keys"))
+}
+
 // Expire removes one batch of expired rows.
 func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 500

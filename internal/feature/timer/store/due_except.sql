@@ -1,2 +1,2 @@
--- A condition of due.sql: leaves out the queues with the tenants $3 and names $4.
-and (tenant, queue) not in (select * from unnest($3::uuid[], $4::text[]))
+-- A condition of due.sql: leaves out the queues with the tenants $5 and names $6.
+and (tenant, queue) not in (select * from unnest($5::uuid[], $6::text[]))

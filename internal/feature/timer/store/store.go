@@ -254,24 +254,44 @@ func CountTenant(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error
 	return pg.ReadValue[int64](ctx, db, sql("count_tenant"), tenant, MaxFailedTicks)
 }
 
+// MostTimers returns an upper bound for the timers of all tenants, from the size of their table.
+func MostTimers(ctx context.Context, db *pg.DB) (int64, error) {
+	return pg.ReadValue[int64](ctx, db, sql("most_timers"))
+}
+
 // Batch is the result of Due.
 type Batch struct {
 	// Timers are in firing order.
 	Timers []*Timer
 	// Now is the database's time.
 	Now time.Time
-	// Wait is the time from Now until another timer is due. It is negative if some did not fit, and an hour if there is
-	// no other.
+	// Oldest is the earliest due time, or nil if no timer is due.
+	Oldest *time.Time
+	// Wait is the time from Now until another timer is due, at most a second. It is positive only if the batch has
+	// all due timers.
 	Wait time.Duration
 }
 
+// Poll selects a batch.
+type Poll struct {
+	Limit, MaxBytes int
+	// A timer may be left out if it was both due before DueFrom and written before WrittenFrom.
+	DueFrom, WrittenFrom time.Time
+	// Except lists queues whose timers are left out.
+	Except []pg.QueueName
+}
+
 // Due returns a batch of due timers. Tenants get equal shares.
-// It passes over the timers of the queues in except.
-func Due(ctx context.Context, db *pg.DB, limit, maxBytes int, except ...pg.QueueName) (Batch, error) {
-	query, arguments := sql("due"), []any{limit, maxBytes}
-	if len(except) > 0 {
-		tenants, names := make([]uuid.UUID, len(except)), make([]string, len(except))
-		for i, queue := range except {
+func Due(ctx context.Context, db *pg.DB, poll Poll) (Batch, error) {
+	var dueFrom *time.Time
+	if !poll.WrittenFrom.IsZero() {
+		dueFrom = &poll.DueFrom
+	}
+
+	query, arguments := sql("due"), []any{poll.Limit, poll.MaxBytes, dueFrom, poll.WrittenFrom}
+	if len(poll.Except) > 0 {
+		tenants, names := make([]uuid.UUID, len(poll.Except)), make([]string, len(poll.Except))
+		for i, queue := range poll.Except {
 			tenants[i], names[i] = queue.Tenant, queue.Name
 		}
 		query = strings.ReplaceAll(query, "/*except*/", sql("due_except"))
@@ -283,7 +303,7 @@ func Due(ctx context.Context, db *pg.DB, limit, maxBytes int, except ...pg.Queue
 		return Batch{}, err
 	}
 
-	batch := Batch{Now: rows[0].Now, Wait: rows[0].Next.Sub(rows[0].Now)}
+	batch := Batch{Now: rows[0].Now, Oldest: rows[0].Oldest, Wait: rows[0].Next.Sub(rows[0].Now)}
 	for _, row := range rows {
 		if row.Found {
 			batch.Timers = append(batch.Timers, &row.Timer)
@@ -294,21 +314,23 @@ func Due(ctx context.Context, db *pg.DB, limit, maxBytes int, except ...pg.Queue
 
 // dueRow is a row of due.sql.
 type dueRow struct {
-	Now, Next time.Time
+	Now    time.Time
+	Oldest *time.Time
+	Next   time.Time
 	// Found is false in the one row of an empty batch, whose other columns are null.
 	Found bool
 	Timer
 }
 
 func scanDue(row pgx.CollectableRow) (*dueRow, error) {
-	const firstOfTimer = 3
+	const firstOfTimer = 4
 	if row.RawValues()[firstOfTimer] != nil {
 		return pgx.RowToAddrOfStructByPos[dueRow](row)
 	}
 
 	r := &dueRow{}
 	columns := make([]any, len(row.FieldDescriptions())) // nil skips a column
-	copy(columns, []any{&r.Now, &r.Next})
+	copy(columns, []any{&r.Now, &r.Oldest, &r.Next})
 	return r, row.Scan(columns...)
 }
 
