@@ -8,10 +8,12 @@
 -- Times do not fall within a partition, so the segment is found by halving the offsets: high is a segment created at or
 -- after the time, all that begin at or below low were created before it.
 with recursive page as materialized (
-  select p.id, p.name from waggle.partition p
-  where p.queue_id = $1::bigint and p.name >= $5::text and (p.name <> $5::text or $6::boolean)
-    and (not $8::boolean or p.name = $5::text)
-  order by p.name limit $7::int
+  select p.id, p.name from (
+    select p.id, p.name from waggle.partition p
+    where p.queue_id = $1::bigint and p.name >= $5::text and (p.name <> $5::text or $6::boolean)
+    order by p.name limit $7::int
+  ) p
+  where not $8::boolean or p.name = $5::text
 ), ends as materialized (
   select p.id, coalesce(l.base_offset + l.count, 0) as next, f.base_offset as first, f.created_at as first_at,
          l.base_offset as last, l.created_at as last_at
