@@ -101,7 +101,7 @@ func (r *Reader) QueueOps(ctx context.Context, w Window, f SeriesFilter) (*Queue
 	if err != nil {
 		return nil, err
 	}
-	counted, _, err := r.counted(ctx, f.Tenant)
+	counted, _, err := r.counted(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func (r *Reader) Retention(ctx context.Context, w Window, f SeriesFilter, key fu
 	keys := map[string]string{}
 	if key != nil {
 		o.Rows = []RetentionRow{}
-		queues, _, err := r.counted(ctx, f.Tenant)
+		queues, _, err := r.counted(ctx, f)
 		if err != nil {
 			return nil, err
 		}
@@ -511,12 +511,17 @@ func (r *Reader) DeadLetterSignatures(ctx context.Context, tenant uuid.UUID, que
 	for _, row := range rows {
 		ids = append(ids, row.ID)
 	}
-	sums, err := r.db.SumDeadLetters(ctx, ids)
+	byQueue, err := r.db.CountDeadLetters(ctx, ids)
 	if err != nil {
-		return nil, failed("sum dead letters", err)
+		return nil, failed("count dead letters", err)
 	}
+	var stored int64
+	for _, n := range byQueue {
+		stored += n
+	}
+
 	o := &DeadLetterSignatures{
-		Queue: queue, RowsNow: sums.Rows, Sample: len(letters), RetryCounts: map[string]int{}, Groups: map[string]int{},
+		Queue: queue, RowsNow: stored, Sample: len(letters), RetryCounts: map[string]int{}, Groups: map[string]int{},
 		Signatures: []Signature{}, ByDay: map[string]int{},
 	}
 	counts := map[string]int{}

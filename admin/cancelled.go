@@ -37,8 +37,8 @@ func subtract(backlog *int64, cancelled int64) (emptied bool) {
 	return emptied
 }
 
-func (r *Reader) subtractGroupCancelled(ctx context.Context, tenant uuid.UUID, groups []Group) error {
-	counts, err := r.countCancelled(ctx, tenant, nil, nil, nil)
+func (r *Reader) subtractGroupCancelled(ctx context.Context, tenant uuid.UUID, queue *string, groups []Group) error {
+	counts, err := r.countCancelled(ctx, tenant, queue, nil, nil)
 	if err != nil {
 		return err
 	}

@@ -128,6 +128,11 @@ func (r *Reader) Groups(ctx context.Context, tenant uuid.UUID) ([]Group, error) 
 	return r.groupsOf(ctx, tenant, nil)
 }
 
+// QueueGroups is Groups for one queue. It reads no other queue's partitions.
+func (r *Reader) QueueGroups(ctx context.Context, tenant uuid.UUID, queue string) ([]Group, error) {
+	return r.groupsOf(ctx, tenant, &queue)
+}
+
 // groupsOf is Groups for one queue, or for all if that is nil.
 func (r *Reader) groupsOf(ctx context.Context, tenant uuid.UUID, queue *string) ([]Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
@@ -140,10 +145,10 @@ func (r *Reader) groupsOf(ctx context.Context, tenant uuid.UUID, queue *string) 
 	for i := range rows {
 		groups[i] = groupOf(&rows[i])
 	}
-	if err := r.subtractGroupCancelled(ctx, tenant, groups); err != nil {
+	if err := r.subtractGroupCancelled(ctx, tenant, queue, groups); err != nil {
 		return nil, err
 	}
-	return groups, r.addGroupReplays(ctx, tenant, groups)
+	return groups, r.addGroupReplays(ctx, tenant, queue, groups)
 }
 
 // startModes are the words for where a registered group began.

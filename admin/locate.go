@@ -14,5 +14,5 @@ func (r *Reader) MessageByID(ctx context.Context, tenant, id uuid.UUID) (*Messag
 	if !ok {
 		return nil, nil
 	}
-	return r.Message(ctx, tenant, r.ids.Partition(place.Partition), id.String())
+	return r.message(ctx, tenant, r.ids.Partition(place.Partition), id.String(), r.readByID)
 }

@@ -54,6 +54,14 @@ const allAges = 100 * 365 * 24 * time.Hour
 
 // Message describes one message, in the log or as a dead letter; nil when the tenant has none of that name there.
 func (r *Reader) Message(ctx context.Context, tenant, partition uuid.UUID, transactionID string) (*Message, error) {
+	return r.message(ctx, tenant, partition, transactionID, r.read)
+}
+
+// logSearch is read or readByID.
+type logSearch func(ctx context.Context, m *Message, at *place, id string) (offset int64, err error)
+
+func (r *Reader) message(ctx context.Context, tenant, partition uuid.UUID, transactionID string, search logSearch,
+) (*Message, error) {
 	id, ok := r.ids.OpenPartition(partition)
 	if !ok {
 		return nil, nil
@@ -77,7 +85,7 @@ func (r *Reader) Message(ctx context.Context, tenant, partition uuid.UUID, trans
 	if err != nil {
 		return nil, failed("find message", err)
 	}
-	offset, err := r.read(ctx, m, at, transactionID)
+	offset, err := search(ctx, m, at, transactionID)
 	if err != nil && !isUnreadable(err) {
 		return nil, failed("find message", err)
 	}
@@ -124,6 +132,20 @@ func (r *Reader) read(ctx context.Context, m *Message, at *place, transactionID 
 		return -1, nil
 	}
 	return r.readAt(ctx, m, at, place.Offset, &id)
+}
+
+// readByID is read for what is probably a message ID. If that names a position in the partition, it spares the search
+// through the partition's transaction IDs.
+func (r *Reader) readByID(ctx context.Context, m *Message, at *place, text string) (offset int64, err error) {
+	id, _ := uuid.Parse(text) // other text differs from id.String()
+	position, ok := wireid.ParseMessage(id)
+	if ok && position.Partition == at.PartitionID && id.String() == text {
+		offset, err = r.readAt(ctx, m, at, position.Offset, &id)
+		if offset >= 0 || err != nil {
+			return offset, err
+		}
+	}
+	return r.read(ctx, m, at, text)
 }
 
 // readAt reads the record at an offset; with an id, only if that is the message's.

@@ -156,7 +156,7 @@ func (r *Reader) messageGroups(
 	return page, nil
 }
 
-// locateMessage finds a message as Message does: in the log, or else among the dead letters. It returns nil for none.
+// locateMessage finds a message by either ID: in the log, or else among the dead letters. It returns nil for none.
 func (r *Reader) locateMessage(ctx context.Context, tenant, partition uuid.UUID, id string) (*locatedMessage, error) {
 	partitionID, ok := r.ids.OpenPartition(partition)
 	if !ok {
@@ -169,7 +169,7 @@ func (r *Reader) locateMessage(ctx context.Context, tenant, partition uuid.UUID,
 	at := places[partitionID]
 
 	var stored Message
-	offset, err := r.read(ctx, &stored, at, id)
+	offset, err := r.readByID(ctx, &stored, at, id)
 	if err != nil && !isUnreadable(err) {
 		return nil, err
 	}

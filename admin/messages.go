@@ -123,6 +123,9 @@ func (r *Reader) Messages(ctx context.Context, tenant uuid.UUID, filter MessageF
 	window := pg.SegmentWindow{
 		Filter: chosen, Partitions: partitions, From: filter.From, Before: filter.Before, Limit: segmentPage,
 	}
+	if filter.Status == "" && filter.Offset < segmentPage { // a segment usually has a message to show
+		window.Limit = min(filter.Offset+filter.Limit, segmentPage)
+	}
 	found, err := r.choose(ctx, window, filter, known)
 	if err != nil {
 		return page, failed("list messages", err)
@@ -173,6 +176,7 @@ func (r *Reader) choose(ctx context.Context, window pg.SegmentWindow, filter Mes
 			break
 		}
 		seen += len(page)
+		window.Limit = segmentPage
 		window.After = &page[len(page)-1]
 	}
 	if filter.Status == "" {

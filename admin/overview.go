@@ -18,19 +18,21 @@ type CountedQueue struct {
 	id uuid.UUID
 }
 
-// counted returns the queues of a tenant (nil: of all) with the counters of the last statistics pass, and the age of these
-// in seconds, -1 when there has been none.
-func (r *Reader) counted(ctx context.Context, tenant *uuid.UUID) ([]CountedQueue, float64, error) {
+// counted returns the queues that the filter selects with the counters of the last statistics pass, and the age of
+// these in seconds, -1 when there has been none. It does not count dead letters.
+func (r *Reader) counted(ctx context.Context, f SeriesFilter) ([]CountedQueue, float64, error) {
 	var rows []pg.ListedQueue
 	var err error
-	if tenant == nil {
+	if f.Tenant == nil {
 		rows, err = r.db.ListAllQueues(ctx)
 	} else {
-		rows, err = r.db.ListQueues(ctx, *tenant, nil)
+		rows, err = r.db.ListQueues(ctx, *f.Tenant, f.Queue)
 	}
 	if err != nil {
 		return nil, 0, failed("list queues", err)
 	}
+	rows = slices.DeleteFunc(rows, func(q pg.ListedQueue) bool { return !f.matches(&q) })
+
 	ids := make([]int64, len(rows))
 	queues := make([]CountedQueue, len(rows))
 	at := make(map[int64]int, len(rows))
@@ -48,18 +50,28 @@ func (r *Reader) counted(ctx context.Context, tenant *uuid.UUID) ([]CountedQueue
 			Processing: c.Processing, Completed: max(c.Messages-c.Pending-c.Processing, 0), Consumed: c.Consumed,
 		}
 	}
-	letters, err := r.db.CountDeadLetters(ctx, ids)
-	if err != nil {
-		return nil, 0, failed("count dead letters", err)
-	}
-	for queue, n := range letters {
-		queues[at[queue]].DeadLetter = n
-	}
 	age, err := r.db.StatisticsAge(ctx)
 	if err != nil {
 		return nil, 0, failed("read age of counters", err)
 	}
 	return queues, math.Round(age*1000) / 1000, nil
+}
+
+// addDeadLetters counts the dead letters of the queues, which reads an index entry for each.
+func (r *Reader) addDeadLetters(ctx context.Context, queues []CountedQueue) error {
+	ids := make([]int64, len(queues))
+	for i := range queues {
+		ids[i] = queues[i].ID
+	}
+
+	letters, err := r.db.CountDeadLetters(ctx, ids)
+	if err != nil {
+		return failed("count dead letters", err)
+	}
+	for i := range queues {
+		queues[i].DeadLetter = letters[queues[i].ID]
+	}
+	return nil
 }
 
 // Refreshed is what a forced count found.
@@ -83,7 +95,7 @@ func (r *Reader) Refresh(ctx context.Context) (Refreshed, error) {
 	if err != nil {
 		return Refreshed{}, failed("refresh statistics", err)
 	}
-	queues, _, err := r.counted(ctx, nil)
+	queues, _, err := r.counted(ctx, SeriesFilter{})
 	if err != nil {
 		return Refreshed{}, err
 	}
@@ -124,12 +136,19 @@ type Totals struct {
 func (r *Reader) Totals(ctx context.Context, tenant uuid.UUID) (Totals, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	queues, age, err := r.counted(ctx, &tenant)
+	queues, age, err := r.counted(ctx, SeriesFilter{Tenant: &tenant})
+	if err != nil {
+		return Totals{}, err
+	}
+	if err := r.addDeadLetters(ctx, queues); err != nil {
+		return Totals{}, err
+	}
+
 	totals := Totals{Queues: len(queues), StatsAge: age}
 	for i := range queues {
 		totals.Messages.add(&queues[i].MessageCounts)
 	}
-	return totals, err
+	return totals, nil
 }
 
 // Spread describes numbers.
@@ -184,10 +203,14 @@ const throughputWindow = 5 * time.Minute
 func (r *Reader) Overview(ctx context.Context, tenant uuid.UUID) (Overview, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	queues, age, err := r.counted(ctx, &tenant)
+	queues, age, err := r.counted(ctx, SeriesFilter{Tenant: &tenant})
 	if err != nil {
 		return Overview{}, err
 	}
+	if err := r.addDeadLetters(ctx, queues); err != nil {
+		return Overview{}, err
+	}
+
 	o := Overview{Queues: len(queues), Timestamp: Moment(time.Now()), StatsAge: age}
 	namespaces, tasks := map[string]bool{}, map[string]bool{}
 	for i := range queues {
@@ -233,7 +256,7 @@ type Label struct {
 func (r *Reader) Labels(ctx context.Context, tenant uuid.UUID, byTask bool) ([]Label, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	queues, _, err := r.counted(ctx, &tenant)
+	queues, _, err := r.counted(ctx, SeriesFilter{Tenant: &tenant})
 	if err != nil {
 		return nil, err
 	}

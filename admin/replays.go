@@ -47,8 +47,8 @@ func (c replayCounts) sum() (total pg.PendingReplayCount) {
 	return total
 }
 
-func (r *Reader) addGroupReplays(ctx context.Context, tenant uuid.UUID, groups []Group) error {
-	counts, err := r.countReplays(ctx, tenant, pg.PendingReplayFilter{})
+func (r *Reader) addGroupReplays(ctx context.Context, tenant uuid.UUID, queue *string, groups []Group) error {
+	counts, err := r.countReplays(ctx, tenant, pg.PendingReplayFilter{Queue: queue})
 	if err != nil {
 		return err
 	}

@@ -116,7 +116,7 @@ type Status struct {
 }
 
 // matches tells whether the filter selects the queue.
-func (f SeriesFilter) matches(q *CountedQueue) bool {
+func (f SeriesFilter) matches(q *pg.ListedQueue) bool {
 	same := func(want *string, have string) bool { return want == nil || *want == have }
 	return same(f.Queue, q.Name) && same(f.Namespace, q.Namespace) && same(f.Task, q.Task)
 }
@@ -125,7 +125,7 @@ func (f SeriesFilter) matches(q *CountedQueue) bool {
 func (r *Reader) Status(ctx context.Context, w Window, f SeriesFilter) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	queues, age, err := r.counted(ctx, f.Tenant)
+	queues, age, err := r.counted(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -134,9 +134,6 @@ func (r *Reader) Status(ctx context.Context, w Window, f SeriesFilter) (*Status,
 	var ids []int64
 	for i := range queues {
 		q := &queues[i]
-		if !f.matches(q) {
-			continue
-		}
 		ids = append(ids, q.ID)
 		s.Queues = append(s.Queues, StatusQueue{
 			ID: q.id, Name: q.Name, Namespace: q.Namespace, Task: q.Task, Partitions: q.Partitions, TotalConsumed: q.Consumed,
@@ -155,6 +152,7 @@ func (r *Reader) Status(ctx context.Context, w Window, f SeriesFilter) (*Status,
 	if err != nil {
 		return nil, failed("sum dead letters", err)
 	}
+	s.Messages.DeadLetter = letters.Rows
 	d := &s.DeadLetterQueue
 	d.CurrentMessages, d.TotalMessages, d.AffectedPartitions = letters.Rows, letters.Rows, letters.Partitions
 	for _, e := range letters.Errors {
@@ -266,23 +264,23 @@ type QueueStatus struct {
 func (r *Reader) QueueStatuses(ctx context.Context, tenant uuid.UUID, f SeriesFilter, limit, offset int) ([]QueueStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	queues, _, err := r.counted(ctx, &tenant)
+	f.Tenant = &tenant
+	queues, _, err := r.counted(ctx, f)
 	if err != nil {
 		return nil, err
 	}
+
+	queues = queues[min(max(offset, 0), len(queues)):]
+	if limit >= 0 && limit < len(queues) {
+		queues = queues[:limit]
+	}
+	if err := r.addDeadLetters(ctx, queues); err != nil {
+		return nil, err
+	}
+
 	out := []QueueStatus{}
 	for i := range queues {
 		q := &queues[i]
-		if !f.matches(q) {
-			continue
-		}
-		if offset > 0 {
-			offset--
-			continue
-		}
-		if len(out) == limit {
-			break
-		}
 		s := QueueStatus{
 			ID: q.id, Name: q.Name, Namespace: q.Namespace, Task: q.Task, CreatedAt: Moment(q.CreatedAt), Partitions: q.Partitions,
 		}

@@ -66,10 +66,14 @@ func (r *Reader) Workload(ctx context.Context, w Window, f SeriesFilter, groupBy
 	if err != nil {
 		return nil, err
 	}
-	queues, _, err := r.counted(ctx, f.Tenant)
+	queues, _, err := r.counted(ctx, f)
 	if err != nil {
 		return nil, err
 	}
+	if err := r.addDeadLetters(ctx, queues); err != nil {
+		return nil, err
+	}
+
 	o := &Workload{
 		TimeRange: w.timeRange(), BucketMinutes: w.Step, GroupBy: groupBy, Buckets: []Bucket{}, Rows: []*WorkloadRow{}, Tenant: *f.Tenant,
 	}
@@ -82,9 +86,6 @@ func (r *Reader) Workload(ctx context.Context, w Window, f SeriesFilter, groupBy
 	byKey, byQueue := map[string]*WorkloadRow{}, map[string]*WorkloadRow{}
 	for i := range queues {
 		q := &queues[i]
-		if !f.matches(q) {
-			continue
-		}
 		key := GroupKeys[groupBy](q)
 		row := byKey[key]
 		if row == nil {

@@ -94,6 +94,13 @@ type DeliveryLetters struct {
 
 // DeliveryLetters returns nil when there are none; partition and transactionID bind where they are given.
 func (d *DB) DeliveryLetters(ctx context.Context, queue int64, group string, partition, transactionID *string) (*DeliveryLetters, error) {
+	var messageID *uuid.UUID
+	if transactionID != nil {
+		if id, err := uuid.Parse(*transactionID); err == nil {
+			messageID = &id
+		}
+	}
+
 	return first(ctx, d.pool, "delivery_letters", pgx.RowToStructByPos[DeliveryLetters],
-		queue, group, partition, transactionID)
+		queue, group, partition, transactionID, messageID)
 }

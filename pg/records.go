@@ -270,6 +270,11 @@ func (r *Records) rewrite(ctx context.Context) (rows int64, err error) {
 
 // take rewrites the segments at the given places.
 func (r *Records) take(ctx context.Context, tx pgx.Tx, partitions, offsets []int64) (rows int64, err error) {
+	// Counters are locked before segments, as in retention.
+	if _, err := tx.Exec(ctx, statement("statistics_lock"), partitions); err != nil {
+		return 0, err
+	}
+
 	found, err := tx.Query(ctx, statement("records_lock"), partitions, offsets, r.format)
 	if err != nil {
 		return 0, err

@@ -18,6 +18,7 @@ import (
 
 func (b *logBundle) refresh() {
 	b.Helper()
+	b.requireExactBetweenPasses()
 	_, err := b.db.Statistics().Refresh(b.ctx)
 	require.NoError(b, err)
 }

@@ -3,8 +3,8 @@
 (select m.partition_id, m.record_offset
  from waggle.cancelled_message m
  join waggle.partition p on p.id = m.partition_id
- left join waggle.cursor c on c.partition_id = m.partition_id and c.group_id = m.group_id
- left join waggle.log_start f on f.partition_id = m.partition_id
+ left join lateral (select * from waggle.cursor c where c.partition_id = m.partition_id and c.group_id = m.group_id limit 1) c on true
+ left join lateral (select * from waggle.log_start f where f.partition_id = m.partition_id limit 1) f on true
  where m.group_id = $1 and $2::bigint in (0, m.partition_id) and (m.partition_id, m.record_offset) >= ($3::bigint, $4::bigint)
    and m.record_offset >= greatest(c.committed + 1, c.attempt_offset + 1, f.live_offset, 0)
  order by 1, 2 limit $5::int)

@@ -1,6 +1,9 @@
 -- CountMessages: what the logs of queues $1 retain and how far it has been consumed, by partition if $2, else summed
--- up by queue. Reads every segment row of those queues, but no body: octet_length of an external value is in its
--- pointer. Locks nothing.
+-- up by queue. Reads no body: octet_length of an external value is in its pointer. Locks nothing.
+--
+-- Counts by partition start from partition_stat, and add the segments that the statistics pass has not counted yet. They are
+-- exact, because retention and compaction correct those counters in their own transactions. Counters with another log start
+-- are ignored. Sums by queue read every segment row, and so can verify the counters.
 --
 -- A message is judged by the named groups where there are any, else by queue mode: outstanding until all of them have
 -- consumed it, processing while it is inside a live lease of one of them. A group that pops single partitions only has
@@ -14,56 +17,69 @@
 -- stored_bytes is the size of a body that is in the object store. It has no table name, so that it resolves to the null of
 -- `absent` while the column does not exist. PostgreSQL resolves names again after a migration, in either direction.
 with logs as (
-  select p.id, p.queue_id,
-         count(s.body) as segments,
-         coalesce(sum(s.base_offset + s.count - greatest(s.base_offset, f.live_offset)) filter (where s.body is not null), 0) as messages,
-         coalesce(sum(coalesce(s.moved_bytes, octet_length(s.body))), 0) as bytes,
-         coalesce(min(greatest(s.base_offset, f.live_offset)) filter (where s.body is not null), 0) as first,
-         coalesce(max(s.base_offset + s.count) filter (where s.body is not null), 0) as next,
-         min(s.created_at) filter (where s.body is not null) as oldest,
-         max(s.created_at) filter (where s.body is not null) as newest
-  from waggle.partition p
-  left join waggle.log_start f on f.partition_id = p.id
-  left join (
-    select s.* from (select null::int as stored_bytes) absent
-    cross join lateral (select s.*, stored_bytes as moved_bytes from waggle.segment s) s
-  ) s on s.partition_id = p.id
-  where p.queue_id = any ($1::bigint[])
-  group by p.id
+  select p.id, p.queue_id, q.group_ids, q.named, q.registered,
+         coalesce(k.segments - k.gone_segments, 0) + added.segments as segments,
+         coalesce(k.messages - k.gone_messages, 0) + added.messages as messages,
+         case when k.segments > k.gone_segments then k.bytes - k.gone_bytes else 0 end + added.bytes as bytes,
+         coalesce(oldest.first, 0) as first, coalesce(newest.next, 0) as next,
+         oldest.created_at as oldest, newest.created_at as newest,
+         (select count(*) from waggle.dead_letter d where d.queue_id = p.queue_id and d.partition_id = p.id) as letters
+  from unnest($1::bigint[]) as i (id)
+  cross join lateral (
+    select array_agg(g.id) as group_ids, array_agg(g.name <> '__QUEUE_MODE__') as named,
+           array_agg(g.registered_at is not null) as registered
+    from waggle.consumer_group g where g.queue_id = i.id
+  ) q
+  cross join lateral (select p.id, p.queue_id from waggle.partition p where p.queue_id = i.id order by p.name offset 0) p
+  left join lateral (
+    -- The log may start inside a segment.
+    select f.live_offset, (select s.base_offset from waggle.segment s where s.partition_id = p.id and s.base_offset <= f.live_offset
+                           order by s.base_offset desc limit 1) as base_offset
+    from waggle.log_start f where f.partition_id = p.id limit 1
+  ) f on true
+  left join lateral (
+    select * from waggle.partition_stat k where k.partition_id = p.id and k.start = coalesce(f.live_offset, 0) and $2::boolean limit 1
+  ) k on true
+  left join lateral (
+    select s.base_offset, greatest(s.base_offset, f.live_offset) as first, s.created_at from waggle.segment s
+    where s.partition_id = p.id and s.base_offset >= coalesce(f.base_offset, 0) and s.body is not null
+    order by s.base_offset limit 1
+  ) oldest on true
+  left join lateral (
+    select s.base_offset + s.count as next, s.created_at from waggle.segment s
+    where s.partition_id = p.id and s.base_offset >= oldest.base_offset and s.body is not null
+    order by s.base_offset desc limit 1
+  ) newest on true
+  cross join (select null::int as stored_bytes) absent
+  cross join lateral (
+    select count(*) as segments, coalesce(sum(s.base_offset + s.count - greatest(s.base_offset, f.live_offset)), 0) as messages,
+           coalesce(sum(coalesce(stored_bytes, octet_length(s.body))), 0) as bytes
+    from waggle.segment s
+    where newest.next > coalesce(k.next, 0) and s.partition_id = p.id and s.body is not null
+      and s.base_offset >= greatest(k.next, oldest.base_offset) and s.base_offset < newest.next
+  ) added
 ),
-marks as (
-  select l.id, g.name <> '__QUEUE_MODE__' as named, coalesce(c.committed, -1) as committed,
-         case when c.lease_expires_at > now() then c.batch_end end as leased_to,
-         greatest(c.committed, case when g.id < 0 then c.attempt_offset - c.attempt end, -1) as settled,
-         case when g.id < 0 and c.lease_expires_at > now() then least(c.retry, c.attempt_offset + 1 - l.first) end as in_flight
-  from logs l
-  join waggle.consumer_group g on g.queue_id = l.queue_id
-  left join waggle.cursor c on c.partition_id = l.id and c.group_id = g.id
-  where c.id is not null or g.registered_at is not null
-),
-judged as (
-  select id, committed, leased_to, settled, in_flight
-  from (select m.*, bool_or(named) over (partition by id) as any_named from marks m) m
-  where named = any_named
-),
-states as (
-  select id, min(committed) as committed, min(settled) as settled, max(in_flight) as in_flight,
-         range_agg(int8range(committed + 1, leased_to + 1)) filter (where leased_to > committed) as leased
-  from judged group by id
-),
-letters as (
-  select partition_id, count(*) as letters
-  from waggle.dead_letter where queue_id = any ($1::bigint[]) group by partition_id
-),
-counted as (
-  select l.*, coalesce(d.letters, 0) as letters, coalesce(s.committed, -1) + 1 as consumed,
+counted as materialized (
+  select l.id, l.queue_id, l.segments, l.messages, l.bytes, l.oldest, l.newest, l.letters, coalesce(s.committed, -1) + 1 as consumed,
          least(greatest(l.next - greatest(coalesce(s.settled, -1) + 1, l.first), 0), l.messages) as outstanding,
          least(greatest((select sum(upper(r) - lower(r))
                          from unnest(s.leased * int8multirange(int8range(l.first, l.next))) r), s.in_flight, 0),
                l.messages) as processing
   from logs l
-  left join states s on s.id = l.id
-  left join letters d on d.partition_id = l.id
+  cross join lateral (
+    select min(committed) as committed, min(settled) as settled, max(in_flight) as in_flight,
+           range_agg(int8range(committed + 1, leased_to + 1)) filter (where leased_to > committed) as leased
+    from (
+      select g.named = bool_or(g.named) over () as judges, coalesce(c.committed, -1) as committed,
+             case when c.lease_expires_at > now() then c.batch_end end as leased_to,
+             greatest(c.committed, case when g.id < 0 then c.attempt_offset - c.attempt end, -1) as settled,
+             case when g.id < 0 and c.lease_expires_at > now() then least(c.retry, c.attempt_offset + 1 - l.first) end as in_flight
+      from unnest(l.group_ids, l.named, l.registered) as g (id, named, registered)
+      left join lateral (select * from waggle.cursor c where c.partition_id = l.id and c.group_id = g.id limit 1) c on true
+      where c.id is not null or g.registered
+    ) marks
+    where judges
+  ) s
 )
 select queue_id, case when $2 then id else 0 end as partition_id, count(*) as partitions,
        sum(segments)::bigint, sum(messages)::bigint, sum(bytes)::bigint,

@@ -3,4 +3,6 @@ select s.queue_id, s.partition_id, 1::bigint, s.segments - s.gone_segments, s.me
        s.pending, s.processing, greatest(s.messages - s.gone_messages - s.pending - s.processing, 0), s.consumed,
        (select count(*) from waggle.dead_letter d where d.queue_id = s.queue_id and d.partition_id = s.partition_id),
        null::timestamptz, s.newest
-from waggle.partition_stat s where s.queue_id = $1::bigint and s.counted_at is not null
+from waggle.partition p
+cross join lateral (select * from waggle.partition_stat s where s.partition_id = p.id limit 1) s
+where p.queue_id = $1::bigint and s.counted_at is not null

@@ -1,6 +1,6 @@
 -- DeliveryQueue: the queue $2 of tenant $1, its group $3 where there is one, and the last minute or hour in which brokers
--- say that somebody popped from the queue or waited for it. They say so each minute. Looks a week back, one index probe an
--- interval. Locks nothing. The settings are read as in list_groups.sql.
+-- say that somebody popped from the queue or waited for it. They say so each minute. Looks a week back.
+-- Locks nothing. The settings are read as in list_groups.sql.
 select q.id, q.options, clock_timestamp(), g.id is not null, g.registered_at is not null, coalesce(g.start_mode, 0::smallint),
        g.start_at, coalesce(g.conflation, false), a.bucket, coalesce(g.id, 0),
        coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition'), coalesce((j.fields ->> 'max_in_flight')::int, 0),
@@ -13,17 +13,13 @@ from waggle.queue q
 left join waggle.consumer_group g on g.queue_id = q.id and g.name = $3
 cross join lateral (select to_jsonb(g) as fields offset 0) j
 left join lateral (
-  select m.bucket
-  from (
-    select 1::smallint as minutes, date_trunc('minute', clock_timestamp()) - make_interval(mins => n) as bucket
-    from generate_series(0, 59) n
-    union all
-    select 60::smallint, date_trunc('hour', clock_timestamp()) - make_interval(hours => n) from generate_series(0, 167) n
-  ) i
-  join lateral (
+  select max(m.bucket) as bucket
+  from (values (1, now() - interval '1 hour'), (60, now() - interval '168 hours')) as i (minutes, since)
+  cross join lateral (
     select m.bucket from waggle.queue_metric m
-    where m.minutes = i.minutes and m.bucket = i.bucket and m.queue_id = q.id and (m.pop_requests > 0 or m.parked > 0) limit 1
-  ) m on true
-  order by m.bucket desc limit 1
+    where m.queue_id = q.id and m.minutes = i.minutes and m.bucket > i.since and m.bucket <= now()
+      and (m.pop_requests > 0 or m.parked > 0)
+    order by m.bucket desc limit 1
+  ) m
 ) a on true
 where q.tenant = $1 and q.name = $2

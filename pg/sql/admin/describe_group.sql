@@ -1,5 +1,5 @@
 -- DescribeGroup: where the group $2 of tenant $1 stands in each partition of its queues, by queue and partition, at
--- most $3 rows. A queue without partitions is a row without one. Two index probes a partition; locks nothing.
+-- most $3 rows. A queue without partitions is a row without one. Four index probes a partition; locks nothing.
 -- Key and message delivery are counted as in measure_lag.sql, and the settings are read as in list_groups.sql.
 -- The topics and the filter can be long, so only the first row of a queue has them.
 -- $4 limits the queues; see grant.Inspectable.
@@ -15,7 +15,7 @@ with groups as materialized (
          coalesce((j.fields ->> 'max_in_flight_per_partition')::int, 0) as max_in_flight_per_partition,
          coalesce((j.fields ->> 'history_seconds')::int, 0) as history_seconds
   from waggle.queue q
-  join waggle.consumer_group g on g.queue_id = q.id and g.name = $2
+  cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id and g.name = $2 limit 1) g
   cross join lateral (select to_jsonb(g) as fields offset 0) j
   where q.tenant = $1
     and ($4::text[] is null or q.name like any ($4))
@@ -30,8 +30,10 @@ select g.queue_name, g.conflation, p.name, coalesce(c.committed, -1) + 1,
        case when lag(g.id) over listing is distinct from g.id then g.filter else '' end,
        g.max_open, g.fair, g.max_in_flight_per_partition, g.history_seconds
 from groups g
-left join (waggle.partition p left join waggle.log_start f on f.partition_id = p.id) on p.queue_id = g.queue_id
-left join waggle.cursor c on c.partition_id = p.id and c.group_id = g.id
+left join lateral (select p.id, p.queue_id, p.name from waggle.partition p
+                   where p.queue_id = g.queue_id order by p.name offset 0) p on true
+left join lateral (select * from waggle.log_start f where f.partition_id = p.id limit 1) f on true
+left join lateral (select * from waggle.cursor c where c.partition_id = p.id and c.group_id = g.id limit 1) c on true
 left join lateral (select s.base_offset + s.count as next from waggle.segment s
                    where s.partition_id = p.id order by s.base_offset desc limit 1) n on true
 cross join lateral (select greatest(coalesce(c.committed, -1) + 1, coalesce(f.live_offset, 0)) as first) a

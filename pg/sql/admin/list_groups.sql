@@ -1,5 +1,5 @@
 -- ListGroups: the groups of tenant $1 with how far each is behind, in all of its queues, or in the one called $2. A
--- group that only pops single partitions is behind only where it has a cursor. Two index probes a partition, one more
+-- group that only pops single partitions is behind only where it has a cursor. Three index probes a partition, one more
 -- where a group is several segments behind; locks nothing. How long a queue holds messages back does not count.
 -- Key and message delivery are counted as in measure_lag.sql. The settings have no columns before schema step 16.
 -- $3 limits the queues; see grant.Inspectable.
@@ -16,9 +16,11 @@ with groups as materialized (
          coalesce((j.fields ->> 'fair')::boolean, false) as fair,
          coalesce((j.fields ->> 'max_in_flight_per_partition')::int, 0) as max_in_flight_per_partition,
          coalesce((j.fields ->> 'history_seconds')::int, 0) as history_seconds
-  from waggle.queue q join waggle.consumer_group g on g.queue_id = q.id
+  from (select * from waggle.queue where name = $2::text
+        union all select * from waggle.queue where $2::text is null) q
+  cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id order by g.name offset 0) g
   cross join lateral (select to_jsonb(g) as fields offset 0) j
-  where q.tenant = $1 and ($2::text is null or q.name = $2)
+  where q.tenant = $1
     and ($3::text[] is null or q.name like any ($3))
 ), sums as materialized (
   select g.id as group_id, count(c.id) as cursors, count(*) filter (where a.first < h.next) as behind,
@@ -28,16 +30,17 @@ with groups as materialized (
                   else (select s.created_at from waggle.segment s where s.partition_id = h.id and s.base_offset <= a.first
                         order by s.base_offset desc limit 1) end) filter (where a.first < h.next) as oldest
   from (
-    select p.id, p.queue_id, f.live_offset, n.*
-    from waggle.partition p
-    left join waggle.log_start f on f.partition_id = p.id
+    select p.id, q.group_ids, q.registrations, f.live_offset, n.*
+    from (select queue_id, array_agg(id) as group_ids, array_agg(registered_at) as registrations from groups group by queue_id) q
+    cross join lateral (select p.id, p.queue_id, p.name from waggle.partition p
+                        where p.queue_id = q.queue_id order by p.name offset 0) p
+    left join lateral (select * from waggle.log_start f where f.partition_id = p.id limit 1) f on true
     left join lateral (select s.base_offset, s.base_offset + s.count as next, s.created_at from waggle.segment s
                        where s.partition_id = p.id order by s.base_offset desc limit 1) n on true
-    where p.queue_id in (select queue_id from groups)
     offset 0 -- one probe for all groups
   ) h
-  join groups g on g.queue_id = h.queue_id
-  left join waggle.cursor c on c.partition_id = h.id and c.group_id = g.id
+  cross join unnest(h.group_ids, h.registrations) as g (id, registered_at)
+  left join lateral (select * from waggle.cursor c where c.partition_id = h.id and c.group_id = g.id limit 1) c on true
   cross join lateral (select greatest(c.committed + 1, h.live_offset, 0) as first) a
   where c.id is not null or g.registered_at is not null
   group by g.id

@@ -7,23 +7,25 @@ with groups as materialized (
          make_interval(secs => greatest(
            case when jsonb_typeof(q.options -> 'delayedProcessing') = 'number' then (q.options ->> 'delayedProcessing')::float8 end,
            case when jsonb_typeof(q.options -> 'windowBuffer') = 'number' then (q.options ->> 'windowBuffer')::float8 end, 0)) as held
-  from waggle.queue q join waggle.consumer_group g on g.queue_id = q.id
+  from waggle.queue q
+  cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id order by g.name offset 0) g
   where q.tenant = $1
     and ($4::text[] is null or q.name like any ($4))
 ), heads as materialized (
   select p.id, p.queue_id, p.name, coalesce(f.live_offset, 0) as first, n.next
-  from waggle.partition p
+  from (select distinct queue_id from groups) q
+  cross join lateral (select p.id, p.queue_id, p.name from waggle.partition p
+                      where p.queue_id = q.queue_id order by p.name offset 0) p
   join lateral (select s.base_offset + s.count as next from waggle.segment s
                 where s.partition_id = p.id order by s.base_offset desc limit 1) n on true
-  left join waggle.log_start f on f.partition_id = p.id
-  where p.queue_id in (select queue_id from groups)
+  left join lateral (select * from waggle.log_start f where f.partition_id = p.id limit 1) f on true
 ), behind as materialized (
   select g.name as group_name, g.queue_name, g.held, h.name as partition_name, h.id, h.next,
          greatest(coalesce(c.committed, -1) + 1, h.first) as first,
          case when g.id < 0 then c.attempt_offset - c.attempt end as settled
   from groups g
   join heads h on h.queue_id = g.queue_id
-  left join waggle.cursor c on c.partition_id = h.id and c.group_id = g.id
+  left join lateral (select * from waggle.cursor c where c.partition_id = h.id and c.group_id = g.id limit 1) c on true
   where (c.id is not null or g.registered_at is not null)
     and greatest(coalesce(c.committed, -1) + 1, h.first) < h.next
 )

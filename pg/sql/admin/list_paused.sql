@@ -8,6 +8,7 @@ with queues as materialized (
 select q.name, null::text from queues q where q.paused
 union all
 select q.name, g.name
-from queues q join waggle.consumer_group g on g.queue_id = q.id
+from queues q
+cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id order by g.name offset 0) g
 where to_jsonb(g) @> '{"paused": true}'
 order by 1, 2

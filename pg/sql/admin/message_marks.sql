@@ -6,7 +6,7 @@ select p.id, g.name, coalesce(c.committed, -1),
        case when c.lease_expires_at > clock_timestamp() then c.lease_expires_at end,
        g.id, case when c.group_id < 0 then c.attempt_offset + 1 else 0 end
 from waggle.partition p
-join waggle.consumer_group g on g.queue_id = p.queue_id
-left join waggle.cursor c on c.partition_id = p.id and c.group_id = g.id
+cross join lateral (select * from waggle.consumer_group g where g.queue_id = p.queue_id order by g.name offset 0) g
+left join lateral (select * from waggle.cursor c where c.partition_id = p.id and c.group_id = g.id limit 1) c on true
 where p.id = any ($1::bigint[]) and (c.id is not null or g.registered_at is not null)
 order by p.id, g.name

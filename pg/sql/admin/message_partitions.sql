@@ -2,9 +2,14 @@
 -- given. Locks nothing.
 -- $7 limits the queues; see grant.Inspectable.
 select p.id
-from waggle.queue q
-join waggle.partition p on p.queue_id = q.id
-where q.tenant = $1 and ($2::text is null or q.name = $2) and ($3::text is null or p.name = $3)
+from (select * from waggle.queue where name = $2::text
+      union all select * from waggle.queue where $2::text is null) q
+cross join lateral (
+  select p.id from waggle.partition p where p.queue_id = q.id and p.name = $3::text
+  union all
+  (select p.id from waggle.partition p where p.queue_id = q.id and $3::text is null order by p.name limit $6)
+) p
+where q.tenant = $1
   and ($4::text is null or q.namespace = $4) and ($5::text is null or q.task = $5)
   and ($7::text[] is null or q.name like any ($7))
 limit $6

@@ -3,13 +3,14 @@
 select o.id, o.partition_id, o.first_offset, o.members, coalesce(f.live_offset, 0), o.leased, o.attempts, o.failures,
        o.expiries, o.due_at, o.lease, o.hashes, o.replayed, false /*jobs or o.cancelled jobs*/
 from waggle.open_message o
-left join waggle.log_start f on f.partition_id = o.partition_id
+left join lateral (select * from waggle.log_start f where f.partition_id = o.partition_id limit 1) f on true
 where o.group_id = $1 and $2::bigint in (0, o.partition_id)
 union all
 select -r.id, r.partition_id, r.record_offset, 1, 0, c.id is not null, r.attempts, r.failures, r.expiries,
        coalesce(c.lease_expires_at, r.due_at), r.lease, int8send(r.key_hash) || int8send(0), true, false
 from waggle.consumer_group g
 join waggle.replay r on r.queue_id = g.queue_id and r.group_name = g.name and (g.id > 0 or r.due_at is not null)
-left join waggle.cursor c on c.partition_id = r.partition_id and c.group_id = g.id and c.lease = r.lease
+left join lateral (select * from waggle.cursor c where c.partition_id = r.partition_id and c.group_id = g.id limit 1) c
+  on c.lease = r.lease
 where g.id = $1 and $2::bigint in (0, r.partition_id)
 order by 2, 3

@@ -4,10 +4,13 @@ with newest as materialized (
   select d.id
   from unnest($1::bigint[]) as q (id)
   cross join lateral (
-    select d.id, d.failed_at from waggle.dead_letter d
-    where d.queue_id = q.id and (d.failed_at, d.id) < (coalesce($3::timestamptz, 'infinity'), $4::bigint)
-      and ($2::text is null or d.group_name = $2)
-    order by d.failed_at desc, d.id desc limit $5
+    (select d.id, d.failed_at from waggle.dead_letter d
+     where d.queue_id = q.id and $2::text is null and (d.failed_at, d.id) < (coalesce($3::timestamptz, 'infinity'), $4::bigint)
+     order by d.failed_at desc, d.id desc limit $5)
+    union all
+    (select d.id, d.failed_at from waggle.dead_letter d
+     where d.queue_id = q.id and d.group_name = $2::text and (d.failed_at, d.id) < (coalesce($3::timestamptz, 'infinity'), $4::bigint)
+     order by d.failed_at desc, d.id desc limit $5)
   ) d
   order by d.failed_at desc, d.id desc limit $5
 ), sized as (
@@ -19,7 +22,7 @@ with newest as materialized (
 select d.id, q.name, coalesce(p.name, ''), d.partition_id, d.group_name, d.transaction_id, coalesce(d.producer_sub, ''),
        d.payload, d.error, d.retry_count, d.failed_at, d.queue_id, d.record_offset, d.sealed, d.pushed_at
 from sized d
-join waggle.queue q on q.id = d.queue_id
-left join waggle.partition p on p.id = d.partition_id
+cross join lateral (select q.name from waggle.queue q where q.id = d.queue_id limit 1) q
+left join lateral (select p.name from waggle.partition p where p.id = d.partition_id limit 1) p on true
 where d.before < $6
 order by d.failed_at desc, d.id desc

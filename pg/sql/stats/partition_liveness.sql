@@ -8,8 +8,8 @@ select q.name, q.namespace, q.task, count(*),
        count(*) filter (where p.created_at > now() - interval '1 day'),
        min(s.newest), max(s.newest), sum(s.pending)::bigint
 from waggle.queue q
-join waggle.partition_stat s on s.queue_id = q.id
-join waggle.partition p on p.id = s.partition_id
+cross join lateral (select p.id, p.created_at from waggle.partition p where p.queue_id = q.id order by p.name offset 0) p
+cross join lateral (select * from waggle.partition_stat s where s.partition_id = p.id limit 1) s
 where q.tenant = $1::uuid
   and ($3::text[] is null or q.name like any ($3))
 group by q.id

@@ -12,7 +12,10 @@ with minute as (
   where m.minutes = 1 and m.bucket = (select at from minute)
   group by 1
 ), letters as (
-  select q.name, count(*) as letters from waggle.dead_letter d join waggle.queue q on q.id = d.queue_id group by 1
+  select q.name, sum(d.letters) as letters
+  from (select queue_id, count(*) as letters from waggle.dead_letter group by queue_id) d
+  join waggle.queue q on q.id = d.queue_id
+  group by 1
 ), named as (
   select coalesce(d.name, l.name) as name, coalesce(l.letters, 0) as letters, d.push_messages, d.push_requests, d.pop_messages,
          d.pop_empty, d.ack_success, d.ack_failed, d.transactions, d.parked, d.lag_sum, d.lag_count, d.lag_max, d.conflated,
