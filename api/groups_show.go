@@ -1,10 +1,14 @@
 package api
 
 import (
+	"context"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
+
+	"github.com/google/uuid"
 
 	"waggle/admin"
 	"waggle/api/jsonwire"
@@ -16,7 +20,7 @@ const defaultLagging = 3600
 
 // listGroups is GET /api/v1/consumer-groups: a bare array.
 func (s *Server) listGroups(x *exchange) {
-	groups, err := s.parts.Reads.Groups(x.r.Context(), x.tenant)
+	groups, err := s.readGroups(x.r.Context(), x.tenant, parseQuery(x.r.URL.RawQuery).loose("queue"))
 	if err != nil {
 		x.failBroker("list consumer groups failed", err)
 		return
@@ -24,6 +28,29 @@ func (s *Server) listGroups(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		return appendList(dst, "", groups, appendGroupSummary)
 	})
+}
+
+// queueGroupReader is the optional part of GroupReads. Without it, the tenant's groups are read and filtered.
+type queueGroupReader interface {
+	QueueGroups(ctx context.Context, tenant uuid.UUID, queue string) ([]admin.Group, error)
+}
+
+var _ queueGroupReader = (*admin.Reader)(nil)
+
+// readGroups returns the groups of a queue, or of all queues if the name is empty.
+func (s *Server) readGroups(ctx context.Context, tenant uuid.UUID, queue string) ([]admin.Group, error) {
+	if queue == "" {
+		return s.parts.Reads.Groups(ctx, tenant)
+	}
+	if checkName("queue", queue) != nil { // no such queue can exist
+		return nil, nil
+	}
+	if reader, ok := s.parts.Reads.(queueGroupReader); ok {
+		return reader.QueueGroups(ctx, tenant, queue)
+	}
+
+	groups, err := s.parts.Reads.Groups(ctx, tenant)
+	return slices.DeleteFunc(groups, func(g admin.Group) bool { return g.Queue != queue }), err
 }
 
 func appendGroupSummary(dst []byte, group *admin.Group) []byte {

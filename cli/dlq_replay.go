@@ -251,8 +251,6 @@ type replayAudience struct {
 	client *client.Client
 	stderr io.Writer
 	scope  client.ReplayScope
-	// groups are the tenant's. They are listed once, because that is an expensive read.
-	groups []client.GroupSummary
 	// warned holds pairs of queue and failed group.
 	warned map[[2]string]bool
 	// checked holds the queues that warnIfCompacted has read.
@@ -267,7 +265,7 @@ func (a *replayAudience) warnIfCompacted(ctx context.Context, queue string) {
 	a.checked[queue] = true
 
 	// The replay itself reports a missing queue or an outage.
-	detail, err := a.client.Queue(ctx, queue)
+	detail, err := a.client.Delivery(ctx, client.DeliveryQuery{Queue: queue, Brief: true})
 	if err != nil || detail.Options["compaction"] != true {
 		return
 	}
@@ -305,16 +303,9 @@ func (a *replayAudience) warn(ctx context.Context, queue, failed string) {
 }
 
 func (a *replayAudience) groupsOf(ctx context.Context, queue string) (names []string, err error) {
-	if a.groups == nil {
-		if a.groups, err = a.client.Groups(ctx); err != nil {
-			return nil, err
-		}
+	groups, err := a.client.QueueGroups(ctx, queue)
+	for i := range groups {
+		names = append(names, show.Group(groups[i].Name))
 	}
-
-	for i := range a.groups {
-		if g := &a.groups[i]; g.Queue == queue {
-			names = append(names, show.Group(g.Name))
-		}
-	}
-	return names, nil
+	return names, err
 }

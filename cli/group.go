@@ -39,13 +39,10 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 	var pausedQueues []string
 	var allPaused bool
 	send := func(cl *client.Client) ([]client.GroupSummary, error) {
-		groups, err := cl.Groups(ctx)
+		groups, err := cl.QueueGroups(ctx, c.Queue)
 		if err == nil && c.Output.Output != "json" {
 			pausedQueues, allPaused, _ = cl.PausedQueues(ctx) // brokers up to 0.3.0 cannot tell
 		}
-		groups = slices.DeleteFunc(groups, func(g client.GroupSummary) bool {
-			return c.Queue != "" && g.Queue != c.Queue
-		})
 		return orEmpty(groups), named("list groups", err)
 	}
 	return request(c, s, send, func(w io.Writer, shown []client.GroupSummary) {

@@ -77,7 +77,7 @@ func (c *queueTombstoneCmd) Run(ctx context.Context, s *Session) error {
 
 func (c *queueTombstoneCmd) push(ctx context.Context, cl *client.Client, key []byte) (client.PushResult, error) {
 	// Any other queue would take the tombstone as an ordinary message, and a misspelled name would create a queue.
-	queue, err := cl.Queue(ctx, c.Queue)
+	queue, err := cl.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Brief: true})
 	if err != nil {
 		return client.PushResult{}, fmt.Errorf("find queue: %w", err)
 	}

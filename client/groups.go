@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -34,6 +35,20 @@ func (c *Client) Groups(ctx context.Context) ([]GroupSummary, error) {
 	var got []GroupSummary
 	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/consumer-groups"}, &got)
 	return got, err
+}
+
+// QueueGroups is Groups for one queue, and does not get slower with the others. An empty name selects all queues.
+func (c *Client) QueueGroups(ctx context.Context, queue string) ([]GroupSummary, error) {
+	if queue == "" {
+		return c.Groups(ctx)
+	}
+
+	var got []GroupSummary
+	path := "/api/v1/consumer-groups?queue=" + url.QueryEscape(queue)
+	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
+
+	// Brokers up to 0.5.0 ignore the parameter.
+	return slices.DeleteFunc(got, func(g GroupSummary) bool { return g.Queue != queue }), err
 }
 
 // LaggingPartition is a partition that a group has not consumed for long.

@@ -25,12 +25,8 @@ func (q *Queue) copyGroups(
 	ranges []client.PartitionRange,
 	checkpoints map[string]*checkpoint,
 ) (n int, err error) {
-	groups, err := q.From.Groups(ctx)
+	groups, err := q.From.QueueGroups(ctx, q.Name)
 	for _, group := range groups {
-		if group.Queue != q.Name {
-			continue
-		}
-
 		g := &groupCopy{queue: q, group: group, ranges: ranges, checkpoints: checkpoints}
 		if err := g.run(ctx); err != nil {
 			return n, fmt.Errorf("group %q: %w", group.Name, err)

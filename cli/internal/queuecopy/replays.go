@@ -11,7 +11,7 @@ import (
 // checkReplays fails while a group at the source has pending replays. They are not in the log, and their offsets count
 // as settled, so the target would never deliver them.
 func (q *Queue) checkReplays(ctx context.Context) error {
-	groups, err := q.From.Groups(ctx)
+	groups, err := q.From.QueueGroups(ctx, q.Name)
 	if err != nil {
 		return err
 	}
@@ -19,7 +19,7 @@ func (q *Queue) checkReplays(ctx context.Context) error {
 	var problems []error
 	for i := range groups {
 		group := &groups[i]
-		if group.Queue != q.Name || group.TotalLag == 0 {
+		if group.TotalLag == 0 {
 			continue
 		}
 

@@ -67,14 +67,12 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 	facts.size = facts.findSize(ctx, cl)
 	facts.kafka = facts.findKafkaGroup(ctx, cl)
 	if facts.delivery.Subscription == nil {
-		groups, err := cl.Groups(ctx)
+		groups, err := cl.QueueGroups(ctx, asked.Queue)
 		if err != nil {
 			return nil, fmt.Errorf("list groups: %w", err)
 		}
 		for _, g := range groups {
-			if g.Queue == asked.Queue {
-				facts.names = append(facts.names, g.Name)
-			}
+			facts.names = append(facts.names, g.Name)
 		}
 	}
 	if asked.Partition == "" && facts.isEmpty() {

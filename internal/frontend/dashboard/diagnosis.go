@@ -50,7 +50,7 @@ func (v *visit) longestWait(d *client.Delivery) time.Duration {
 	if longest > health.MaxWait || complete {
 		return longest
 	}
-	for _, g := range v.groupsByLag() {
+	for _, g := range v.groupsByLag(d.Queue) {
 		if g.Queue == d.Queue && g.Name == d.Group {
 			return max(longest, time.Duration(g.MaxTimeLag)*time.Second)
 		}

@@ -19,8 +19,9 @@ func groupLink(queue, group string) cell {
 	return link(groupName(group), href("group", "queue", queue, "group", group))
 }
 
-func (v *visit) groupsByLag() []client.GroupSummary {
-	groups, err := getLag[[]client.GroupSummary](v, "consumer-groups")
+// groupsByLag lists the groups of a queue, or of all queues if the name is empty.
+func (v *visit) groupsByLag(queue string) []client.GroupSummary {
+	groups, err := getLag[[]client.GroupSummary](v, "consumer-groups", "queue", queue)
 	v.ok(err)
 	slices.SortStableFunc(groups, func(a, b client.GroupSummary) int {
 		return cmp.Or(cmp.Compare(b.MaxTimeLag, a.MaxTimeLag), cmp.Compare(b.TotalLag, a.TotalLag))
@@ -30,7 +31,7 @@ func (v *visit) groupsByLag() []client.GroupSummary {
 
 func (v *visit) groups() {
 	search := v.filter("search", "Group or queue contains")
-	groups := slices.DeleteFunc(v.groupsByLag(), func(g client.GroupSummary) bool {
+	groups := slices.DeleteFunc(v.groupsByLag(""), func(g client.GroupSummary) bool {
 		return !matches(g.Name, search) && !matches(g.Queue, search)
 	})
 	v.groupTable("Longest wait first", groups)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,26 +41,25 @@ func (c *lagCache) put(key string, list cachedList) {
 	}
 }
 
-func (c *lagCache) forget(key string) {
+// forget removes the lists whose keys have the prefix.
+func (c *lagCache) forget(prefix string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.lists, key)
+	maps.DeleteFunc(c.lists, func(key string, _ cachedList) bool { return strings.HasPrefix(key, prefix) })
 }
 
 func (v *visit) lagKey(path string) string {
-	return fmt.Sprintf("%s %q %q", path, v.token, v.r.Header.Values(client.TenantHeader))
+	return fmt.Sprintf("%q %q %s", v.token, v.r.Header.Values(client.TenantHeader), path)
 }
 
 // forgetCounts makes the user's next pages show the effect of an action.
 func (v *visit) forgetCounts() {
-	for _, path := range []string{"consumer-groups", "status/pending", "status/dead-letters"} {
-		v.lag.forget(v.lagKey(path))
-	}
+	v.lag.forget(v.lagKey(""))
 }
 
 // getLag is get for a route that measures lag, or is as expensive.
-func getLag[T any](v *visit, path string) (result T, err error) {
-	key := v.lagKey(path)
+func getLag[T any](v *visit, path string, query ...string) (result T, err error) {
+	key := v.lagKey(path) + strings.Join(query, "=")
 	if v.r.Header.Get("Cache-Control") == "no-cache" { // a forced reload
 		v.lag.forget(key)
 	}
@@ -70,7 +70,8 @@ func getLag[T any](v *visit, path string) (result T, err error) {
 		v.lagNote = ", as of " + list.at.UTC().Format(time.TimeOnly)
 	} else {
 		list.at = time.Now()
-		if list.body, err = get[json.RawMessage](v, path); err == nil && time.Since(list.at) >= slowList {
+		list.body, err = get[json.RawMessage](v, path, query...)
+		if err == nil && time.Since(list.at) >= slowList {
 			v.lag.put(key, list)
 		}
 	}

@@ -92,7 +92,7 @@ func (v *visit) queue() {
 	if !v.ok(err) {
 		return
 	}
-	groups := slices.DeleteFunc(v.groupsByLag(), func(g client.GroupSummary) bool { return g.Queue != name })
+	groups := v.groupsByLag(name)
 	if len(groups) > 0 {
 		slowest = slices.MaxFunc(groups, func(a, b client.GroupSummary) int {
 			return cmp.Or(cmp.Compare(a.TotalLag, b.TotalLag), cmp.Compare(b.Name, a.Name))
