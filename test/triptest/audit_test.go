@@ -3,7 +3,6 @@ package triptest_test
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/internal/testkit/wiretap"
+	"waggle/test/workload"
 )
 
 const (
@@ -34,23 +34,22 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func TestTripsPerMessage(t *testing.T) {
 	longtest.Require(t)
 	for _, p := range paths {
-		t.Run(p.name, func(t *testing.T) {
-			s := newSite(t, busyQueues)
-			traffic := p.start(t, s)
-			traffic.warmUp(t, busyQueues, brokerCount)
-			traffic.warmUp(t, busyQueues, cmp.Or(traffic.partitions, keysPerQueue)*brokerCount)
+		t.Run(p.Name, func(t *testing.T) {
+			s := startSite(t, p, busyQueues)
+			s.warmUp(t, busyQueues, brokerCount)
+			s.warmUp(t, busyQueues, cmp.Or(s.Partitions, keysPerQueue)*brokerCount)
 
 			s.tap.Delay(time.Millisecond)
 			s.tap.Take()
-			messages := traffic.run(t, loadTime)
+			messages := s.run(t, loadTime)
 			trips := s.tap.Take()
 
 			tripsEach := float64(len(trips)) / float64(messages)
 			statementsEach := float64(trips.Statements()) / float64(messages)
 			t.Logf("%s: %.2f trips and %.2f statements per message, of %d messages\n%s",
-				p.name, tripsEach, statementsEach, messages, trips.Summary())
-			assert.LessOrEqual(t, tripsEach, bounds[p.name].trips, "trips per message")
-			assert.LessOrEqual(t, statementsEach, bounds[p.name].statements, "statements per message")
+				p.Name, tripsEach, statementsEach, messages, trips.Summary())
+			assert.LessOrEqual(t, tripsEach, bounds[p.Name].trips, "trips per message")
+			assert.LessOrEqual(t, statementsEach, bounds[p.Name].statements, "statements per message")
 		})
 	}
 }
@@ -59,10 +58,11 @@ func TestTripsPerMessage(t *testing.T) {
 func TestIdleQueues(t *testing.T) {
 	longtest.Require(t)
 	for _, p := range paths {
-		t.Run(p.name, func(t *testing.T) {
-			few, many := newSite(t, fewQueues), newSite(t, manyQueues)
-			p.start(t, few).warmUp(t, fewQueues, 1)
-			p.start(t, many).warmUp(t, manyQueues, 1)
+		t.Run(p.Name, func(t *testing.T) {
+			few := startSite(t, p, fewQueues)
+			few.warmUp(t, fewQueues, 1)
+			many := startSite(t, p, manyQueues)
+			many.warmUp(t, manyQueues, 1)
 			testkit.Pace(settleTime)
 
 			few.tap.Take()
@@ -72,22 +72,22 @@ func TestIdleQueues(t *testing.T) {
 
 			base := logIdle(t, p, fewQueues, ofFew)
 			growth := logIdle(t, p, manyQueues, ofMany) - base
-			require.LessOrEqual(t, growth, bounds[p.name].idleGrowth, "additional statements per second")
+			require.LessOrEqual(t, growth, bounds[p.Name].idleGrowth, "additional statements per second")
 		})
 	}
 }
 
 // logIdle logs the trips of an idle cluster, and returns its statements per second.
-func logIdle(t *testing.T, p path, queues int, trips wiretap.Trips) float64 {
+func logIdle(t *testing.T, p workload.Path, queues int, trips wiretap.Trips) float64 {
 	perSecond := float64(trips.Statements()) / idleTime.Seconds()
 	t.Logf("%s: %.1f trips and %.1f statements per second, with %d idle queues\n%s",
-		p.name, float64(len(trips))/idleTime.Seconds(), perSecond, queues, trips.Summary())
+		p.Name, float64(len(trips))/idleTime.Seconds(), perSecond, queues, trips.Summary())
 	return perSecond
 }
 
 // warmUp sends some messages to each queue, and waits for them. The brokers then have the partitions and groups cached.
-func (tr *traffic) warmUp(t *testing.T, queues, each int) {
-	before := tr.arrived()
+func (s *site) warmUp(t *testing.T, queues, each int) {
+	before := s.Arrived()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 
@@ -95,17 +95,17 @@ func (tr *traffic) warmUp(t *testing.T, queues, each int) {
 	sending.SetLimit(50)
 	for queue := range queues {
 		for n := range each {
-			m := message{queue: queue, broker: (queue + n) % brokerCount, key: n / brokerCount}
-			sending.Go(func() error { return tr.send(ctx, m) })
+			m := workload.Message{Queue: queue, Broker: (queue + n) % brokerCount, Key: n / brokerCount}
+			sending.Go(func() error { return s.Send(ctx, m) })
 		}
 	}
 	require.NoError(t, sending.Wait())
-	tr.await(t, before+queues*each)
+	s.Await(t, before+queues*each)
 }
 
 // run sends at a fixed rate, whether or not earlier sends have returned. It returns their number once all have arrived.
-func (tr *traffic) run(t *testing.T, duration time.Duration) int {
-	before := tr.arrived()
+func (s *site) run(t *testing.T, duration time.Duration) int {
+	before := s.Arrived()
 	messages := int(duration.Seconds() * rate)
 	random := rand.New(rand.NewPCG(1, 1))
 
@@ -116,15 +116,13 @@ func (tr *traffic) run(t *testing.T, duration time.Duration) int {
 	began := time.Now()
 	for n := range messages {
 		testkit.AwaitTime(began.Add(time.Duration(n) * time.Second / rate))
-		m := message{queue: random.IntN(busyQueues), broker: random.IntN(brokerCount), key: random.IntN(keysPerQueue)}
-		sending.Go(func() error { return tr.send(ctx, m) })
+		m := workload.Message{
+			Queue: random.IntN(busyQueues), Broker: random.IntN(brokerCount), Key: random.IntN(keysPerQueue),
+		}
+		sending.Go(func() error { return s.Send(ctx, m) })
 	}
 	require.NoError(t, sending.Wait())
 
-	tr.await(t, before+messages)
+	s.Await(t, before+messages)
 	return messages
-}
-
-func (tr *traffic) await(t *testing.T, total int) {
-	testkit.Eventually(t, fmt.Sprintf("%d messages have arrived", total), func() bool { return tr.arrived() >= total })
 }
