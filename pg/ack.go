@@ -195,9 +195,11 @@ func idsAfter(ctx context.Context, db querier, partition, low int64, limit int) 
 func (d *DB) ExtendLease(ctx context.Context, tenant, lease uuid.UUID, cursor int64, seconds int) (renewed int, expires time.Time, err error) {
 	var at *time.Time
 	err = d.write(ctx, func(tx pgx.Tx) error {
-		row := tx.QueryRow(ctx, extendLease.Text(d.stamped()), [16]byte(lease), cursor, [16]byte(tenant), seconds)
 		var queue, group pgtype.Text
-		if err := row.Scan(&renewed, &at, &queue, &group); err != nil || renewed == 0 {
+		batch := lockLease(lease, []int64{cursor})
+		extend := batch.Queue(extendLease.Text(d.stamped()), [16]byte(lease), cursor, [16]byte(tenant), seconds)
+		extend.QueryRow(func(row pgx.Row) error { return row.Scan(&renewed, &at, &queue, &group) })
+		if err := tx.SendBatch(ctx, batch).Close(); err != nil || renewed == 0 {
 			return err
 		}
 		return grant.Require(ctx, grant.ToConsume(queue.String, group.String))
@@ -213,7 +215,19 @@ func (d *DB) ExtendLease(ctx context.Context, tenant, lease uuid.UUID, cursor in
 
 // GiveBack ends the lease on the cursors as if they had not been claimed.
 func (d *DB) GiveBack(ctx context.Context, lease uuid.UUID, cursors []int64) error {
-	return d.exec(ctx, "give_back", [16]byte(lease), cursors)
+	return d.write(ctx, func(tx pgx.Tx) error {
+		batch := lockLease(lease, cursors)
+		batch.Queue(statement("give_back"), [16]byte(lease), cursors)
+		return tx.SendBatch(ctx, batch).Close()
+	})
+}
+
+// lockLease begins a batch by locking the cursors of a lease. The next statement can then update them by their ctid,
+// which a statement that has itself waited for the lock cannot do.
+func lockLease(lease uuid.UUID, cursors []int64) *pgx.Batch {
+	batch := &pgx.Batch{}
+	batch.Queue(statement("lock_lease"), [16]byte(lease), cursors)
+	return batch
 }
 
 // ReturnClaims ends leases that a flush may have taken although its answer was lost.

@@ -40,10 +40,15 @@ func (d *DB) NarrowClaims(ctx context.Context, lease uuid.UUID, narrowings []Nar
 		expired = append(expired, n.Expired)
 	}
 
-	err = d.write(ctx, func(tx pgx.Tx) (err error) {
-		applied, err = collect(ctx, tx, "narrow_claims", pgx.RowTo[int64],
+	err = d.write(ctx, func(tx pgx.Tx) error {
+		batch := lockLease(lease, cursors)
+		narrow := batch.Queue(statement("narrow_claims"),
 			[16]byte(lease), cursors, committed, batchEnds, delivered, attempts, keepRetry, expired)
-		return err
+		narrow.Query(func(rows pgx.Rows) (err error) {
+			applied, err = pgx.CollectRows(rows, pgx.RowTo[int64])
+			return err
+		})
+		return tx.SendBatch(ctx, batch).Close()
 	})
 	return applied, err
 }

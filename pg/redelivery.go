@@ -60,7 +60,11 @@ func (d *DB) UndoClaims(ctx context.Context, lease uuid.UUID, claims []Claiming)
 	for i, c := range claims {
 		cursors[i], repeated[i] = c.Cursor, c.Repeated
 	}
-	return d.exec(ctx, "undo_claims", [16]byte(lease), cursors, repeated)
+	return d.write(ctx, func(tx pgx.Tx) error {
+		batch := lockLease(lease, cursors)
+		batch.Queue(statement("undo_claims"), [16]byte(lease), cursors, repeated)
+		return tx.SendBatch(ctx, batch).Close()
+	})
 }
 
 // Recount makes the next message's delivery attempts equal its failures, and those of later messages 0. Call it after Write.

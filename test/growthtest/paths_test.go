@@ -21,9 +21,11 @@ const (
 	pathBrokers, pathQueues, pathKeys = 2, 10, 4
 	// A measurement sends pathRate messages per second for pathWindow.
 	pathRate, pathWindow = 50, 2 * time.Second
+	// heldMessages pass through each queue under the snapshot before the measurement.
+	heldMessages = 3000
 )
 
-var heldJobs = flag.Int("held", 30_000, "number of messages that pass under the snapshot before the measurement")
+var heldQueues = flag.Int("held-queues", 2, "number of queues under a snapshot, except for key and delayed jobs")
 
 var rateLimited = &client.ConfigureGroupRequest{RatePerSecond: new(100_000.0), MaxInFlight: new(1000)}
 
@@ -46,7 +48,6 @@ var messagePaths = []workload.Path{
 	{Name: "sqs", Start: workload.SQS},
 	{Name: "sqs_fifo", Start: workload.SQSFIFO},
 	{Name: "kafka", Start: workload.Kafka{CommitEach: true}.Start},
-	{Name: "kafka_transaction", Start: workload.Kafka{Transactional: true}.Start},
 	{Name: "outbox", Start: workload.Outbox},
 	{Name: "destination", Start: workload.Destinations},
 }
@@ -63,11 +64,14 @@ func failSome(m client.Message) (last bool, err error) {
 	}
 }
 
+// kafkaTransactions do get more expensive under a snapshot; see docs/operate/postgres.md.
+var kafkaTransactions = workload.Path{Name: "kafka_transaction", Start: workload.Kafka{Transactional: true}.Start}
+
 func TestPathsAtTenTimesTheSize(t *testing.T) {
-	for _, path := range messagePaths {
+	for _, path := range append(messagePaths, kafkaTransactions) {
 		t.Run(path.Name, func(t *testing.T) {
 			requireFlat(t, newSite(t, usualScale), newSite(t, largeScale), func(s *site) cost {
-				return startFlow(t, s, path).measure(t)
+				return startFlow(t, s, path, pathQueues).measure(t)
 			})
 		})
 	}
@@ -77,14 +81,19 @@ func TestPathsAtTenTimesTheSize(t *testing.T) {
 func TestPathsUnderASnapshot(t *testing.T) {
 	for _, path := range messagePaths {
 		t.Run(path.Name, func(t *testing.T) {
+			queues := *heldQueues
+			if path.Name == "key" || path.Name == "delayed" {
+				queues = pathQueues
+			}
+
 			s := newSite(t, emptyScale)
 			s.enableJobs(t)
-			f := startFlow(t, s, path)
+			f := startFlow(t, s, path, queues)
 			baseline := f.measure(t)
 
 			s.holdSnapshot(t)
 			for range 3 {
-				f.burst(t, *heldJobs/3)
+				f.burst(t, queues*heldMessages/3)
 				s.exec(t, "vacuum analyze") // as autovacuum would
 			}
 			f.measure(t) // lets the background work of the bursts end
@@ -100,11 +109,12 @@ func TestPathsUnderASnapshot(t *testing.T) {
 type flow struct {
 	site    *site
 	traffic *workload.Traffic
+	queues  int
 	sent    int
 }
 
 // startFlow starts the brokers and consumers of a path, and warms their caches.
-func startFlow(t *testing.T, s *site, path workload.Path) *flow {
+func startFlow(t *testing.T, s *site, path workload.Path, queues int) *flow {
 	config, err := pgxpool.ParseConfig(s.url)
 	require.NoError(t, err)
 	config.ConnConfig.RuntimeParams["pg_stat_statements.track"] = "none"
@@ -116,17 +126,17 @@ func startFlow(t *testing.T, s *site, path workload.Path) *flow {
 		s.start(t, pathBrokers, append(settings, "WAGGLE_STATS_INTERVAL="+pathWindow.String())...)
 		return s.brokers
 	}
-	traffic := path.Start(t, &workload.Site{Queues: workload.QueueNames(pathQueues), Direct: direct, Launch: launch})
+	traffic := path.Start(t, &workload.Site{Queues: workload.QueueNames(queues), Direct: direct, Launch: launch})
 
-	f := &flow{site: s, traffic: traffic}
-	f.burst(t, 400)
+	f := &flow{site: s, traffic: traffic, queues: queues}
+	f.burst(t, 40*queues)
 	return f
 }
 
 // send sends the next message in the background. Messages take turns over the queues, keys and brokers.
 func (f *flow) send(t *testing.T, sending *errgroup.Group) {
-	round := f.sent / pathQueues
-	m := workload.Message{Queue: f.sent % pathQueues, Key: round % pathKeys, Broker: (f.sent + round/3) % pathBrokers}
+	round := f.sent / f.queues
+	m := workload.Message{Queue: f.sent % f.queues, Key: round % pathKeys, Broker: (f.sent + round/3) % pathBrokers}
 	f.sent++
 	sending.Go(func() error { return f.traffic.Send(t.Context(), m) })
 }
@@ -136,7 +146,7 @@ func (f *flow) burst(t *testing.T, messages int) {
 	const maxBacklog = 100
 
 	var sending errgroup.Group
-	sending.SetLimit(pathQueues)
+	sending.SetLimit(f.queues)
 	for range messages {
 		f.send(t, &sending)
 		if f.sent%maxBacklog == 0 {

@@ -7,4 +7,4 @@ set committed = $2,
                             when lease = '00000000-0000-0000-0000-000000000000' and committed < $2 then now() -- a retry delay ends with its message
                             else lease_expires_at end,
     retry = $4
-where id = $1
+where ctid = (select n.ctid from waggle.cursor n where n.id >= $1 and n.id <= $1 order by n.id desc limit 1)

@@ -2,4 +2,4 @@
 -- delivered before this lease.
 update waggle.cursor
 set isolated_generation = $2, isolated_to = $3, isolated_offset = $4, isolated_attempts = $5, batch_end = $4, attempt = $6, attempt_offset = $7
-where id = $1
+where ctid = (select n.ctid from waggle.cursor n where n.id >= $1 and n.id <= $1 order by n.id desc limit 1)

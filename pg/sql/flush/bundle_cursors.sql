@@ -10,7 +10,8 @@ with input as materialized (
     from input i
     cross join lateral (select q.version from waggle.queue q where q.id = i.queue_id limit 1) q
     cross join lateral (
-      select g.id, g.generation, g.conflation from waggle.consumer_group g where g.queue_id = i.queue_id and g.name = i.name limit 1
+      select g.id, g.generation, g.conflation from waggle.consumer_group g
+      where g.queue_id = i.queue_id and g.name >= i.name and g.name <= i.name order by g.name desc limit 1
     ) g
     order by i.partition_id, g.id
   ) i

@@ -152,7 +152,8 @@ from filled f
 where f.ord not in (select g.ord from given g)
 union all
 select i.ord::int - 1,
-       case when (select true from waggle.cursor c where c.partition_id = i.partition_id and c.group_id = i.group_id)
+       case when (select true from waggle.cursor c where c.partition_id = i.partition_id and c.group_id >= i.group_id
+                  and c.group_id <= i.group_id order by c.group_id desc limit 1)
             then 3 else 4 end,
        0, -1, -1, -1, 0, -1, 0, null, null, null, null, null, null
 from input i

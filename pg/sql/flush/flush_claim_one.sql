@@ -50,7 +50,8 @@ with found as materialized (
 select g.ord::int - 1 as candidate,
        case when g.fits then case when g.id in (select m.id from claimed m) then 0 else 3 end
             when g.id is null then
-              case when (select true from waggle.cursor c where c.partition_id = g.partition_id and c.group_id = g.group_id) then 3 else 4 end
+              case when (select true from waggle.cursor c where c.partition_id = g.partition_id and c.group_id >= g.group_id
+                         and c.group_id <= g.group_id order by c.group_id desc limit 1) then 3 else 4 end
             when g.stale then 5 when g.held_until > clock_timestamp() then case when g.withheld then 6 else 2 end
             when g.newest >= g.first then 7 else 1 end as outcome,
        coalesce(g.id, 0) as cursor_id, case when g.fits then g.first else -1 end, case when g.fits then g.last else -1 end, g.newest,

@@ -3,9 +3,10 @@
 -- nothing unless all those rows still exist and their leases have not expired.
 with live as materialized (
   -- The same rows as in direct_claim.sql.
-  select m.ctid as place, m.partition_id, m.first_offset, m.members, m.leased, m.replayed, m.due_at,
+  select m.place, m.partition_id, m.first_offset, m.members, m.leased, m.replayed, m.due_at,
          array_position($6::bigint[], m.id) as ord
-  from waggle.open_message m where m.group_id = $1 and m.id = any ($2::bigint[])
+  from unnest($2::bigint[]) as i (id)
+  cross join lateral (select m.ctid as place, m.* from waggle.open_message m where m.group_id = $1 and m.id = i.id limit 1) m
   union all
   select m.ctid, m.partition_id, m.first_offset, m.members, m.leased, m.replayed, m.due_at, null
   from waggle.open_message m where m.group_id = $1 and m.id > $3
@@ -48,8 +49,10 @@ with live as materialized (
 ), trimmed as (
   -- As in trim_changes.sql: one change in $10 deletes as many, and keeps the last $11.
   delete from waggle.open_message_change c
-  where c.group_id = $1 and c.version = any (array(
-    select h.version + 2 - $11::int - generate_series(1, $10::int) from head h where (h.version + 1) % $10::int = 0))
+  where c.ctid = any (array(
+    select (select o.ctid from waggle.open_message_change o where o.group_id = $1 and o.version = v.version)
+    from (select h.version + 2 - $11::int - generate_series(1, $10::int) as version
+          from head h where (h.version + 1) % $10::int = 0) v))
 )
 insert into waggle.open_message_change (group_id, version, token, last_id, deleted)
 select $1, h.version + 1, $5, h.last_id + cardinality($7::bigint[]), $6 from head h

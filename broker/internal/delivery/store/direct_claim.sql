@@ -2,8 +2,11 @@
 -- next unread ones, no open message has one of their keys, and at most $8 messages are leased afterwards.
 -- $9 to $12 have an entry for each message, and $13 to $15 for each partition.
 with live as materialized (
-  -- The cached rows $2 and those after ID $3. A scan of all would also visit the dead rows that an old snapshot keeps.
-  select m.partition_id, m.leased, m.hashes from waggle.open_message m where m.group_id = $1 and m.id = any ($2::bigint[])
+  -- The cached rows $2 and those after ID $3. A scan of all would also visit the dead rows that an old snapshot keeps,
+  -- and the planner may turn "= any" into such a scan.
+  select m.partition_id, m.leased, m.hashes
+  from unnest($2::bigint[]) as i (id)
+  cross join lateral (select m.* from waggle.open_message m where m.group_id = $1 and m.id = i.id limit 1) m
   union all
   select m.partition_id, m.leased, m.hashes from waggle.open_message m where m.group_id = $1 and m.id > $3
   limit $4::int + 1
@@ -20,8 +23,8 @@ with live as materialized (
   ) c
   where c.next = i.first
     and coalesce((select l.live_offset from waggle.log_start l where l.partition_id = i.partition_id), 0) <= i.first
-    /*tracked and not exists (select from waggle.cancelled_message m
-                              where m.group_id = $1 and m.partition_id = i.partition_id and m.record_offset >= i.first) tracked*/
+    /*tracked and (select true from waggle.cancelled_message m
+                   where m.group_id = $1 and m.partition_id = i.partition_id and m.record_offset >= i.first limit 1) is null tracked*/
 ), head as materialized (
   select c.version, c.last_id, clock_timestamp() as now from waggle.open_message_change c
   where c.group_id = $1 and current_setting('waggle.direct')::boolean
@@ -47,8 +50,10 @@ with live as materialized (
 ), trimmed as (
   -- As in trim_changes.sql: one change in $16 deletes as many, and keeps the last $17.
   delete from waggle.open_message_change c
-  where c.group_id = $1 and c.version = any (array(
-    select h.version + 2 - $17::int - generate_series(1, $16::int) from head h where (h.version + 1) % $16::int = 0))
+  where c.ctid = any (array(
+    select (select o.ctid from waggle.open_message_change o where o.group_id = $1 and o.version = v.version)
+    from (select h.version + 2 - $17::int - generate_series(1, $16::int) as version
+          from head h where (h.version + 1) % $16::int = 0) v))
 )
 insert into waggle.open_message_change (group_id, version, token, last_id, deleted)
 select $1, h.version + 1, $5, h.last_id + cardinality($9), '{}' from head h

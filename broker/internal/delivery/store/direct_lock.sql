@@ -3,10 +3,10 @@
 select set_config('waggle.direct', (count(c.id) = cardinality($2::bigint[]))::text, true)::boolean, clock_timestamp()
 from (
   select g.id from waggle.consumer_group g
-  where g.id = $1 and g.generation = $3
+  where g.id >= $1 and g.id <= $1 and g.generation = $3
     and (select q.version from waggle.queue q where q.id = g.queue_id) = $4
     and (select c.token from waggle.open_message_change c where c.group_id = $1 and c.version = $5) = $6
-  limit 1
+  order by g.id desc limit 1
   for no key update /*skip*/
 ) g
 cross join unnest($2::bigint[]) as i (partition_id)

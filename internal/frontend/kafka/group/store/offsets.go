@@ -40,6 +40,7 @@ func WriteCursors(batch *pgx.Batch, c txnstore.Cursors) kafkatxn.Written {
 	count := len(c.Queues)
 	written := kafkatxn.Written{Cursors: c, Partitions: make([]int64, count), Passed: make([]int64, count)}
 	batch.Queue(sql("commit_rewind"), c.Group, c.Queues, c.Numbers, c.Offsets)
+	batch.Queue(sql("commit_lock"), c.Group, c.Queues, c.Numbers)
 	batch.Queue(sql("commit_cursors"), c.Group, c.Queues, c.Numbers, c.Offsets, c.Metadata).Query(scanWritten(written))
 	return written
 }
