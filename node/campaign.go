@@ -12,6 +12,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/kafkatxn"
+	"waggle/internal/storage/sweep"
 	"waggle/leader"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -74,7 +75,8 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 		defer stop()
 		ended := n.features.Load().lead(loops, fenced)
 
-		err := n.runner.Run(history, fenced, append(n.guarded(n.jobs(fenced)), n.objectJobs(fenced)...))
+		jobs := append(n.guarded(n.jobs(fenced)), n.objectJobs(fenced)...)
+		err := n.runner.Run(sweep.WithPositions(history), fenced, jobs)
 		if history.Err() != nil {
 			select {
 			case <-ended:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"waggle/internal/storage/queuescope"
 )
 
 // ListedQueue is a queue row as people see it.
@@ -140,6 +141,6 @@ func measureLag(ctx context.Context, db querier, limit int) (lags []GroupLag, gr
 	lags, err = collect(ctx, db, "measure_lag", func(row pgx.CollectableRow) (l GroupLag, err error) {
 		err = row.Scan((*[16]byte)(&l.Tenant), &l.Queue, &l.Group, &l.Records, &l.Seconds, &groups)
 		return l, err
-	}, limit)
+	}, limit, queuescope.Of(ctx))
 	return lags, groups, err
 }

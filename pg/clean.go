@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/pg/internal/agenda"
 )
 
 const (
@@ -20,13 +22,14 @@ type Partitions struct {
 	fenced *Fenced
 	at     int64
 	page   walkSize
+	agenda *agenda.Agenda
 	// failures belong to single partitions, which have their turn again in the next round.
 	failures walkFailures
 }
 
 // Partitions begins with the first partition.
 func (f *Fenced) Partitions() *Partitions {
-	return &Partitions{fenced: f, page: walkSize{cleanPage, cleanPage}}
+	return &Partitions{fenced: f, page: walkSize{cleanPage, cleanPage}, agenda: f.changes.Agenda("partitions")}
 }
 
 // Clean looks at the next page of partitions and takes those away that are empty and were not written to for idle. rows counts
@@ -35,9 +38,15 @@ func (f *Fenced) Partitions() *Partitions {
 func (p *Partitions) Clean(ctx context.Context, idle time.Duration) (rows int64, more bool, err error) {
 	var found []int64
 	var last, seen int64
+	var waits agenda.Waits
+	page := p.agenda.Next(p.at, p.page.now)
 	err = p.fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		return tx.QueryRow(ctx, statement("clean_pick"), p.at, p.page.now, idle.Seconds()).Scan(&found, &last, &seen)
+		return tx.QueryRow(ctx, statement("clean_pick"), p.at, page.Walk, idle.Seconds(), page.Listed).
+			Scan(&found, &last, &seen, &waits)
 	})
+	if err != nil {
+		p.agenda.Reset()
+	}
 	if p.page.shrink(ctx, err) {
 		return 0, true, nil
 	}
@@ -51,6 +60,9 @@ func (p *Partitions) Clean(ctx context.Context, idle time.Duration) (rows int64,
 		}
 		return 0, true, nil
 	}
+
+	more = seen == int64(page.Walk)
+	p.agenda.Record(waits, !more)
 	for together := cleanTogether; len(found) > 0; {
 		batch := found[:min(len(found), together)]
 		taken, err := p.take(ctx, batch, idle)
@@ -62,12 +74,20 @@ func (p *Partitions) Clean(ctx context.Context, idle time.Duration) (rows int64,
 		if err != nil && (!statementTimedOut(err) || !p.failures.pass(ctx, err)) {
 			return rows, false, fmt.Errorf("delete idle partitions: %w", err)
 		}
-		found, p.at = found[len(batch):], batch[len(batch)-1]
+		found = found[len(batch):]
+		if !page.Planned {
+			p.at = batch[len(batch)-1]
+		}
 	}
-	more = seen == int64(p.page.now)
 	p.page.grow()
-	if p.at = last; !more {
+	p.at = last
+	if !more {
 		p.at = 0
+	}
+	if page.Planned {
+		more = page.More
+	}
+	if !more {
 		return rows, false, p.failures.end()
 	}
 	return rows, true, nil
@@ -93,5 +113,5 @@ func (p *Partitions) take(ctx context.Context, batch []int64, idle time.Duration
 // CleanDeadLetters deletes dead letters that are older than the option deadLetterRetentionSeconds of their queue says, or else
 // than after, zero for never; a batch at a time.
 func (f *Fenced) CleanDeadLetters(ctx context.Context, after time.Duration) (rows int64, more bool, err error) {
-	return f.clean(ctx, "job_clean_letters", after)
+	return f.sweep(ctx, "job_clean_letters", after)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/queuescope"
 )
 
 // CrowdedGroup is a group with key or message delivery that has many open messages.
@@ -24,10 +25,12 @@ type CrowdedGroup struct {
 // below the default lowers the number in proportion. A higher one does not raise it, because a broker may lack the
 // memory for it.
 func (d *DB) CrowdedGroups(ctx context.Context, open int64, limit int) ([]CrowdedGroup, error) {
-	return collect(ctx, d.pool, "examine_open", pgx.RowToStructByPos[CrowdedGroup], open, limit, jobinfo.DefaultMaxOpen)
+	return collect(ctx, d.pool, "examine_open", pgx.RowToStructByPos[CrowdedGroup], open, limit, jobinfo.DefaultMaxOpen,
+		queuescope.Of(ctx))
 }
 
 // CrowdedGroups is DB.CrowdedGroups.
 func (e *Examination) CrowdedGroups(ctx context.Context, open int64, limit int) ([]CrowdedGroup, error) {
-	return collect(ctx, e.conn, "examine_open", pgx.RowToStructByPos[CrowdedGroup], open, limit, jobinfo.DefaultMaxOpen)
+	return collect(ctx, e.conn, "examine_open", pgx.RowToStructByPos[CrowdedGroup], open, limit, jobinfo.DefaultMaxOpen,
+		queuescope.Of(ctx))
 }

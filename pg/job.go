@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/storage/sweep"
 )
 
 const (
@@ -62,7 +64,16 @@ func (f *Fenced) CleanRegistry(ctx context.Context) (rows int64, more bool, err 
 
 // CleanLeases forgets multi-partition leases that ended five minutes ago or earlier, a batch at a time.
 func (f *Fenced) CleanLeases(ctx context.Context) (rows int64, more bool, err error) {
-	return f.clean(ctx, "job_clean_leases", leaseForgottenAfter)
+	return f.sweep(ctx, "job_clean_leases", leaseForgottenAfter)
+}
+
+// sweep is clean for a statement of package sweep.
+func (f *Fenced) sweep(ctx context.Context, name statementName, after time.Duration) (int64, bool, error) {
+	rows, more, err := sweep.Run(ctx, f, statement(name), cleanBatch, after.Seconds())
+	if err != nil {
+		return rows, false, fmt.Errorf("%s: %w", name, err)
+	}
+	return rows, more, nil
 }
 
 func (f *Fenced) clean(ctx context.Context, name statementName, after time.Duration) (rows int64, more bool, err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/storage/clocklimit"
+	"waggle/pg/internal/agenda"
 )
 
 // Reign is what a job transaction must find in the database to be allowed to commit. The epoch alone is not enough:
@@ -31,6 +32,8 @@ type Fenced struct {
 	settings string
 	// watch is nil until the server has said whether it can watch the client of a running statement.
 	watch atomic.Pointer[string]
+	// changes connects the statistics pass to the walks of retention.
+	changes *agenda.Feed
 }
 
 // FencedError says that a job transaction was refused because another reign has begun, or none is.
@@ -50,7 +53,10 @@ const jobTransactionTimeout = 2500 * time.Millisecond
 
 // Fenced returns the job transactions of a reign.
 func (d *DB) Fenced(reign Reign) *Fenced {
-	return &Fenced{db: d, reign: reign, timeout: jobTransactionTimeout, settings: statement("leader_job_settings")}
+	return &Fenced{
+		db: d, reign: reign, timeout: jobTransactionTimeout, settings: statement("leader_job_settings"),
+		changes: &agenda.Feed{},
+	}
 }
 
 // Do runs one short transaction that commits only under its reign. It returns a *FencedError when another reign has

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"waggle/internal/storage/sweep"
 )
 
 // QueueActivity is what was done for a queue. Lag is how old messages were when they were popped; LagMax and Parked are the
@@ -216,13 +217,12 @@ const MinutesKept = 8 * 24 * time.Hour
 
 // CleanMetrics deletes rows that are older than keep, and those by the minute after MinutesKept.
 func (f *Fenced) CleanMetrics(ctx context.Context, keep time.Duration) (rows int64, more bool, err error) {
-	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		return tx.QueryRow(ctx, statement("metric_clean"), keep.Seconds(), metricBatch, min(keep, MinutesKept).Seconds()).Scan(&rows)
-	})
+	minutesKept := min(keep, MinutesKept)
+	rows, more, err = sweep.Run(ctx, f, statement("metric_clean"), metricBatch, keep.Seconds(), minutesKept.Seconds())
 	if err != nil {
 		return 0, false, fmt.Errorf("clean metrics: %w", err)
 	}
-	return rows, rows >= metricBatch, nil
+	return rows, more, nil
 }
 
 // QueueMinute is the last whole minute of the queues with a name; the empty name stands for all that are not shown alone.

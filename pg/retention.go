@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"waggle/internal/domain/jobinfo"
+	"waggle/pg/internal/agenda"
 )
 
 // Retention walks the partitions of one installation and takes away what their queues' options give up. It works on
@@ -35,6 +37,12 @@ type Retention struct {
 	together int
 	// sweeping and forgetting are what went wrong so far in the walks of Run and Forget.
 	sweeping, forgetting walkFailures
+	// removals and expiries say which partitions Run and Forget must examine.
+	removals, expiries *agenda.Agenda
+	// versions has the queues that may have a rule, as of the last Run.
+	versions map[int64]int64
+	// firstOffsets lets Forget pass the dead rows at the start of partitions.
+	firstOffsets map[int64]int64
 }
 
 // walkFailures are errors that a walk meets and goes past, to return them at its end: one partition must not keep all that are behind
@@ -121,6 +129,8 @@ const (
 	idleLook    = 100 * time.Millisecond
 	busyLook    = time.Second
 	forgetBatch = 500
+	// maxFirstOffsets bounds a parameter of each statement of Forget.
+	maxFirstOffsets = 5000
 )
 
 // Retention returns a walk over all partitions under this reign.
@@ -128,6 +138,7 @@ func (f *Fenced) Retention() *Retention {
 	whole := walkSize{retentionPage, retentionPage}
 	return &Retention{
 		fenced: f, page: whole, forgets: whole, together: retentionTogether, backlog: map[int64]overdue{}, held: map[int64]overdue{},
+		removals: f.changes.Agenda("removals"), expiries: f.changes.Agenda("expiries"), firstOffsets: map[int64]int64{},
 	}
 }
 
@@ -155,6 +166,17 @@ func (r *Retention) Run(ctx context.Context) (RetentionReport, error) {
 	var report RetentionReport
 	maps.Copy(r.backlog, r.held)
 	clear(r.held)
+
+	hasRules, err := r.followRules(ctx)
+	if err != nil {
+		return report, err
+	}
+	if !hasRules {
+		r.swept = 0
+		clear(r.backlog)
+		return report, r.sweeping.end()
+	}
+
 	for {
 		if err := r.catchUp(ctx, &report); err != nil {
 			return report, err
@@ -175,7 +197,7 @@ func (r *Retention) Run(ctx context.Context) (RetentionReport, error) {
 			}
 			return report, nil
 		}
-		last := page.seen < r.page.now
+		last := page.seen < page.Walk
 		if time.Since(looked) < idleLook {
 			r.page.grow()
 		}
@@ -183,13 +205,19 @@ func (r *Retention) Run(ctx context.Context) (RetentionReport, error) {
 			_, waits := r.backlog[d.partition]
 			return waits
 		})
+		if page.Planned { // what does not fit into this call returns in the next round, and must not come last again
+			rand.Shuffle(len(due), func(i, j int) { due[i], due[j] = due[j], due[i] })
+			r.swept = page.last
+		}
 		for len(due) > 0 {
 			some := due[:min(len(due), r.together)]
 			due = due[len(some):]
 			if err := r.visit(ctx, some, &report); err != nil {
 				return report, err
 			}
-			r.swept = some[len(some)-1].partition
+			if !page.Planned {
+				r.swept = some[len(some)-1].partition
+			}
 			if time.Since(began) > busyLook {
 				report.More = true
 				return report, nil
@@ -198,7 +226,9 @@ func (r *Retention) Run(ctx context.Context) (RetentionReport, error) {
 		r.swept = page.last
 		if last {
 			r.swept = 0
-			report.More = len(r.backlog) > 0
+		}
+		if last || page.Planned {
+			report.More = page.More || len(r.backlog) > 0
 			return report, r.sweeping.end()
 		}
 		busy := report.Rows() > 0
@@ -211,21 +241,18 @@ func (r *Retention) Run(ctx context.Context) (RetentionReport, error) {
 
 // walkPage is a page of the walk: how many partitions were seen, the last of them, and those that seem due.
 type walkPage struct {
+	agenda.Page
 	seen int
 	last int64
 	due  []overdue
 }
 
-// look finds the next page of the walk. It is empty when no queue asks for retention.
+// look finds the next page of the walk.
 func (r *Retention) look(ctx context.Context, report *RetentionReport) (page walkPage, err error) {
+	var waits agenda.Waits
+	page.Page = r.removals.Next(r.swept, r.page.now)
 	err = r.fenced.look(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		if r.swept == 0 {
-			var asked bool
-			if err := tx.QueryRow(ctx, statement("retention_asked")).Scan(&asked); err != nil || !asked {
-				return err
-			}
-		}
-		queues, err := r.queues(ctx, tx, report)
+		queues, err := r.queues(ctx, tx, page.Page, report)
 		if err != nil {
 			return err
 		}
@@ -238,18 +265,27 @@ func (r *Retention) look(ctx context.Context, report *RetentionReport) (page wal
 			maxWait = append(maxWait, rules.maxWait)
 		}
 		var partitions, owners []int64
-		err = tx.QueryRow(ctx, statement("retention_candidates"), r.swept, r.page.now, ids, retention, completed, maxWait).
-			Scan(&page.seen, &page.last, &partitions, &owners)
+		arguments := []any{r.swept, page.Walk, ids, retention, completed, maxWait, page.Listed}
+		err = tx.QueryRow(ctx, statement("retention_candidates"), arguments...).
+			Scan(&page.seen, &page.last, &partitions, &owners, &waits)
 		for i, partition := range partitions {
 			page.due = append(page.due, overdue{partition: partition, queue: owners[i], rules: queues[owners[i]]})
 		}
 		return err
 	})
-	return page, err
+	if err != nil {
+		r.removals.Reset()
+		return page, err
+	}
+
+	r.removals.Record(waits, page.seen < page.Walk)
+	return page, nil
 }
 
 // queues reads the rules of the queues on the next page of the walk.
-func (r *Retention) queues(ctx context.Context, tx pgx.Tx, report *RetentionReport) (map[int64]retentionRules, error) {
+func (r *Retention) queues(
+	ctx context.Context, tx pgx.Tx, page agenda.Page, report *RetentionReport,
+) (map[int64]retentionRules, error) {
 	type queue struct {
 		ID      int64
 		Tenant  uuid.UUID
@@ -257,7 +293,7 @@ func (r *Retention) queues(ctx context.Context, tx pgx.Tx, report *RetentionRepo
 		Version int64
 		Options []byte
 	}
-	rows, err := tx.Query(ctx, statement("retention_queues"), r.swept, r.page.now)
+	rows, err := tx.Query(ctx, statement("retention_queues"), r.swept, page.Walk, page.Listed)
 	if err != nil {
 		return nil, err
 	}
@@ -398,10 +434,17 @@ func (r *Retention) forgetPage(ctx context.Context) (rows int64, last bool, err 
 	var upto int64
 	var partitions []int64
 	var windows []float64
+	var waits agenda.Waits
+	var firsts map[int64]int64
+	page := r.expiries.Next(r.forgotten, r.forgets.now)
 	err = r.fenced.look(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		return tx.QueryRow(ctx, statement("retention_forget_page"), r.forgotten, r.forgets.now, retentionOptions).
-			Scan(&seen, &upto, &partitions, &windows)
+		arguments := []any{r.forgotten, page.Walk, retentionOptions, page.Listed, r.firstOffsets}
+		return tx.QueryRow(ctx, statement("retention_forget_page"), arguments...).
+			Scan(&seen, &upto, &partitions, &windows, &waits, &firsts)
 	})
+	if err != nil {
+		r.expiries.Reset()
+	}
 	if r.forgets.shrink(ctx, err) {
 		return 0, false, nil
 	}
@@ -410,10 +453,18 @@ func (r *Retention) forgetPage(ctx context.Context) (rows int64, last bool, err 
 		r.forgotten, err = r.fenced.db.goPast(ctx, &r.forgetting, "forget_past", r.forgotten, err)
 		return 0, err == nil && r.forgotten == 0, err
 	}
-	last = seen < r.forgets.now
+
+	last = seen < page.Walk
+	r.expiries.Record(waits, last)
+	if len(r.firstOffsets) > maxFirstOffsets {
+		clear(r.firstOffsets)
+	}
+	maps.Copy(r.firstOffsets, firsts)
+
 	unfinished := false
 	for i, partition := range partitions {
-		deleted, err := r.fenced.execCount(ctx, "retention_forget", partition, windows[i], forgetBatch)
+		first := firsts[partition]
+		deleted, err := r.fenced.execCount(ctx, "retention_forget", partition, windows[i], forgetBatch, first)
 		if err != nil {
 			err = fmt.Errorf("delete expired deduplication ids of partition %d: %w", partition, err)
 			if !r.forgetting.pass(ctx, err) {
@@ -429,6 +480,9 @@ func (r *Retention) forgetPage(ctx context.Context) (rows int64, last bool, err 
 	r.forgets.grow()
 	if r.forgotten = upto; last {
 		r.forgotten = 0
+	}
+	if page.Planned {
+		last = !page.More
 	}
 	return rows, last, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"waggle/internal/storage/migration"
+	"waggle/internal/storage/sweep"
 )
 
 // sqsExpiryBatch is larger than cleanBatch, because a busy queue leaves one small row per message.
@@ -17,9 +18,9 @@ func (f *Fenced) ExpireSQSDigests(ctx context.Context) (rows int64, more bool, e
 		return 0, false, nil
 	}
 
-	rows, err = f.execCount(ctx, "sqs_expire_digests", sqsExpiryBatch)
+	rows, more, err = sweep.Run(ctx, f, statement("sqs_expire_digests"), sqsExpiryBatch)
 	if err != nil {
 		return 0, false, fmt.Errorf("expire SQS digests: %w", err)
 	}
-	return rows, rows == sqsExpiryBatch, nil
+	return rows, more, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"waggle/internal/domain/grant"
 	"waggle/internal/lib/retry"
+	"waggle/pg/internal/agenda"
 )
 
 // Statistics brings the counters of partitions and queues up to date. A pass costs what has changed since the last one,
@@ -36,6 +37,15 @@ type Statistics struct {
 	// upto is the last row of touched that belongs to the passes under way, zero when there is none. What is written meanwhile waits for the
 	// next run: partitions with a live lease are touched again each time they are counted.
 	upto int64
+	// touchedFrom is the first row of touched that may exist, and pickFrom the first that the passes under way have yet
+	// to count. They keep a pass from reading the dead rows that a held snapshot keeps.
+	touchedFrom, pickFrom int64
+	// settled says that no row up to upto can still commit.
+	settled bool
+	// history is the one in which those rows were read.
+	history History
+	// changes is told of the partitions that are counted.
+	changes *agenda.Feed
 }
 
 // StatisticsReport is what one pass did.
@@ -80,11 +90,11 @@ const (
 )
 
 // Statistics returns the passes of a reign.
-func (f *Fenced) Statistics() *Statistics { return newStatistics(f.db, f.Do) }
+func (f *Fenced) Statistics() *Statistics { return newStatistics(f.db, f.changes, f.Do) }
 
 // Statistics returns passes that need no reign.
 func (d *DB) Statistics() *Statistics {
-	return newStatistics(d, func(ctx context.Context, run func(context.Context, pgx.Tx) error) error {
+	return newStatistics(d, &agenda.Feed{}, func(ctx context.Context, run func(context.Context, pgx.Tx) error) error {
 		return d.write(ctx, func(tx pgx.Tx) error {
 			if _, err := tx.Exec(ctx, statement("leader_job_settings"), "0", false); err != nil {
 				return fmt.Errorf("set job settings: %w", err)
@@ -94,8 +104,12 @@ func (d *DB) Statistics() *Statistics {
 	})
 }
 
-func newStatistics(d *DB, do func(context.Context, func(context.Context, pgx.Tx) error) error) *Statistics {
-	return &Statistics{db: d, do: do, page: statisticsFirst, batch: countPartitions, look: statisticsSegments}
+func newStatistics(
+	d *DB, changes *agenda.Feed, do func(context.Context, func(context.Context, pgx.Tx) error) error,
+) *Statistics {
+	return &Statistics{
+		db: d, changes: changes, do: do, page: statisticsFirst, batch: countPartitions, look: statisticsSegments,
+	}
 }
 
 // statisticsState is the row of the pass.
@@ -103,6 +117,7 @@ type statisticsState struct {
 	appended       *time.Time
 	walked, rounds int64
 	touched        int64
+	settled        bool
 }
 
 // Pass counts what has changed. An error may be of single partitions that could not be counted; all others are.
@@ -179,9 +194,13 @@ func (s *Statistics) pass(ctx context.Context, page int, report *StatisticsRepor
 	if err != nil {
 		return err
 	}
+	if history := s.db.History(); history != s.history {
+		s.history = history
+		s.upto, s.touchedFrom = 0, 0
+	}
 	var state statisticsState
-	row := s.db.pool.QueryRow(ctx, statement("statistics_state"))
-	if err := row.Scan(&state.appended, &state.walked, &state.rounds, &state.touched); err != nil {
+	row := s.db.pool.QueryRow(ctx, statement("statistics_state"), s.touchedFrom)
+	if err := row.Scan(&state.appended, &state.walked, &state.rounds, &state.touched, &state.settled); err != nil {
 		return fmt.Errorf("read state: %w", err)
 	}
 	upto, err := s.appended(ctx, state.appended, safe, look, report)
@@ -189,7 +208,8 @@ func (s *Statistics) pass(ctx context.Context, page int, report *StatisticsRepor
 		return err
 	}
 	if s.upto == 0 {
-		s.upto = state.touched
+		s.upto, s.settled = state.touched, state.settled
+		s.pickFrom = s.touchedFrom
 	}
 	if err := s.touched(ctx, report); err != nil {
 		return err
@@ -206,9 +226,20 @@ func (s *Statistics) pass(ctx context.Context, page int, report *StatisticsRepor
 		walked, ended = next, last
 		report.More = report.More || state.rounds == 0 && !ended
 	}
+
+	passed := agenda.Pass{Safe: safe, Behind: report.More}
+	if state.appended != nil {
+		passed.From, passed.To = *state.appended, *state.appended
+	}
 	if report.Counted == 0 && page == 0 && state.appended != nil && upto.Sub(*state.appended) < advanceEvery {
+		s.changes.Passed(passed)
 		return nil // nothing has happened: the next pass looks a little further back
 	}
+
+	if upto.After(passed.To) {
+		passed.To = upto
+	}
+	s.changes.Passed(passed)
 	return s.do(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, statement("statistics_advance"), upto, state.walked, walked, ended)
 		return err
@@ -266,13 +297,18 @@ func (s *Statistics) touched(ctx context.Context, report *StatisticsReport) erro
 	}
 	for seen := 0; seen < statisticsTouched; {
 		var rows, partitions []int64
-		if err := s.db.pool.QueryRow(ctx, statement("statistics_pick"), s.upto, s.batch).Scan(&rows, &partitions); err != nil {
+		picked := s.db.pool.QueryRow(ctx, statement("statistics_pick"), s.upto, s.batch, s.pickFrom)
+		if err := picked.Scan(&rows, &partitions); err != nil {
 			return fmt.Errorf("select changed partitions: %w", err)
 		}
 		if len(rows) == 0 {
+			if s.settled {
+				s.touchedFrom = s.upto + 1
+			}
 			s.upto = 0
 			return nil
 		}
+		s.pickFrom = rows[0]
 		if err := s.count(ctx, partitions, false, report); err != nil {
 			return err
 		}
@@ -326,6 +362,7 @@ func (s *Statistics) walk(ctx context.Context, after int64, page int, report *St
 // count brings the counters of partitions up to date. One that takes too long even alone keeps those that it has. It rests between
 // transactions where that is asked for.
 func (s *Statistics) count(ctx context.Context, partitions []int64, rests bool, report *StatisticsReport) error {
+	s.changes.Changed(partitions)
 	for len(partitions) > 0 {
 		batch := partitions[:min(len(partitions), s.batch)]
 		var counted int64

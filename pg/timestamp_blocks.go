@@ -4,9 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"waggle/internal/storage/migration"
+	"waggle/internal/storage/sweep"
 )
 
 // timestampBlockBatch bounds the rows that one transaction deletes.
@@ -18,13 +17,9 @@ func (f *Fenced) CleanTimestampBlocks(ctx context.Context) (rows int64, more boo
 		return 0, false, nil
 	}
 
-	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		deleted, err := tx.Exec(ctx, statement("clean_timestamp_blocks"), timestampBlockBatch)
-		rows = deleted.RowsAffected()
-		return err
-	})
+	rows, more, err = sweep.Run(ctx, f, statement("clean_timestamp_blocks"), timestampBlockBatch)
 	if err != nil {
 		return 0, false, fmt.Errorf("delete timestamp blocks: %w", err)
 	}
-	return rows, rows == timestampBlockBatch, nil
+	return rows, more, nil
 }

@@ -116,5 +116,5 @@ func (d *DB) TraceNames(ctx context.Context, tenant uuid.UUID, limit, offset int
 
 // CleanTraces forgets traces older than keep, a batch at a time.
 func (f *Fenced) CleanTraces(ctx context.Context, keep time.Duration) (rows int64, more bool, err error) {
-	return f.clean(ctx, "job_clean_traces", keep)
+	return f.sweep(ctx, "job_clean_traces", keep)
 }

@@ -12,6 +12,7 @@ import (
 	"waggle/internal/feature/alert/store"
 	clock "waggle/internal/feature/clock/store"
 	"waggle/internal/storage/migration"
+	"waggle/pg"
 )
 
 const (
@@ -19,6 +20,8 @@ const (
 	maxListed = 2000
 	// One run reads up to letterPages pages of letterPage dead letters. A longer scan continues in the next run.
 	letterPage, letterPages = 5000, 20
+	// calmLetterPages takes the place of letterPages while a scan can only confirm or resolve alerts.
+	calmLetterPages = 4
 	// maxTimerCount is where the count of a queue's dead timers stops.
 	maxTimerCount = 100
 )
@@ -30,13 +33,22 @@ func (s Settings) carriesAlerts(tenant uuid.UUID, queue string) bool {
 }
 
 func (j *Job) checkLag(ctx context.Context, settings Settings, _ *state) (map[string]*observation, error) {
+	ctx, err := j.lagging.scope(ctx, j.service.env.DB)
+	if err != nil {
+		return nil, err
+	}
 	lags, groups, err := j.service.env.DB.MeasureLag(ctx, maxListed)
 	if err != nil {
 		return nil, err
 	}
 
 	seen := newObservation()
+	var suspects []pg.QueueName
 	for _, l := range lags {
+		if l.Records > 0 {
+			suspects = append(suspects, pg.QueueName{Tenant: l.Tenant, Name: l.Queue})
+		}
+
 		group := health.Group{Tenant: l.Tenant.String(), Queue: l.Queue, Name: l.Group}
 		finding := health.Lag{Group: group, Messages: l.Records, Seconds: l.Seconds}.Check(health.MaxWait)
 		if !settings.carriesAlerts(l.Tenant, l.Queue) {
@@ -46,6 +58,7 @@ func (j *Job) checkLag(ctx context.Context, settings Settings, _ *state) (map[st
 		// The longest lag comes first, so the groups that were left out are healthy if the last one is.
 		seen.partial = finding != nil && groups > len(lags)
 	}
+	j.lagging.finish(suspects)
 	return map[string]*observation{kindLag: seen}, nil
 }
 
@@ -83,6 +96,9 @@ func (j *Job) checkClock(ctx context.Context, _ Settings, _ *state) (map[string]
 type letterScan struct {
 	afterID int64
 	groups  map[string]*letterCount // by subject
+	// calm says that every group with a dead letter up to newestID has a firing alert, if it can have one.
+	calm     bool
+	newestID int64
 }
 
 type letterCount struct {
@@ -97,7 +113,11 @@ func (j *Job) checkDeadLetters(ctx context.Context, settings Settings, s *state)
 		scan.groups = map[string]*letterCount{}
 	}
 
-	for range letterPages {
+	pages, err := j.paceLetters(ctx, settings, s.Alerts[kindDeadLetters])
+	if err != nil {
+		return nil, err
+	}
+	for range pages {
 		page, err := store.DeadLetters(ctx, j.service.env.DB, scan.afterID, j.letterPage)
 		if err != nil {
 			return nil, err
@@ -110,10 +130,37 @@ func (j *Job) checkDeadLetters(ctx context.Context, settings Settings, s *state)
 		for subject, count := range scan.groups {
 			seen.add(subject, health.DeadLetters(&count.group, count.letters))
 		}
-		*scan = letterScan{}
+		*scan = letterScan{calm: true, newestID: scan.afterID}
 		return map[string]*observation{kindDeadLetters: seen}, nil
 	}
 	return nil, nil
+}
+
+// paceLetters returns how many pages the scan reads in this run. It hurries only if an alert may be about to fire.
+func (j *Job) paceLetters(ctx context.Context, settings Settings, alerts map[string]*alert) (int, error) {
+	scan := &j.letters
+	for _, a := range alerts {
+		scan.calm = scan.calm && a.Firing
+	}
+	if !scan.calm {
+		return letterPages, nil
+	}
+
+	page, err := store.DeadLetters(ctx, j.service.env.DB, scan.newestID, j.letterPage)
+	if err != nil {
+		return 0, err
+	}
+	recent := letterScan{afterID: scan.newestID, groups: map[string]*letterCount{}}
+	scan.calm = recent.add(page, settings, alerts) < int64(j.letterPage)
+	scan.newestID = recent.afterID
+	for subject := range recent.groups {
+		scan.calm = scan.calm && alerts[subject] != nil
+	}
+
+	if scan.calm {
+		return calmLetterPages, nil
+	}
+	return letterPages, nil
 }
 
 // add counts a page, and returns its number of dead letters. Beyond maxListed groups, it counts only those that have

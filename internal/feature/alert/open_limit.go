@@ -9,16 +9,22 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/domain/health"
+	"waggle/pg"
 )
 
 // checkOpenLimit finds the groups in which maxOpen has stopped a partition.
 func (j *Job) checkOpenLimit(ctx context.Context, settings Settings, s *state) (map[string]*observation, error) {
 	env := j.service.env
+	ctx, err := j.crowded.scope(ctx, env.DB)
+	if err != nil {
+		return nil, err
+	}
 	groups, err := env.DB.CrowdedGroups(ctx, broker.MaxReadAhead, maxListed)
 	if err != nil {
 		return nil, err
 	}
 
+	var suspects []pg.QueueName
 	seen := newObservation()
 	seen.partial = len(groups) == maxListed
 	for _, g := range groups {
@@ -26,6 +32,8 @@ func (j *Job) checkOpenLimit(ctx context.Context, settings Settings, s *state) (
 		if err != nil {
 			return nil, fmt.Errorf("read tenant: %w", err)
 		}
+		suspects = append(suspects, pg.QueueName{Tenant: tenant, Name: g.Queue})
+
 		limit := health.OpenLimit{
 			Group: health.Group{Tenant: g.Tenant, Queue: g.Queue, Name: g.Group},
 			Open:  g.Open, MaxOpen: g.MaxOpen, Highest: int64(env.Broker.HighestMaxOpen()),
@@ -45,5 +53,6 @@ func (j *Job) checkOpenLimit(ctx context.Context, settings Settings, s *state) (
 		}
 		seen.add(subject, limit.Check())
 	}
+	j.crowded.finish(suspects)
 	return map[string]*observation{kindOpenLimit: seen}, nil
 }

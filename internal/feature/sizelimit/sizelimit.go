@@ -37,6 +37,9 @@ const (
 	countBatch, markBatch, dropBatch = 100, 256, 16
 	// walkPerStep is how many partitions a step examines on average while append times lie in the future.
 	walkPerStep = 1000
+	// touchedMargin is how far a step reads behind the first row of touched that the last one saw. A row that commits
+	// even later is counted by the statistics job.
+	touchedMargin = 1000
 )
 
 // Service is one broker's part in the size limits.
@@ -47,6 +50,8 @@ type Service struct {
 	fullLog, dropLog *rate.Limiter
 	// walkPause counts down the steps that skip that walk.
 	walkPause atomic.Int64
+	// touchedFrom keeps steps from reading the dead rows of touched that a held snapshot keeps.
+	touchedFrom atomic.Int64
 }
 
 // New registers the metrics. Call Run on the leader.
@@ -65,6 +70,7 @@ func New(env feature.Env) *Service {
 
 // Run enforces the limits until the context ends.
 func (s *Service) Run(ctx context.Context, fenced *pg.Fenced) {
+	s.touchedFrom.Store(0) // a restore takes IDs back
 	feature.NewLoop("size limits", idleEvery, s.env.Logger).Run(ctx, func(ctx context.Context) (time.Duration, error) {
 		return s.Step(ctx, fenced)
 	})
@@ -76,10 +82,12 @@ func (s *Service) Step(ctx context.Context, fenced *pg.Fenced) (time.Duration, e
 		return idleEvery, nil
 	}
 	walk := s.walkPause.Add(-1) < 0
-	outdated, anyLimited, err := store.Outdated(ctx, s.env.DB, walk)
+	touchedFrom := s.touchedFrom.Load()
+	outdated, anyLimited, err := store.Outdated(ctx, s.env.DB, walk, touchedFrom)
 	if !anyLimited {
 		return idleEvery, err
 	}
+	s.touchedFrom.Store(max(touchedFrom, outdated.FirstTouched-touchedMargin))
 
 	uncounted, countErr := count(ctx, fenced, outdated.Partitions)
 	mark, drop, err := store.Due(ctx, s.env.DB)

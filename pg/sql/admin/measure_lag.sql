@@ -1,6 +1,7 @@
 -- MeasureLag: for every queue and group, how many records the group has still to consume and for how many seconds
 -- the oldest of them could have been given out: a queue may hold messages back (delayedProcessing, windowBuffer). The $1 groups longest behind, each row with the number of all. One pass over partitions and
 -- cursors with two index probes a partition: meant for every half minute. Locks nothing.
+-- $2 limits the queues; see package queuescope.
 --
 -- A group without a cursor in a partition has yet to read all of it, unless it is one that only pops single
 -- partitions: then that partition is none of its business.
@@ -13,7 +14,7 @@ with heads as materialized (
   join lateral (select s.base_offset + s.count as next from waggle.segment s
                 where s.partition_id = p.id order by s.base_offset desc limit 1) n on true
   left join waggle.log_start f on f.partition_id = p.id
-  where p.queue_id in (select queue_id from waggle.consumer_group)
+  where p.queue_id in (select queue_id from waggle.consumer_group) and ($2::bigint[] is null or p.queue_id = any ($2))
 ),
 behind as (
   select g.id as group_id, h.id as partition_id, h.next, greatest(coalesce(c.committed, -1) + 1, h.first) as first,
@@ -42,5 +43,6 @@ cross join lateral (
     case when jsonb_typeof(q.options -> 'windowBuffer') = 'number' then (q.options ->> 'windowBuffer')::float8 end, 0) as seconds
 ) h
 left join lags l on l.group_id = g.id
+where $2::bigint[] is null or g.queue_id = any ($2)
 order by 5 desc, 4 desc, g.id
 limit $1

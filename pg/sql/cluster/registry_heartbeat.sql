@@ -2,6 +2,7 @@
 -- updated when it was cleaned away or marked as left. $3 is the record format that the build knows. Brings the switches of
 -- the cluster along, see switches_read.sql, and the number of the mesh's keyring; $5 is the key that the broker encrypts
 -- with and $6 the ring that it works with. The cluster id shows that the database has become a copy, with an identity of its own.
+-- scans queue: only when the broker is too old and about to exit
 with beat as (
   update waggle.broker set seen_at = clock_timestamp(), draining = $2, mesh_key = $5::text, mesh_ring = $6::bigint
   where start_id = $1 and left_at is null

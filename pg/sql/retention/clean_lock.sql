@@ -9,5 +9,5 @@ with unmarked as materialized (
   order by q.id for share skip locked
 )
 select p.id from waggle.partition p
-where p.id = any ($1::bigint[]) and p.queue_id in (select u.id from unmarked u)
+where p.id = any ($1::bigint[]) and p.queue_id + 0 in (select u.id from unmarked u)
 order by p.id for update of p skip locked

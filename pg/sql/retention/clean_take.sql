@@ -21,8 +21,8 @@ with idle as materialized (
   where p.id = any ($1::bigint[])
     and p.created_at < clock_timestamp() - make_interval(secs => $2::float8)
     and (n.next is null or n.next <= l.live_offset and n.created_at < clock_timestamp() - make_interval(secs => w.seconds))
-    and not exists (select from waggle.dead_letter d where d.partition_id = p.id)
-    and not exists (select from waggle.stream_state t where t.partition_id = p.id)
+    and (select true from waggle.dead_letter d where d.partition_id = p.id order by d.record_offset limit 1) is null
+    and (select true from waggle.stream_state t where t.partition_id = p.id limit 1) is null
     and not exists (select from waggle.cursor c join waggle.consumer_group g on g.id = c.group_id
                     where c.partition_id = p.id and (c.lease_expires_at > clock_timestamp() or g.registered_at is null))
 ), cursors as materialized (

@@ -1,28 +1,32 @@
--- Fenced.CleanDeadLetters: deletes dead letters older than the option of their queue says, or else than $1 s (0 for never), at most $2,
--- those of one queue after the other and the oldest of each first. Visits each queue that has any once, and what is deleted; skips letters that somebody is replaying.
--- Locks the rows that it deletes.
+-- Fenced.CleanDeadLetters: deletes up to $2 dead letters that are older than their queue's option, or else than $1 s (0 for never),
+-- the oldest of each queue first. It visits a page of the queues that have any. $3 and the result are those of package sweep.
+-- Locks the rows that it deletes, and skips those that are being replayed.
 with recursive queues as (
-  (select d.queue_id from waggle.dead_letter d order by d.queue_id limit 1)
+  (select d.queue_id from waggle.dead_letter d where d.queue_id > coalesce(($3::jsonb ->> 'after')::bigint, 0)
+   order by d.queue_id, d.failed_at desc limit 1)
   union all
-  select (select d.queue_id from waggle.dead_letter d where d.queue_id > q.queue_id order by d.queue_id limit 1)
-  from queues q where q.queue_id is not null
-), old as materialized (
-  select o.id
-  from queues q
-  left join waggle.queue w on w.id = q.queue_id
-  cross join lateral (
+  select n.queue_id from queues q,
+  lateral (select d.queue_id from waggle.dead_letter d where d.queue_id > q.queue_id order by d.queue_id, d.failed_at desc limit 1) n
+), page as materialized (
+  select q.queue_id, now() - make_interval(secs => coalesce(nullif((
     select case when jsonb_typeof(w.options -> 'deadLetterRetentionSeconds') = 'number'
-                then (w.options ->> 'deadLetterRetentionSeconds')::float8 end as seconds
-  ) own
-  cross join lateral (
-    select d.id from waggle.dead_letter d
-    where d.queue_id = q.queue_id
-      and d.failed_at < clock_timestamp() - make_interval(secs => coalesce(nullif(own.seconds, 0), nullif($1::float8, 0)))
-    order by d.failed_at, d.id limit $2::int
-  ) o
-  where q.queue_id is not null
-  limit $2::int
-), held as materialized (
-  select d.id from waggle.dead_letter d join old o on o.id = d.id for update of d skip locked
+                then (w.options ->> 'deadLetterRetentionSeconds')::float8 end
+    from waggle.queue w where w.id = q.queue_id), 0), nullif($1::float8, 0))) as before
+  from queues q limit 500
+), deleted as (
+  delete from waggle.dead_letter
+  where ctid = any (array(
+    select o.ctid from page q
+    cross join lateral (
+      select d.ctid from waggle.dead_letter d
+      where d.queue_id = q.queue_id and d.failed_at < q.before
+        and d.failed_at >= coalesce(($3::jsonb ->> q.queue_id::text)::timestamptz, '-infinity')
+      order by d.failed_at, d.id limit $2::int for update skip locked
+    ) o
+    limit $2::int))
+  returning queue_id, failed_at
 )
-delete from waggle.dead_letter d using held h where d.id = h.id
+select queue_id::text, count(failed_at), to_jsonb(max(failed_at))
+from (select * from deleted union all select queue_id, null from page) visited group by queue_id
+union all
+select 'after', 0, case when count(*) = 500 then to_jsonb(max(queue_id)) end from page

@@ -15,7 +15,7 @@ with clock as materialized (
 ), part as materialized (
   select i.partition_id, i.below, c.now - make_interval(secs => i.retention) as retention,
          c.now - make_interval(secs => i.completed) as completed, c.now - make_interval(secs => i.max_wait) as max_wait,
-         c.now - make_interval(secs => i.ids) as ids, a.live, a.newest, a.counted, a.version = i.version as known, u.upto,
+         c.now - make_interval(secs => i.ids) as ids, a.live, a.newest, a.counted, a.version = i.version as known, u.upto, u.slowest,
          n.ends, n.seen, least(w.created_at, n.seen[width_bucket(w.last, n.ends) + 1]) as waiting
   from clock c, unnest($1::bigint[], $2::bigint[], $3::float8[], $4::float8[], $5::float8[], $6::float8[], $7::bigint[], $10::bigint[])
     as i (partition_id, queue_id, retention, completed, max_wait, ids, version, below)
@@ -27,12 +27,24 @@ with clock as materialized (
   ) a
   cross join lateral (
     -- A registered group without a cursor here has consumed nothing. A partition without cursors keeps its data.
+    -- Groups and cursors are read from the end of their indexes, where the live versions are.
+    with recursive groups as (
+      (select g.id, g.name, g.registered_at from waggle.consumer_group g where g.queue_id = i.queue_id order by g.name desc limit 1)
+      union all
+      select g.* from groups b,
+      lateral (select g.id, g.name, g.registered_at from waggle.consumer_group g
+               where g.queue_id = i.queue_id and g.name < b.name order by g.name desc limit 1) g
+    ), cursors as (
+      (select k.group_id, k.committed from waggle.cursor k where k.partition_id = i.partition_id order by k.group_id desc limit 1)
+      union all
+      select k.* from cursors b,
+      lateral (select k.group_id, k.committed from waggle.cursor k
+               where k.partition_id = i.partition_id and k.group_id < b.group_id order by k.group_id desc limit 1) k
+    )
     select case when not exists (
-             select from waggle.consumer_group g
-             where g.queue_id = i.queue_id and g.registered_at is not null and not exists (
-               select from waggle.cursor k where k.partition_id = i.partition_id and k.group_id = g.id)
-           ) then min(k.committed) end as upto
-    from waggle.cursor k where k.partition_id = i.partition_id
+             select id from groups where registered_at is not null except select group_id from cursors
+           ) then min(committed) end as upto, min(committed) as slowest
+    from cursors
   ) u
   left join lateral (
     select n.* from waggle.setting t, jsonb_to_record(t.value) as n (ends bigint[], seen timestamptz[])
@@ -72,11 +84,11 @@ with clock as materialized (
   select * from due d where d.fits
 ), deleted as (
   delete from waggle.segment s using taken t
-  where s.partition_id = t.partition_id and s.base_offset = t.base_offset and t.forget
+  where s.partition_id = any (array[t.partition_id]) and s.base_offset = t.base_offset and t.forget
   returning t.partition_id, t.messages, t.cause
 ), emptied as (
   update waggle.segment s set body = null from taken t
-  where s.partition_id = t.partition_id and s.base_offset = t.base_offset and not t.forget
+  where s.partition_id = any (array[t.partition_id]) and s.base_offset = t.base_offset and not t.forget
   returning t.partition_id, t.messages, t.cause, t.base_offset,
             case when s.format >= 5 then to_jsonb(s) ->> 'object_id' is not null end as tiered
 ), released as materialized (
@@ -111,6 +123,7 @@ with clock as materialized (
   cross join lateral (
     select c.id from waggle.cursor c
     where c.partition_id = d.partition_id and c.committed < d.upto
+      and (select min(p.slowest) from part p where p.partition_id = d.partition_id) < d.upto
       -- With key or message delivery, a cursor that has open messages is moved by the round that drops them.
       and (c.group_id > 0 or c.attempt = 0)
       and (c.lease is null or c.lease = '00000000-0000-0000-0000-000000000000' or c.lease_expires_at <= clock_timestamp())

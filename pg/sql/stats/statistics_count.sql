@@ -1,7 +1,7 @@
 -- Statistics.Pass, after statistics_lock: brings the counters of partitions $1 up to date. It reads the segments behind
 -- those that are counted, at most $2 a partition, or all of them where the log was shortened by somebody who left no
 -- word of it. Pending and processing are judged as in count_messages. A partition that is not done with, or has a
--- live lease, which ends without a word, is touched again for the next pass. Cursors are read from the end of their index, as in
+-- live lease, which ends without a word, is touched again for the next pass. Groups and cursors are read from the end of their indexes, as in
 -- flush_claim_each.sql.
 -- Writes the locked rows, touched, then queue_stat in queue order.
 -- stored_bytes has no table name, as in count_messages.sql.
@@ -49,7 +49,16 @@ marks as (
          case when g.id < 0 and c.lease_expires_at > clock_timestamp()
               then least(c.retry, least(c.attempt_offset + 1, l.new_next) - l.live) end as in_flight
   from logs l
-  join waggle.consumer_group g on g.queue_id = l.queue_id
+  cross join lateral (
+    with recursive groups as (
+      (select g.id, g.name, g.registered_at from waggle.consumer_group g where g.queue_id = l.queue_id order by g.name desc limit 1)
+      union all
+      select g.* from groups b,
+      lateral (select g.id, g.name, g.registered_at from waggle.consumer_group g
+               where g.queue_id = l.queue_id and g.name < b.name order by g.name desc limit 1) g
+    )
+    select * from groups
+  ) g
   left join lateral (
     select c.id, c.committed, c.lease_expires_at, c.batch_end, c.attempt_offset, c.attempt, c.retry from waggle.cursor c
     where c.partition_id = l.partition_id and c.group_id >= g.id and c.group_id <= g.id order by c.group_id desc limit 1

@@ -104,6 +104,27 @@ func DeadLetters(ctx context.Context, db *pg.DB, afterID int64, limit int) ([]Le
 	return pg.Read(ctx, db, pgx.RowToStructByPos[LetterCount], sql("dead_letters"), afterID, limit)
 }
 
+// Survey is the result of SurveyQueues.
+type Survey struct {
+	Queues []int64
+	// Last precedes the next page, and is 0 after the last one.
+	Last int64
+}
+
+// SurveyQueues returns the IDs of a page of queues, of those with unfinished messages, and of the named ones.
+func SurveyQueues(ctx context.Context, db *pg.DB, afterID int64, limit int, named []pg.QueueName) (Survey, error) {
+	tenants, names := make([]uuid.UUID, len(named)), make([]string, len(named))
+	for i, queue := range named {
+		tenants[i], names[i] = queue.Tenant, queue.Name
+	}
+
+	rows, err := pg.Read(ctx, db, pgx.RowToStructByPos[Survey], sql("survey_queues"), afterID, limit, tenants, names)
+	if err != nil {
+		return Survey{}, err
+	}
+	return rows[0], nil
+}
+
 // TimerCount is the number of a queue's dead timers.
 type TimerCount struct {
 	Tenant uuid.UUID

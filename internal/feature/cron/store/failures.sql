@@ -6,12 +6,12 @@ select s.name, count(*),
     where t.tenant = s.tenant and t.queue = s.queue
       and t.timer_key = 'schedule:' || s.name || to_char(s.last_at at time zone 'UTC', ':YYYY-MM-DD"T"HH24:MI:SS"Z"'))
   then (array_agg(failed.last_error order by failed.timer_key desc))[1] else '' end
-from waggle.schedule s,
+from (select distinct unnest($2::text[]) as name) listed,
+lateral (select * from waggle.schedule s where s.tenant = $1 and s.name = listed.name limit 1) s,
 lateral (
   select timer_key, last_error from waggle.timer t
   where t.tenant = s.tenant and t.queue = s.queue and t.last_error is not null
     and t.timer_key >= 'schedule:' || s.name || ':0' and t.timer_key < 'schedule:' || s.name || '::'
     and length(t.timer_key) = length(s.name) + 30
   order by timer_key desc limit $3) failed
-where s.tenant = $1 and s.name = any($2::text[])
-group by s.tenant, s.name
+group by s.tenant, s.name, s.queue, s.last_at

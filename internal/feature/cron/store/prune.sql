@@ -4,7 +4,7 @@
 -- The due ticks of a full queue count as retried, unless $5 is 0: those of a deleted schedule still fire.
 with schedules as materialized (
   select s.*, (select q.options -> 'fullAt' >= q.options -> 'maxBytes' from waggle.queue q
-               where q.tenant = s.tenant and q.name = s.queue) and $5::int > 0 as is_full
+               where q.tenant = any (array[s.tenant]) and q.name = s.queue order by q.tenant limit 1) and $5::int > 0 as is_full
   from unnest($1::uuid[], $2::text[], $3::text[], $4::int[]) as s (tenant, name, queue, dead_kept)
 ), failed as (
   select s.tenant, s.queue, s.is_full, t.timer_key, case when t.dead then s.dead_kept else $5::int end as kept,

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/storage/sqlfs"
+	"waggle/internal/storage/sweep"
 	"waggle/pg"
 )
 
@@ -88,7 +89,7 @@ func Workers(ctx context.Context, db *pg.DB, g *Group, limit int) ([]Worker, err
 // Expire deletes some of the workers that have left, and of the rows that are older than their kind is kept.
 func Expire(ctx context.Context, fenced *pg.Fenced, fine, coarse time.Duration) (rows int64, more bool, err error) {
 	const batch = 5000
-	rows, err = fenced.Exec(ctx, sql("expire_metrics"), fine.Seconds(), CoarseMinutes, coarse.Seconds(), batch)
+	rows, _, err = sweep.Run(ctx, fenced, sql("expire_metrics"), batch, fine.Seconds(), CoarseMinutes, coarse.Seconds())
 	if err != nil {
 		return 0, false, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/storage/migration"
+	"waggle/internal/storage/sweep"
 	"waggle/pg"
 )
 
@@ -48,6 +49,5 @@ func FindDropped(ctx context.Context, db *pg.DB, job jobinfo.Place) (jobinfo.Rea
 // ExpireEndings is Expire for the tables of migration.JobEndings.
 func ExpireEndings(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 2000
-	rows, err = fenced.Exec(ctx, sql("expire_endings"), batch)
-	return rows, rows >= batch, err
+	return sweep.Run(ctx, fenced, sql("expire_endings"), batch)
 }

@@ -1,22 +1,29 @@
--- Expire: deletes up to $1 rows from each table, and returns a row for each. That includes those of deleted groups, and of groups
--- whose history was switched off. Skips locked rows.
-with recursive recorded (group_id) as (
-  select min(h.group_id) from waggle.message_history h
+-- Expire: deletes up to $1 rows from each table. That includes those of deleted groups, and of groups whose history was switched
+-- off. It visits a page of the groups that have history, and finds each by its newest row, which is the last to be dead.
+-- $2 and the result are those of package sweep. Skips locked rows.
+-- scans cancelled_message: it holds only the cancelled jobs that no group has reached yet
+with recursive recorded as (
+  (select h.group_id from waggle.message_history h where h.group_id < coalesce(($2::jsonb ->> 'after')::bigint, 9223372036854775807)
+   order by h.group_id desc, h.recorded_at desc limit 1)
   union all
-  select (select min(h.group_id) from waggle.message_history h where h.group_id > r.group_id)
-  from recorded r where r.group_id is not null
+  select n.group_id from recorded r,
+  lateral (select h.group_id from waggle.message_history h where h.group_id < r.group_id
+           order by h.group_id desc, h.recorded_at desc limit 1) n
+), page as materialized (
+  select group_id from recorded limit 500
 ), history as (
   delete from waggle.message_history
   where ctid = any (array(
-    select h.ctid from recorded r
+    select h.ctid from page r
     cross join lateral (
       select h.ctid from waggle.message_history h
       where h.group_id = r.group_id and h.recorded_at <= now() - interval '1 second' * coalesce((
         select g.history_seconds from waggle.consumer_group g where g.id = r.group_id), 0)
+        and h.recorded_at >= coalesce(($2::jsonb ->> r.group_id::text)::timestamptz, '-infinity')
       order by h.recorded_at limit $1::int for update skip locked
     ) h
     limit $1::int))
-  returning 1
+  returning group_id, recorded_at
 ), passed as (
   delete from waggle.cancelled_message
   where ctid = any (array(
@@ -30,7 +37,16 @@ with recursive recorded (group_id) as (
 ), timers as (
   delete from waggle.cancelled_timer
   where ctid = any (array(
-    select t.ctid from waggle.cancelled_timer t where t.expires_at <= now() limit $1::int for update skip locked))
-  returning 1
+    select t.ctid from waggle.cancelled_timer t
+    where t.expires_at >= coalesce(($2::jsonb ->> 'timers')::timestamptz, '-infinity') and t.expires_at <= now()
+    order by t.expires_at limit $1::int for update skip locked))
+  returning expires_at
 )
-select from history union all select from passed union all select from timers
+select group_id::text, count(recorded_at), to_jsonb(max(recorded_at))
+from (select * from history union all select group_id, null from page) visited group by group_id
+union all
+select 'passed', count(*), null from passed
+union all
+select 'timers', count(*), to_jsonb(max(expires_at)) from timers
+union all
+select 'after', 0, case when count(*) = 500 then to_jsonb(min(group_id)) end from page

@@ -14,6 +14,7 @@ import (
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sqlfs"
+	"waggle/internal/storage/sweep"
 	"waggle/pg"
 )
 
@@ -127,6 +128,5 @@ func ReadHistory(ctx context.Context, db *pg.DB, job jobinfo.Place) ([]HistoryRo
 // Expire deletes one batch each of history, cancelled messages and cancelled timers that are no longer needed.
 func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 2000
-	rows, err = fenced.Exec(ctx, sql("expire"), batch)
-	return rows, rows >= batch, err
+	return sweep.Run(ctx, fenced, sql("expire"), batch)
 }

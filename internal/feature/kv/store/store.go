@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/storage/sqlfs"
+	"waggle/internal/storage/sweep"
 	"waggle/pg"
 )
 
@@ -122,6 +123,5 @@ func MostKeys(ctx context.Context, db *pg.DB) (int64, error) {
 // Expire removes one batch of expired rows.
 func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 500
-	rows, err = fenced.Exec(ctx, sql("expire"), batch)
-	return rows, rows == batch, err
+	return sweep.Run(ctx, fenced, sql("expire"), batch)
 }

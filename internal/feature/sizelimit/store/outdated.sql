@@ -3,22 +3,26 @@
 -- were touched. That job finds the rest. Locks nothing.
 -- Append times in the future do not show what is new, so while there are any and if $2, it looks at all partitions of those queues.
 -- The second column says whether package sighting may have work, and the third counts those partitions.
+-- It reads touched from the ID $3 on, and the last column is the first row that it found there, or $3.
 with limited as materialized (
   select q.id from waggle.queue q where q.options ? 'maxBytes'
 ), clock as materialized (
-  select (max(s.created_at) > now() + interval '2 seconds') is true as stepped from waggle.segment s
+  select (select true from waggle.segment s where s.created_at > now() + interval '2 seconds'
+          order by s.created_at desc limit 1) is true as stepped
 ), walked as materialized (
   select unnest(array(select p.id from waggle.partition p where p.queue_id = q.id)) as id from limited q
   where $2::boolean and (select stepped from clock)
+), touched as materialized (
+  select t.id, t.partition_id from waggle.touched t where t.id >= $3::bigint order by t.id desc limit $1::int
 ), changed as materialized (
-  select s.partition_id from waggle.segment s
+  (select s.partition_id from waggle.segment s
   where s.created_at >= (select greatest(least(coalesce(p.appended, '-infinity'), now() - interval '5 seconds'),
                                          now() - interval '1 minute') from waggle.statistics_pass p)
-    and s.created_at <= now()
+    and s.created_at <= now() order by s.created_at offset 0)
   union
   select id from walked
   union
-  (select t.partition_id from waggle.touched t order by t.id desc limit $1::int)
+  select partition_id from touched
 )
 select array(
   select p.id
@@ -31,5 +35,5 @@ select array(
     or (select n.base_offset from waggle.segment n where n.partition_id = p.id order by n.base_offset desc limit 1) >= s.next end
   order by s.counted_at nulls first),
   $2 and ((select stepped from clock) or exists (select from waggle.setting where name > 'clock:log:' and name < 'clock:log;')),
-  (select count(*) from walked)
+  (select count(*) from walked), coalesce((select min(id) from touched), $3)
 where exists (select from limited)

@@ -7,7 +7,7 @@ cross join lateral (
   select s.base_offset + s.count as next, s.created_at from waggle.segment s
   where s.partition_id = p.id order by s.base_offset desc limit 1
 ) s
-where (select max(created_at) from waggle.segment) > now() + interval '2 seconds'
+where (select max(created_at) from waggle.segment where created_at > now() + interval '2 seconds') is not null
   and q.options ? 'maxBytes' and s.created_at > now() + interval '2 seconds'
   and s.next > greatest(0, (select l.live_offset from waggle.log_start l where l.partition_id = p.id),
                         (select (n.value -> 'ends' ->> -1)::bigint from waggle.setting n where n.name = 'clock:log:' || p.id))

@@ -43,12 +43,14 @@ type Changes struct {
 	ClockStepped bool
 	// Walked counts the partitions that were examined because of such times.
 	Walked int
+	// FirstTouched is the ID of the first row of touched that was read, or else the given bound.
+	FirstTouched int64
 }
 
 // Outdated returns the changes in limited queues, and whether there are such queues. It ignores append times in the
-// future unless walk is set.
-func Outdated(ctx context.Context, db *pg.DB, walk bool) (changes Changes, anyLimited bool, err error) {
-	rows, err := pg.Read(ctx, db, pgx.RowToStructByPos[Changes], sql("outdated"), maxTouched, walk)
+// future unless walk is set, and the rows of touched below touchedFrom.
+func Outdated(ctx context.Context, db *pg.DB, walk bool, touchedFrom int64) (Changes, bool, error) {
+	rows, err := pg.Read(ctx, db, pgx.RowToStructByPos[Changes], sql("outdated"), maxTouched, walk, touchedFrom)
 	if len(rows) == 0 {
 		return Changes{}, false, err
 	}

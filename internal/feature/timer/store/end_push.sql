@@ -2,8 +2,8 @@
 -- The records last as long as the longest history among the queue's groups, and at least a day. Locks the timer.
 with ended as materialized (
   select t.tenant, t.queue, t.timer_key, t.message_id, now() + interval '1 second' * greatest(86400, (
-    select max(g.history_seconds) from waggle.queue q join waggle.consumer_group g on g.queue_id = q.id
-    where q.tenant = t.tenant and q.name = t.queue)) as expires_at
+    select max(g.history_seconds) from waggle.consumer_group g where g.queue_id = (
+      select q.id from waggle.queue q where q.tenant = any (array[t.tenant]) and q.name = t.queue order by q.tenant limit 1))) as expires_at
   from waggle.timer t
   where t.tenant = $1 and t.queue = $2 and t.timer_key = $3 and (not $4::boolean or t.producer_sub = coalesce($5::bytea, ''))
   for update of t

@@ -119,8 +119,8 @@
 
 - name: expiry is not fenced
   file: pg/sqs_digests_expire.go
-  old: 'f.execCount('
-  new: 'f.db.execCount('
+  old: 'rows, more, err = sweep.Run(ctx, f, statement("sqs_expire_digests"), sqsExpiryBatch)'
+  new: '_ = sweep.Run; err = f.db.pool.QueryRow(ctx, statement("sqs_expire_digests"), sqsExpiryBatch, "{}").Scan(nil, &rows, nil); more = rows == sqsExpiryBatch'
   package: pg
   test: TestExpireSQSDigests
 

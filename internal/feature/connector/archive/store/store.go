@@ -13,6 +13,7 @@ import (
 
 	"waggle/internal/storage/sqlfs"
 	"waggle/internal/storage/stamps"
+	"waggle/internal/storage/sweep"
 	"waggle/pg"
 )
 
@@ -135,6 +136,5 @@ func Stalled(ctx context.Context, db pg.Tx, group string, p Partition) (stalled 
 // Clean removes a batch of the rows of deleted partitions.
 func Clean(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 5000
-	rows, err = fenced.Exec(ctx, sql("clean"), batch)
-	return rows, rows == batch, err
+	return sweep.Run(ctx, fenced, sql("clean"), batch)
 }

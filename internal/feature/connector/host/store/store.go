@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/storage/sqlfs"
+	"waggle/internal/storage/sweep"
 	"waggle/pg"
 )
 
@@ -37,6 +38,5 @@ func Record(ctx context.Context, tx pg.Tx, digests []Digest, window time.Duratio
 // Expire removes a batch of expired keys.
 func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 5000
-	rows, err = fenced.Exec(ctx, sql("expire"), batch)
-	return rows, rows == batch, err
+	return sweep.Run(ctx, fenced, sql("expire"), batch)
 }
