@@ -60,6 +60,9 @@ func (r *riverJobs) send(ctx context.Context, _ int, batch []message) error {
 	jobs := make([]riverqueue.InsertManyParams, len(batch))
 	for i, m := range batch {
 		options := &riverqueue.InsertOpts{Queue: r.layout.queueName(m.key)}
+		if r.layout.delay > 0 {
+			options.ScheduledAt = time.Now().Add(r.layout.delay)
+		}
 		jobs[i] = riverqueue.InsertManyParams{Args: job{string(m.payload)}, InsertOpts: options}
 	}
 

@@ -27,6 +27,8 @@ type jobLayout struct {
 	queues int
 	// workers is the number on each queue.
 	workers int
+	// delay is the time from the send of a job until it is due.
+	delay time.Duration
 }
 
 func (l jobLayout) queueName(key int) string { return fmt.Sprintf("jobs-%d", key%l.queues) }

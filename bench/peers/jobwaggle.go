@@ -95,6 +95,7 @@ func (w *waggleJobs) send(ctx context.Context, producer int, batch []message) er
 		if err != nil {
 			return err
 		}
+		item.Delay = w.setup.delay
 		if w.setup.keyed {
 			item.Key = strconv.Itoa(m.key)
 		}

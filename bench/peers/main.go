@@ -5,6 +5,7 @@
 // With -jobs, it instead compares waggle with River on handlers that take time or fail; see
 // docs/reference/benchmarks.md. With -ordinary, it compares them on quiet queues, with several brokers and a database
 // across a network. With -kafka-wake, it measures the idle latency from a produce on one broker to a fetch on another.
+// With -snapshot, it compares waggle with River on quiet queues under a held snapshot.
 package main
 
 import (
@@ -31,6 +32,7 @@ type options struct {
 	kafkaWake bool
 	jobs      jobOptions
 	ordinary  ordinaryOptions
+	snapshot  snapshotOptions
 }
 
 func main() {
@@ -44,6 +46,7 @@ func main() {
 	flag.BoolVar(&o.kafkaWake, "kafka-wake", false, "compare the idle latency of Kafka clients with the wake scenario")
 	o.jobs.register(flag.CommandLine)
 	o.ordinary.register(flag.CommandLine)
+	o.snapshot.register(flag.CommandLine)
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -59,6 +62,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.ordinary.scenarios != "" {
 		return runOrdinary(ctx, o)
+	}
+	if o.snapshot.scenarios != "" {
+		return runSnapshot(ctx, o)
 	}
 	if o.kafkaWake {
 		return runKafkaWake(ctx, o)

@@ -26,7 +26,7 @@ func (o *ordinaryOptions) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.scenarios, "ordinary", "",
 		"run ordinary load on waggle and river instead of the message workloads; "+ordinarySyntax)
 	flags.DurationVar(&o.delay, "delay", time.Millisecond, "with -ordinary: delay to PostgreSQL in each direction")
-	flags.DurationVar(&o.duration, "duration", 10*time.Second, "with -ordinary: length of each measurement")
+	flags.DurationVar(&o.duration, "duration", 10*time.Second, "with -ordinary or -snapshot: length of a measurement")
 }
 
 const ordinarySyntax = "use all, or a list of queues, trickle and fleet"

@@ -86,6 +86,8 @@ type schedule struct {
 	interval time.Duration
 	// settling is the number of jobs before the first that is measured, and size that of all.
 	settling, size int
+	// maxSends, if set, limits the concurrent sends of a system that falls behind.
+	maxSends int
 }
 
 func (s schedule) timeOf(number int) time.Time {
@@ -127,6 +129,9 @@ func (r *ordinaryRun) runSchedule(ctx context.Context) (ordinarySample, error) {
 func (r *ordinaryRun) send(ctx context.Context, plan schedule) error {
 	random := rand.New(rand.NewPCG(3, 3))
 	sends, sending := errgroup.WithContext(ctx)
+	if plan.maxSends > 0 {
+		sends.SetLimit(plan.maxSends)
+	}
 	for number := 0; number < plan.size && sending.Err() == nil; number++ {
 		planned, key, producer := plan.timeOf(number), random.IntN(ordinaryKeys), random.IntN(clusterBrokers)
 		batch := []message{{key, newPayload(random, stamp{int64(number), key, planned})}}

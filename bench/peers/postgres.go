@@ -27,7 +27,7 @@ type postgres struct {
 
 const postgresSettings = "shared_buffers 256MB, max_wal_size 4GB, synchronous_commit and fsync on"
 
-func startPostgres(ctx context.Context) (_ *postgres, err error) {
+func startPostgres(ctx context.Context, settings ...string) (_ *postgres, err error) {
 	folder, err := os.MkdirTemp("", "waggle-peers-")
 	if err != nil {
 		return nil, err
@@ -69,6 +69,9 @@ func startPostgres(ctx context.Context) (_ *postgres, err error) {
 		return nil, err
 	}
 	flags := fmt.Sprintf("-p %d -h 127.0.0.1 -k '' -c shared_buffers=256MB -c max_wal_size=4GB -c max_connections=300", p.port)
+	for _, setting := range settings {
+		flags += " -c " + setting
+	}
 	if err := p.do(ctx, p.control, "-D", p.data, "-w", "-l", filepath.Join(p.data, "log"), "-o", flags, "start"); err != nil {
 		return nil, err
 	}
