@@ -23,11 +23,14 @@ const (
 )
 
 // poll creates the indexes of newly compacted queues, and finds the partitions that have new messages.
-func (j *Job) poll(ctx context.Context) error {
+func (j *Job) poll(ctx context.Context) (err error) {
 	began := time.Now()
-	queues, err := store.UnindexedQueues(ctx, j.env.DB, indexPage)
-	if err != nil {
-		return fmt.Errorf("find compacted queues: %w", err)
+	var queues []store.Queue
+	if !j.rounds.short {
+		queues, err = store.UnindexedQueues(ctx, j.env.DB, indexPage)
+		if err != nil {
+			return fmt.Errorf("find compacted queues: %w", err)
+		}
 	}
 	indexes, err := store.ListWork(ctx, j.env.DB, 0, 1)
 	if err != nil {
@@ -124,7 +127,7 @@ func (j *Job) listPartitions(ctx context.Context, q *queue) (int64, error) {
 // sweep deletes the index rows of records and partitions that are gone.
 func (j *Job) sweep(ctx context.Context, q *queue) (int64, error) {
 	return j.change(ctx, q, func(ctx context.Context, tx pg.Tx) (int64, error) {
-		return store.Sweep(ctx, tx, q.ID, j.limit(maxRows), sweepPause)
+		return store.Sweep(ctx, tx, q.ID, j.limit(maxRows), j.rounds.sweepPause())
 	})
 }
 

@@ -35,5 +35,11 @@ func (j *Job) NextRound(ctx context.Context) (int64, error) {
 	}
 }
 
+// AllowFullRounds makes the next round a full one, or else all rounds short.
+func (j *Job) AllowFullRounds(allowed bool) {
+	j.rounds.short = !allowed
+	j.rounds.fullAt = time.Now().Add(time.Hour)
+}
+
 // SetTailLimits replaces the limits of Latest.
 func (s *Service) SetTailLimits(limits store.TailLimits) { s.limits = limits }

@@ -39,6 +39,7 @@ type Job struct {
 	after, changed int64
 	// active says that the current round has met an index.
 	active bool
+	rounds rounds
 	// discovered is when the job last looked for new messages.
 	discovered time.Time
 	// failed holds the tasks that are skipped for the rest of the run, and why.
@@ -95,7 +96,8 @@ func (j *Job) Run(ctx context.Context) (rows int64, more bool, err error) {
 
 // finishRound returns how many rows the round has changed and whether it met an index, and prepares the next one.
 func (j *Job) finishRound() (changed int64, active bool) {
-	changed, active = j.changed, j.active
+	changed, active = j.changed, j.active || j.rounds.short
+	j.rounds.finish()
 	j.after, j.changed, j.active = 0, 0, false
 	return changed, active
 }
@@ -110,13 +112,14 @@ func (j *Job) failure() error {
 
 // advance continues the round with the next page of indexes, until end. A round gives each index one step of each kind.
 func (j *Job) advance(ctx context.Context, end time.Time) (complete bool, err error) {
-	if !j.paced || time.Since(j.discovered) >= pollInterval {
+	beginsRareRound := j.after == 0 && !j.rounds.short && j.rounds.indexes > indexPage
+	if !j.paced || beginsRareRound || time.Since(j.discovered) >= pollInterval {
 		if err := j.poll(ctx); err != nil && !contended(err) {
 			return false, err
 		}
 	}
 
-	page, err := store.ListWork(ctx, j.env.DB, j.after, indexPage)
+	page, complete, err := j.rounds.page(ctx, j.env.DB, j.after)
 	if err != nil {
 		return false, fmt.Errorf("list key indexes: %w", err)
 	}
@@ -128,11 +131,12 @@ func (j *Job) advance(ctx context.Context, end time.Time) (complete bool, err er
 
 		work := &page[i]
 		j.after, j.active = work.ID, true
+		j.rounds.visited++
 		if err := j.visit(ctx, work); err != nil {
 			return false, err
 		}
 	}
-	return len(page) < indexPage, nil
+	return complete, nil
 }
 
 // endsRun reports whether an error concerns the whole job, and not one queue.
@@ -163,7 +167,12 @@ func (j *Job) visit(ctx context.Context, work *store.Work) error {
 	}
 
 	q := &queue{Work: work, options: options}
-	for _, due := range j.dueSteps(q) {
+	steps := j.dueSteps(q)
+	if len(steps) > 0 {
+		j.rounds.busy = append(j.rounds.busy, work.ID)
+	}
+
+	for _, due := range steps {
 		t := task{index: work.ID, step: due.name}
 		if j.failed[t] != nil {
 			continue

@@ -25,6 +25,7 @@ import (
 	"waggle/internal/feature/sizelimit/sighting"
 	"waggle/internal/feature/sizelimit/store"
 	"waggle/internal/storage/migration"
+	"waggle/internal/storage/queuescope"
 	"waggle/pg"
 )
 
@@ -52,6 +53,10 @@ type Service struct {
 	walkPause atomic.Int64
 	// touchedFrom keeps steps from reading the dead rows of touched that a held snapshot keeps.
 	touchedFrom atomic.Int64
+	// afterQueue precedes the page of unchanged queues that the next step examines.
+	afterQueue atomic.Int64
+	// lastDue has the queues that had work in the last step. It is nil before the first, which examines all.
+	lastDue atomic.Pointer[[]int64]
 }
 
 // New registers the metrics. Call Run on the leader.
@@ -71,6 +76,7 @@ func New(env feature.Env) *Service {
 // Run enforces the limits until the context ends.
 func (s *Service) Run(ctx context.Context, fenced *pg.Fenced) {
 	s.touchedFrom.Store(0) // a restore takes IDs back
+	s.lastDue.Store(nil)
 	feature.NewLoop("size limits", idleEvery, s.env.Logger).Run(ctx, func(ctx context.Context) (time.Duration, error) {
 		return s.Step(ctx, fenced)
 	})
@@ -83,14 +89,14 @@ func (s *Service) Step(ctx context.Context, fenced *pg.Fenced) (time.Duration, e
 	}
 	walk := s.walkPause.Add(-1) < 0
 	touchedFrom := s.touchedFrom.Load()
-	outdated, anyLimited, err := store.Outdated(ctx, s.env.DB, walk, touchedFrom)
+	outdated, anyLimited, err := store.Outdated(ctx, s.env.DB, walk, touchedFrom, s.afterQueue.Load())
 	if !anyLimited {
 		return idleEvery, err
 	}
 	s.touchedFrom.Store(max(touchedFrom, outdated.FirstTouched-touchedMargin))
 
 	uncounted, countErr := count(ctx, fenced, outdated.Partitions)
-	mark, drop, err := store.Due(ctx, s.env.DB)
+	mark, drop, err := s.due(ctx, outdated)
 	if err != nil {
 		return 0, fmt.Errorf("read sizes: %w", err)
 	}
@@ -109,6 +115,25 @@ func (s *Service) Step(ctx context.Context, fenced *pg.Fenced) (time.Duration, e
 		return 0, err
 	}
 	return limitedEvery, err
+}
+
+// due is store.Due for the queues that may have work, so that a step costs nothing for each idle one.
+func (s *Service) due(ctx context.Context, changes store.Changes) (mark, drop []store.Queue, err error) {
+	if last := s.lastDue.Swap(nil); last != nil {
+		ctx = queuescope.With(ctx, append(changes.Queues, *last...))
+	}
+	mark, drop, err = store.Due(ctx, s.env.DB)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	var ids []int64
+	for _, q := range slices.Concat(mark, drop) {
+		ids = append(ids, q.ID)
+	}
+	s.lastDue.Store(&ids)
+	s.afterQueue.Store(changes.LastQueue)
+	return mark, drop, nil
 }
 
 // inBatches works through the items until the deadline, and reports whether some are left. do returns the items that

@@ -1,4 +1,4 @@
-// Package queuescope limits the surveys pg.DB.MeasureLag and pg.DB.CrowdedGroups to some queues.
+// Package queuescope limits a survey of all queues, such as pg.DB.MeasureLag, to some of them.
 package queuescope
 
 import "context"

@@ -1,7 +1,11 @@
 -- Expire: deletes at most $2 entries that are older than $1 s. Locks them, and skips those that another run has locked.
-delete from waggle.audit_entry
-where id = any (array(
-  select e.id from waggle.audit_entry e
-  where e.recorded_at < now() - make_interval(secs => $1)
-  order by e.recorded_at limit $2 for update skip locked
-))
+-- $3 and the result are those of package sweep.
+with deleted as (
+  delete from waggle.audit_entry
+  where ctid = any (array(
+    select ctid from waggle.audit_entry
+    where recorded_at >= coalesce(($3::jsonb ->> 'audit_entry')::timestamptz, '-infinity') and recorded_at < now() - make_interval(secs => $1)
+    order by recorded_at limit $2 for update skip locked))
+  returning recorded_at
+)
+select 'audit_entry', count(*), to_jsonb(max(recorded_at)) from deleted

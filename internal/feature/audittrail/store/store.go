@@ -13,6 +13,7 @@ import (
 	"waggle/client"
 	"waggle/internal/domain/audit"
 	"waggle/internal/storage/sqlfs"
+	"waggle/internal/storage/sweep"
 	"waggle/pg"
 )
 
@@ -65,6 +66,5 @@ func List(ctx context.Context, db *pg.DB, scope Scope, q client.AuditQuery, afte
 // Expire deletes one batch of the entries that are older than retention.
 func Expire(ctx context.Context, fenced *pg.Fenced, retention time.Duration) (rows int64, more bool, err error) {
 	const batch = 2000
-	rows, err = fenced.Exec(ctx, sql("expire"), retention.Seconds(), batch)
-	return rows, rows == batch, err
+	return sweep.Run(ctx, fenced, sql("expire"), batch, retention.Seconds())
 }

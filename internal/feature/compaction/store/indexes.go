@@ -54,6 +54,11 @@ func ListWork(ctx context.Context, db *pg.DB, after int64, limit int) ([]Work, e
 	return pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[Work], sql("list_work"), after, limit)
 }
 
+// BehindIndexes returns the IDs of the indexes that have unindexed records.
+func BehindIndexes(ctx context.Context, db *pg.DB) ([]int64, error) {
+	return pg.ReadIndexed(ctx, db, pgx.RowTo[int64], sql("behind_indexes"))
+}
+
 // IsCurrent reports whether the index is still in use and its queue's options are unchanged.
 func IsCurrent(ctx context.Context, tx pg.Tx, work *Work) (bool, error) {
 	var current bool

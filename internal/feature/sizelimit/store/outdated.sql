@@ -3,9 +3,13 @@
 -- were touched. That job finds the rest. Locks nothing.
 -- Append times in the future do not show what is new, so while there are any and if $2, it looks at all partitions of those queues.
 -- The second column says whether package sighting may have work, and the third counts those partitions.
--- It reads touched from the ID $3 on, and the last column is the first row that it found there, or $3.
+-- It reads touched from the ID $3 on, and the fourth column is the first row that it found there, or $3.
+-- Then come the limited queues that have changed or are among the 200 after ID $4, and the last ID of a full page, or 0.
+-- scans queue: only after a step of the clock, and its index holds only the queues with a limit
 with limited as materialized (
   select q.id from waggle.queue q where q.options ? 'maxBytes'
+), page as materialized (
+  select q.id from waggle.queue q where q.options ? 'maxBytes' and q.id > $4::bigint order by q.id limit 200
 ), clock as materialized (
   select (select true from waggle.segment s where s.created_at > now() + interval '2 seconds'
           order by s.created_at desc limit 1) is true as stepped
@@ -23,17 +27,22 @@ with limited as materialized (
   select id from walked
   union
   select partition_id from touched
+), affected as materialized (
+  select p.id, p.queue_id
+  from changed c
+  cross join lateral (select p.id, p.queue_id from waggle.partition p where p.id = c.partition_id limit 1) p
+  where (select q.options ? 'maxBytes' from waggle.queue q where q.id = p.queue_id)
 )
 select array(
   select p.id
-  from changed c
-  cross join lateral (select p.id, p.queue_id from waggle.partition p where p.id = c.partition_id limit 1) p
+  from affected p
   left join lateral (select * from waggle.partition_stat s where s.partition_id = p.id limit 1) s on true
-  where case when p.queue_id in (select id from limited) then
-    s.partition_id is null or s.gone_bytes <> 0
+  where s.partition_id is null or s.gone_bytes <> 0
     or s.start <> coalesce((select l.live_offset from waggle.log_start l where l.partition_id = p.id), 0)
-    or (select n.base_offset from waggle.segment n where n.partition_id = p.id order by n.base_offset desc limit 1) >= s.next end
+    or (select n.base_offset from waggle.segment n where n.partition_id = p.id order by n.base_offset desc limit 1) >= s.next
   order by s.counted_at nulls first),
   $2 and ((select stepped from clock) or exists (select from waggle.setting where name > 'clock:log:' and name < 'clock:log;')),
-  (select count(*) from walked), coalesce((select min(id) from touched), $3)
+  (select count(*) from walked), coalesce((select min(id) from touched), $3),
+  array(select queue_id from affected union select id from page),
+  (select case when count(*) = 200 then max(id) else 0 end from page)
 where exists (select from limited)

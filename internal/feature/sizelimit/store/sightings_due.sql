@@ -1,5 +1,6 @@
 -- DueSightings: the partitions of limited queues whose last segment has a future time and no sighting, and those whose sighted
 -- segments are all gone. Locks nothing.
+-- scans queue: only after a step of the clock, and its index holds only the queues with a limit
 select p.id
 from waggle.queue q
 join waggle.partition p on p.queue_id = q.id

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/queuescope"
 	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
@@ -45,12 +46,16 @@ type Changes struct {
 	Walked int
 	// FirstTouched is the ID of the first row of touched that was read, or else the given bound.
 	FirstTouched int64
+	// Queues are those that have changed, and a page of the others. LastQueue precedes the next page.
+	Queues    []int64
+	LastQueue int64
 }
 
 // Outdated returns the changes in limited queues, and whether there are such queues. It ignores append times in the
 // future unless walk is set, and the rows of touched below touchedFrom.
-func Outdated(ctx context.Context, db *pg.DB, walk bool, touchedFrom int64) (Changes, bool, error) {
-	rows, err := pg.Read(ctx, db, pgx.RowToStructByPos[Changes], sql("outdated"), maxTouched, walk, touchedFrom)
+func Outdated(ctx context.Context, db *pg.DB, walk bool, touchedFrom, afterQueue int64) (Changes, bool, error) {
+	rows, err := pg.Read(ctx, db, pgx.RowToStructByPos[Changes], sql("outdated"), maxTouched, walk, touchedFrom,
+		afterQueue)
 	if len(rows) == 0 {
 		return Changes{}, false, err
 	}
@@ -59,7 +64,7 @@ func Outdated(ctx context.Context, db *pg.DB, walk bool, touchedFrom int64) (Cha
 
 // Due returns the queues whose marker is wrong, and those that must drop messages.
 func Due(ctx context.Context, db *pg.DB) (mark, drop []Queue, err error) {
-	queues, err := pg.Read(ctx, db, scanQueue, sql("due"), queuesize.Weights(maxDue)...)
+	queues, err := pg.Read(ctx, db, scanQueue, sql("due"), queuesize.Weights(maxDue, queuescope.Of(ctx))...)
 	for _, q := range queues {
 		if q.Policy.Drops() {
 			drop = append(drop, q)

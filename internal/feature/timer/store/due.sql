@@ -7,6 +7,7 @@
 -- Each row begins with the time, the oldest due time, and when the next timer outside the batch is due, at most a second ahead.
 -- That is in the past if the batch may have left out a due timer. An empty batch has one row without a timer.
 -- While there are full queues, due_except.sql takes the place of the marks.
+-- scans timer: the first step of the skip through timer_tenant_due takes one row
 with recursive bound as materialized (
   select (select $3::timestamptz from pg_index where indexrelid = to_regclass('waggle.timer_backdated') and indisvalid) as due_from
 ), found as materialized (
