@@ -34,7 +34,7 @@ var generalPlanner = []pgsettings.Setting{
 	{Name: "enable_seqscan", Value: "off"},
 	{Name: "enable_mergejoin", Value: "off"},
 	{Name: "random_page_cost", Value: "0"},
-	{Name: "seq_page_cost", Value: "1"},
+	{Name: "seq_page_cost", Value: "0"},
 	{Name: "cpu_operator_cost", Value: "0.0025"},
 	{Name: "cpu_index_tuple_cost", Value: "0.005"},
 	{Name: "cpu_tuple_cost", Value: "0.01"},
@@ -54,7 +54,7 @@ var indexPlanner = []pgsettings.Setting{
 	{Name: "random_page_cost", Value: "0"},
 	{Name: "cpu_operator_cost", Value: "0"},
 	{Name: "cpu_index_tuple_cost", Value: "0.005"},
-	{Name: "seq_page_cost", Value: "1"},
+	{Name: "seq_page_cost", Value: "0"},
 	{Name: "cpu_tuple_cost", Value: "0.01"},
 	{Name: "max_parallel_workers_per_gather", Value: "0"},
 }
