@@ -54,7 +54,8 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), queryTimeout)
 	defer cancel()
 
-	scan := pg.DeadLetterScan{Group: given(search.Group), Limit: letterPageCount, MaxBytes: letterPageBytes}
+	firstPage := min(max(search.Limit, 1), letterPageCount) + 1 // enough if all match
+	scan := pg.DeadLetterScan{Group: given(search.Group), Limit: firstPage, MaxBytes: letterPageBytes}
 	scan.FailedAt, scan.ID, err = parseLetterPosition(search.After)
 	if err != nil {
 		return found, err
@@ -73,6 +74,7 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 		if len(rows) == 0 {
 			return found, nil
 		}
+		scan.Limit = letterPageCount
 
 		for i := range rows {
 			spent := found.Scanned >= letterScanCount || read >= letterScanBytes

@@ -2,7 +2,7 @@
 -- partition $3 on. They are unread, or were cancelled during a lease. Needs schema step 23. Locks nothing.
 (select m.partition_id, m.record_offset
  from waggle.cancelled_message m
- join waggle.partition p on p.id = m.partition_id
+ cross join lateral (select from waggle.partition p where p.id = m.partition_id limit 1) p
  left join lateral (select * from waggle.cursor c where c.partition_id = m.partition_id and c.group_id = m.group_id limit 1) c on true
  left join lateral (select * from waggle.log_start f where f.partition_id = m.partition_id limit 1) f on true
  where m.group_id = $1 and $2::bigint in (0, m.partition_id) and (m.partition_id, m.record_offset) >= ($3::bigint, $4::bigint)

@@ -2,5 +2,7 @@
 -- Needs schema step 23. Locks nothing.
 select m.group_id, m.partition_id, m.record_offset
 from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[]) as r (group_id, partition_id, low, high)
-join waggle.cancelled_message m
-  on m.group_id = r.group_id and m.partition_id = r.partition_id and m.record_offset >= r.low and m.record_offset < r.high
+cross join lateral (
+  select * from waggle.cancelled_message m
+  where m.group_id = r.group_id and m.partition_id = r.partition_id and m.record_offset >= r.low and m.record_offset < r.high offset 0
+) m

@@ -23,7 +23,8 @@ with logs as (
          case when k.segments > k.gone_segments then k.bytes - k.gone_bytes else 0 end + added.bytes as bytes,
          coalesce(oldest.first, 0) as first, coalesce(newest.next, 0) as next,
          oldest.created_at as oldest, newest.created_at as newest,
-         (select count(*) from waggle.dead_letter d where d.queue_id = p.queue_id and d.partition_id = p.id) as letters
+         (select count(*) from (select from waggle.dead_letter d where d.queue_id = p.queue_id and d.partition_id between p.id and p.id
+                                order by d.partition_id, d.group_name) d) as letters
   from unnest($1::bigint[]) as i (id)
   cross join lateral (
     select array_agg(g.id) as group_ids, array_agg(g.name <> '__QUEUE_MODE__') as named,

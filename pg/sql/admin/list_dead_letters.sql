@@ -21,7 +21,7 @@ with page as materialized (
 ), sized as (
   select d.*, page.queue, sum(s.size) over (order by d.failed_at desc, d.id desc) - s.size as before
   from page
-  cross join lateral (select * from waggle.dead_letter d where d.id = page.id limit 1) d
+  cross join lateral (select * from waggle.dead_letter d where d.id between page.id and page.id order by d.id limit 1) d
   cross join lateral (select octet_length(d.payload) + coalesce(octet_length(d.error), 0) as size) s
 )
 select d.id, d.queue, coalesce((select p.name from waggle.partition p where p.id = d.partition_id), ''), d.partition_id,

@@ -1,14 +1,14 @@
 -- ListPaused: the paused queues of tenant $1, with a null group, and its paused groups. Reads no partition; locks nothing.
--- The settings are read as in list_groups.sql.
+-- Before schema step 16 groups have no column paused, and that name means the false of `absent`.
 -- $2 limits the queues; see grant.Inspectable.
-with queues as materialized (
-  select q.id, q.name, q.options @> '{"paused": true}' as paused from waggle.queue q where q.tenant = $1
-    and ($2::text[] is null or q.name like any ($2))
-)
-select q.name, null::text from queues q where q.paused
-union all
-select q.name, g.name
-from queues q
-cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id order by g.name offset 0) g
-where to_jsonb(g) @> '{"paused": true}'
+select q.name, q.group_name
+from (
+  select tenant, name, null::text as group_name from waggle.queue where options @> '{"paused": true}'
+  union all
+  select o.tenant, o.name, g.name
+  from (select false as paused) absent
+  cross join lateral (select queue_id, name from waggle.consumer_group where paused offset 0) g
+  cross join lateral (select o.tenant, o.name from waggle.queue o where o.id = g.queue_id limit 1) o
+) q
+where q.tenant = $1 and ($2::text[] is null or q.name like any ($2))
 order by 1, 2

@@ -1,5 +1,6 @@
 -- ListQueues: the queues of tenant $1 (null: of all), or its queue called $2, newest first. Locks nothing.
 -- $3 limits the queues; see grant.Inspectable.
+-- scans queue: without a tenant it lists all queues
 select id, name, namespace, task, options, version, created_at
 from (
   select * from waggle.queue where tenant = $1::uuid and name = $2::text

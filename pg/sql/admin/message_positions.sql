@@ -11,11 +11,11 @@ select g.id, g.name, coalesce(nullif(j.settings ->> 'delivery', 'unset'), 'parti
 from waggle.partition p
 cross join lateral (select * from waggle.consumer_group g where g.queue_id = p.queue_id and g.name > $3::text
                     order by g.name limit $4::int) g
-left join waggle.cursor c on c.partition_id = p.id and c.group_id = g.id
+left join lateral (select * from waggle.cursor c where c.partition_id = p.id and c.group_id = g.id limit 1) c on true
 left join waggle.log_start f on f.partition_id = p.id
 cross join lateral (select to_jsonb(g) as settings, to_jsonb(c) as position offset 0) j
 left join lateral (select d.id, d.error from waggle.dead_letter d
                    where d.partition_id = p.id and d.record_offset = $2::bigint and d.group_name = g.name
-                   order by d.id desc limit 1) d on true
+                   order by d.id + 0 desc limit 1) d on true
 where p.id = $1
 order by g.name

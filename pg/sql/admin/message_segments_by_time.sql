@@ -10,7 +10,7 @@ cross join lateral (select s.*, stored_bytes as moved_bytes from waggle.segment 
 join waggle.partition p on p.id = s.partition_id
 join waggle.queue q on q.id = p.queue_id
 where s.created_at >= $1::timestamptz and s.created_at < $2::timestamptz and s.created_at <= $3::timestamptz
-  and (s.created_at, s.partition_id, s.base_offset) < ($3::timestamptz, $4::bigint, $5::bigint) and s.body is not null
+  and (s.created_at, s.partition_id, s.base_offset + 0) < ($3::timestamptz, $4::bigint, $5::bigint) and s.body is not null
   and q.tenant = $7 and ($8::text is null or q.name = $8) and ($9::text is null or p.name = $9)
   and ($10::text is null or q.namespace = $10) and ($11::text is null or q.task = $11)
   and ($12::text[] is null or q.name like any ($12))

@@ -2,6 +2,7 @@
 -- selects all. One row for each group, or with $6 for each group and partition. An idle partition is one in which the group has nothing
 -- unfinished in the log. Leases of key and message delivery are counted whatever $5 is. Needs schema step 16. Locks nothing.
 -- Before step 25 the table has no replayed_at, and that name means the null of before_step.
+-- scans queue: without a tenant it reports on all queues
 with replays as materialized (
   select q.tenant, q.name as queue, g.id as group_id, g.name as group_name, r.partition_id, count(*) as count,
          array_agg(r.lease) filter (where r.lease is not null) as leases, min(r.since) as since

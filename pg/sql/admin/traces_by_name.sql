@@ -9,7 +9,7 @@ from (
     order by n.created_at desc, n.trace_id desc
     limit $3 offset $4
   ) n
-  join waggle.trace t on t.id = n.trace_id
+  cross join lateral (select * from waggle.trace t where t.id = n.trace_id limit 1) t
 ) t
 where before < $5
 order by created_at desc, id desc

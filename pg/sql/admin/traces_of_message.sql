@@ -5,8 +5,8 @@ from (
   select t.*, sum(octet_length(t.data)) over (order by t.created_at desc, t.id desc) - octet_length(t.data) as before
   from (
     select t.* from waggle.trace t
-    where t.partition_id = $2 and t.transaction_hash = $3 and t.transaction_id = $4 and t.tenant = $1
-    order by t.created_at desc, t.id desc
+    where t.partition_id = $2 and t.transaction_hash between $3 and $3 and t.transaction_id = $4 and t.tenant = $1
+    order by t.transaction_hash desc, t.created_at desc
     limit $5
   ) t
 ) t

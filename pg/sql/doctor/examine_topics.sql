@@ -1,5 +1,6 @@
 -- Examination.HiddenPartitions: up to $2 queues that Kafka clients use and that retain messages in partitions which they cannot
 -- see. Counts at most $1 such partitions of each queue. Locks nothing.
+-- scans queue: doctor examines all queues
 select q.tenant::text, q.name, n.partitions, hidden.count, hidden.example
 from waggle.queue q
 cross join lateral (

@@ -8,7 +8,7 @@ with written as (
     select o.ctid as place, octet_length(o.body) as bytes from waggle.segment o
     where o.partition_id = i.partition_id and o.base_offset = i.base_offset limit 1
   ) o
-  where s.ctid = o.place and s.partition_id = i.partition_id and s.base_offset = i.base_offset
+  where s.ctid = o.place
   returning s.partition_id, s.base_offset, o.bytes - octet_length(i.body) as freed
 )
 update waggle.partition_stat k

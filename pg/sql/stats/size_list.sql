@@ -1,14 +1,19 @@
 -- QueueSizes: the queue $5 of tenant $4, or else $7 queues: first those that have reached the share $6 of their limit, then the
 -- largest. $1 to $3 are queuesize.Weights. Locks nothing.
-select q.id, q.tenant::text, q.name, q.options, z.stored, coalesce(s.messages, 0)
+-- scans queue: without a name it ranks all queues
+-- scans queue_stat: likewise
+select q.id, q.tenant::text, q.name, q.options, z.stored, coalesce(q.messages, 0)
 from (
-  select * from waggle.queue where tenant = $4::uuid and name = $5::text
+  select q.*, s.bytes, s.segments, s.messages from waggle.queue q
+  left join lateral (select * from waggle.queue_stat s where s.queue_id = q.id limit 1) s on true
+  where tenant = $4::uuid and name = $5::text
   union all
-  select * from waggle.queue where $5::text is null
+  select q.*, s.bytes, s.segments, s.messages from waggle.queue q
+  left join waggle.queue_stat s on s.queue_id = q.id
+  where $5::text is null
 ) q
-left join waggle.queue_stat s on s.queue_id = q.id
 cross join lateral (
-  select coalesce(floor($1::float8 * (s.bytes + $2::bigint * s.segments + $3::bigint * s.messages))::bigint, 0) as stored,
+  select coalesce(floor($1::float8 * (q.bytes + $2::bigint * q.segments + $3::bigint * q.messages))::bigint, 0) as stored,
          case when jsonb_typeof(q.options -> 'maxBytes') = 'number' then (q.options -> 'maxBytes')::numeric end as max_bytes
 ) z
 order by (z.stored >= $6::float8 * z.max_bytes and not q.options @> '{"whenFull": "dropOldest"}') is true desc, z.stored desc, q.id
