@@ -2,8 +2,9 @@
 -- each hour that is summed up, and each minute since. Locks nothing.
 with edges as materialized (
   select d.first, greatest(d.first, (
-    select max(m.bucket) + interval '1 hour' from waggle.queue_metric m
-    where m.minutes = 60 and m.bucket < date_trunc('hour', now() - interval '5 minutes'))) as summed
+    select m.bucket + interval '1 hour' from waggle.queue_metric m
+    where m.minutes between 60 and 60 and m.bucket < date_trunc('hour', now() - interval '5 minutes')
+    order by m.minutes desc, m.bucket desc limit 1)) as summed
   from (select date_trunc('hour', now() - interval '23 hours 30 minutes') as first) d
 ), buckets as materialized (
   select 60 as minutes, generate_series(first, summed - interval '1 hour', interval '1 hour') as bucket from edges
