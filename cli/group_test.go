@@ -32,7 +32,7 @@ func TestGroupCommands(t *testing.T) {
 	require.Contains(t, got.stdout, "GROUP  QUEUE  STATE   PARTITIONS  BEHIND  PENDING  WAITING  MODE  DELIVERY\n"+
 		"g      bills  Paused  3           1       7        1m1s     new   key, at most 5 in flight, 0.5/s, paused\n")
 	require.NotContains(t, got.stdout, "other")
-	require.Equal(t, []string{"GET /api/v1/consumer-groups ", "GET /api/v1/status/paused "}, *asked)
+	require.Equal(t, []string{"GET /api/v1/consumer-groups?queue=bills ", "GET /api/v1/status/paused "}, *asked)
 
 	f, asked = noting(t, `[{"consumer_group":"g","queue_name":"bills","partition_name":"p","offset_lag":7,"time_lag_seconds":90}]`)
 	got = run(t, "", "group", "lagging", "--min-lag", "90s", "--url", f.URL)
@@ -111,7 +111,7 @@ func TestReplayAndDeleteDeadLetters(t *testing.T) {
 	require.Equal(t, []string{
 		"GET /api/v1/dlq/7 ", // whether it stays in its queue
 		`POST /api/v1/dlq/7/replay {"queue":"again"}`,
-		"GET /api/v1/resources/queues/bills ", // whether it is compacted
+		"GET /api/v1/status/delivery?brief=true&queue=bills ", // whether it is compacted
 		"GET /api/v1/dlq/8 ",
 		`POST /api/v1/dlq/8/replay {"queue":"again"}`,
 	}, *asked)

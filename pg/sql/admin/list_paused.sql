@@ -1,6 +1,7 @@
 -- ListPaused: the paused queues of tenant $1, with a null group, and its paused groups. Reads no partition; locks nothing.
 -- Before schema step 16 groups have no column paused, and that name means the false of `absent`.
 -- $2 limits the queues; see grant.Inspectable.
+-- scans consumer_group: only the paused ones, through their partial index
 select q.name, q.group_name
 from (
   select tenant, name, null::text as group_name from waggle.queue where options @> '{"paused": true}'
