@@ -34,6 +34,7 @@ type Bundle struct {
 	Borrowed bool
 
 	stamped bool
+	replays *replayBounds
 	// timestamps says that the appends write segment.max_timestamp.
 	timestamps bool
 }
@@ -58,6 +59,7 @@ type BundleTx struct {
 
 	ctx       context.Context
 	conn      Tx
+	replays   *replayBounds
 	moves     cursorMoves
 	withheld  []withholding
 	recounted []recounting
@@ -83,7 +85,7 @@ func (t *BundleTx) Bury(l DeadLetter) { t.batch.Queue(statement("bury"), l.colum
 
 // Set gives the cursor at the index what a set of acks may do under its lock, at once and for one trip each.
 func (t *BundleTx) Set(cursor int) *AckTx {
-	return &AckTx{Cursor: t.Cursors[cursor], ctx: t.ctx, tx: t.conn, stamped: t.Stamped}
+	return &AckTx{Cursor: t.Cursors[cursor], ctx: t.ctx, tx: t.conn, stamped: t.Stamped, replays: t.replays}
 }
 
 const (
@@ -104,6 +106,7 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 
 func (d *DB) bundle(ctx context.Context, b *Bundle) error {
 	b.stamped = d.stamped()
+	b.replays = &d.replays
 	b.timestamps = d.storesTimestamps(b.Appends)
 	pool := d.bundles
 	if b.Borrowed {
@@ -149,7 +152,7 @@ func (d *DB) bundle(ctx context.Context, b *Bundle) error {
 
 // run returns the xid only while the outcome may be in doubt: from sending the commit on.
 func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gated) (doubtful int64, err error) {
-	tx := &BundleTx{ctx: ctx, conn: conn, Stamped: b.stamped}
+	tx := &BundleTx{ctx: ctx, conn: conn, Stamped: b.stamped, replays: b.replays}
 	if err := b.first(ctx, conn, knows, gate, tx); err != nil {
 		return 0, err
 	}

@@ -113,6 +113,7 @@ type DB struct {
 	sequences *sequences.Keeper
 
 	writers writerTracker
+	replays replayBounds
 
 	// version is the schema version as last read, or 0.
 	version atomic.Int64

@@ -93,7 +93,7 @@ type GroupReplays struct {
 func (d *DB) ReplayForGroups(ctx context.Context, queue int64, letters []ReplayLetter, maxPending int,
 ) (result GroupReplays, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) error {
-		targets, err := lockReplayTargets(ctx, tx, queue, letters)
+		targets, err := lockReplayTargets(ctx, tx, queue, letters, maxPending)
 		if err != nil {
 			return err
 		}
@@ -136,11 +136,12 @@ type replayTarget struct {
 type replayTargets struct {
 	groups  map[string]int64
 	cursors map[replayTarget]bool
-	// pending counts each group's replays.
+	// pending counts each group's replays. It may be too high while all the letters still fit.
 	pending map[string]int
 }
 
-func lockReplayTargets(ctx context.Context, tx pgx.Tx, queue int64, letters []ReplayLetter) (replayTargets, error) {
+func lockReplayTargets(ctx context.Context, tx pgx.Tx, queue int64, letters []ReplayLetter, maxPending int,
+) (replayTargets, error) {
 	partitions := make([]int64, len(letters))
 	names := make([]string, len(letters))
 	for i := range letters {
@@ -170,7 +171,7 @@ func lockReplayTargets(ctx context.Context, tx pgx.Tx, queue int64, letters []Re
 	batch.Queue(statement("replay_lock_cursors"), queue, partitions, names).Query(each(func() {
 		targets.cursors[replayTarget{number, name}] = true
 	}))
-	batch.Queue(statement("replay_pending"), queue, names).Query(each(func() {
+	batch.Queue(statement("replay_pending"), queue, names, maxPending-len(letters)).Query(each(func() {
 		targets.pending[name] = int(number)
 	}))
 	return targets, tx.SendBatch(ctx, batch).Close()

@@ -2,8 +2,6 @@ package pg
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/google/uuid"
@@ -31,16 +29,34 @@ type ReplayQuery struct {
 // DueReplays returns some partitions whose first replay can be leased, the longest waiting first. pending is false
 // if the group has no replays at all.
 func (d *DB) DueReplays(ctx context.Context, q ReplayQuery) (partitions []int64, pending bool, err error) {
+	history := d.history.Load()
+	bound := d.replays.due.get(q.Group)
+	if bound.history == history && time.Now().Before(bound.expires) {
+		partitions, pending, err = d.dueReplaysFrom(ctx, q, bound)
+		if pending || err != nil {
+			return partitions, pending, err
+		}
+	}
+	return d.dueReplaysFrom(ctx, q, dueBound{history: history, expires: time.Now().Add(dueBoundLifetime)})
+}
+
+// dueReplaysFrom is DueReplays from a bound on, which it advances.
+func (d *DB) dueReplaysFrom(ctx context.Context, q ReplayQuery, bound dueBound) ([]int64, bool, error) {
 	type answer struct {
-		Pending    bool
+		QueueXmin  string
+		Earliest   *time.Time
 		Partitions []int64
 	}
-	answers, err := collect(ctx, patient{d, d.pool}, "replay_due", pgx.RowToStructByPos[answer],
-		q.Queue, q.GroupName, q.Group, q.Partitions, leaseOrNull(q.Lease), maxDueReplays)
-	if err != nil {
+	found, err := first(ctx, patient{d, d.pool}, "replay_due", pgx.RowToStructByPos[answer],
+		q.Queue, q.GroupName, q.Group, q.Partitions, leaseOrNull(q.Lease), maxDueReplays, bound.queueXmin, bound.at)
+	if found == nil || found.Earliest == nil {
 		return nil, false, err
 	}
-	return answers[0].Partitions, answers[0].Pending, nil
+
+	bound.at = *found.Earliest
+	bound.queueXmin = found.QueueXmin
+	d.replays.due.set(q.Group, bound)
+	return found.Partitions, true, nil
 }
 
 // leaseOrNull keeps the zero UUID from matching the lease of a retry delay.
@@ -100,17 +116,26 @@ func (a *AckTx) LeasedReplay(partition int64, group string) (*Replay, error) {
 }
 
 func (a *AckTx) firstReplay(partition int64, group string, own uuid.UUID, withPayload bool) (*Replay, error) {
-	rows, err := a.tx.Query(a.ctx, statement("replay_first"),
-		partition, group, a.Cursor.ID, leaseOrNull(own), withPayload)
-	if err != nil {
-		return nil, fmt.Errorf("read replay: %w", err)
+	type row struct {
+		Replay
+		IsFirst bool
+	}
+	readFrom := func(id int64) (*row, error) {
+		return first(a.ctx, a.tx, "replay_first", pgx.RowToStructByPos[row],
+			partition, group, a.Cursor.ID, leaseOrNull(own), withPayload, id)
 	}
 
-	replay, err := pgx.CollectOneRow(rows, pgx.RowToAddrOfStructByPos[Replay])
-	if errors.Is(err, pgx.ErrNoRows) {
-		return nil, nil
+	bound := a.replays.first.get(a.Cursor.ID)
+	found, err := readFrom(bound)
+	if err == nil && bound > 0 && (found == nil || !found.IsFirst) { // as after a restore
+		found, err = readFrom(0)
 	}
-	return replay, err
+	if found == nil {
+		return nil, err
+	}
+
+	a.replays.first.set(a.Cursor.ID, found.ID)
+	return &found.Replay, nil
 }
 
 // LeaseReplay counts a delivery, and stores r.Lease and r.Expiries. leaseRow says that the lease ID does not name the

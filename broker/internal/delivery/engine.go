@@ -96,6 +96,8 @@ type Group struct {
 	GroupRef
 	engine *Engine
 	view   atomic.Pointer[view]
+	// lastReplaySearch is nil before the first round.
+	lastReplaySearch atomic.Pointer[replaySearch]
 	// filterVersion is 0 without a filter, and otherwise follows the generation.
 	filterVersion atomic.Int64
 	// ackPace is that of direct rounds without a claim.

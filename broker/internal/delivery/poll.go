@@ -40,8 +40,12 @@ func (g *Group) publish(r *rules) {
 func (e *Engine) Poll(ctx context.Context, groups []GroupRef) (map[int64]time.Duration, error) {
 	ids := make([]int64, len(groups))
 	cached := make([]store.Since, len(groups))
+	replaysFrom := make([]time.Time, len(groups))
 	for i, ref := range groups {
-		v := e.Group(ref).view.Load()
+		g := e.Group(ref)
+		replaysFrom[i] = g.replaySearch().from.ReplayedAt
+
+		v := g.view.Load()
 		ids[i], cached[i] = ref.ID, v.since
 		if !v.calm {
 			cached[i].LastID = -1
@@ -49,7 +53,7 @@ func (e *Engine) Poll(ctx context.Context, groups []GroupRef) (map[int64]time.Du
 	}
 
 	// In another history the result means nothing, but the broker then discards its sets.
-	changed, err := store.Poll(pg.OneHistory(ctx), e.config.DB, ids, cached)
+	changed, err := store.Poll(pg.OneHistory(ctx), e.config.DB, ids, cached, replaysFrom)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"fmt"
+	"time"
 
 	"waggle/broker/internal/delivery/store"
 )
@@ -14,7 +15,25 @@ const (
 	maxOpenReplays = 10_000
 	// replaysPerRound is how many replays one round opens.
 	replaysPerRound = 1000
+	// replaySearchLifetime limits the delay of a replay that was added while the clock was behind.
+	replaySearchLifetime = time.Minute
 )
+
+// replaySearch says where to look for new replays, because a held snapshot keeps the index entries of all the opened
+// ones. Replays get their time under the group's lock, so none commits behind a bound that was read under that lock.
+type replaySearch struct {
+	from    store.ReplayBound
+	expires time.Time
+}
+
+// replaySearch continues the last search, or begins at the start.
+func (g *Group) replaySearch() replaySearch {
+	last := g.lastReplaySearch.Load()
+	if last == nil || time.Now().After(last.expires) {
+		return replaySearch{expires: time.Now().Add(replaySearchLifetime)}
+	}
+	return *last
+}
 
 // OpenReplays runs a round, which makes new replays open messages and wakes waiting pops. Any other round would too.
 func (g *Group) OpenReplays() error {
@@ -23,6 +42,10 @@ func (g *Group) OpenReplays() error {
 
 // openReplays must run before the transaction settles any message.
 func (t *Tx) openReplays() error {
+	// The bound was read before this transaction's changes, so it also holds after a rollback.
+	from := t.lock.Locked.ReplayBound
+	t.group.lastReplaySearch.Store(&replaySearch{from: from, expires: t.replays.expires})
+
 	room := min(maxOpenReplays-t.rules.replays, replaysPerRound)
 	t.reader.newReplays = t.lock.Locked.NewReplays
 	if !t.lock.Locked.NewReplays || room <= 0 {
@@ -30,7 +53,7 @@ func (t *Tx) openReplays() error {
 	}
 
 	r := t.reader
-	replays, err := store.OpenReplays(r.ctx, r.tx, r.group.Queue, r.group.Name, room)
+	replays, err := store.OpenReplays(r.ctx, r.tx, r.group.Queue, r.group.Name, from, room)
 	if err != nil {
 		return err
 	}

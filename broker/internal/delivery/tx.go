@@ -18,8 +18,9 @@ import (
 // Tx is one group's part in a database transaction. Call Lock, Begin, any number of Ack and then Write, in that order.
 // End must always follow, once the outcome of the transaction is known.
 type Tx struct {
-	group *Group
-	lock  store.Lock
+	replays replaySearch
+	group   *Group
+	lock    store.Lock
 
 	// The rest is set by Begin.
 	rules  *rules
@@ -44,6 +45,8 @@ func (g *Group) NewTx() *Tx {
 func (g *Group) newTx() *Tx {
 	t := &Tx{group: g, lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
 	t.lock.Form = g.safeForm()
+	t.replays = g.replaySearch()
+	t.lock.Replays = t.replays.from
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}

@@ -2,7 +2,8 @@
 -- generation makes brokers reload their open messages.
 with held as materialized (
   select g.id from waggle.consumer_group g
-  where g.queue_id = $1 and exists (select from waggle.replay r where r.queue_id = $1 and r.group_name = g.name)
+  where g.queue_id = $1
+    and (select true from waggle.replay r where r.queue_id = $1 and r.group_name = g.name order by r.due_at desc limit 1)
   order by g.id for no key update
 ), changed as (
   update waggle.consumer_group g set generation = g.generation + 1 from held h where g.id = h.id

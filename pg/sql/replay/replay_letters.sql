@@ -7,8 +7,9 @@ from (
   from unnest($2::bigint[]) with ordinality as i (id, ord)
   cross join lateral (
     select d.*, d.sealed or substring(d.payload for 1) = '\x00'::bytea as encoded
-    from waggle.dead_letter d where d.id = i.id and d.queue_id = $1 limit 1
+    from waggle.dead_letter d where d.id between i.id and i.id order by d.id limit 1
   ) d
+  where d.queue_id = $1
 ) l
 where l.bytes_before < $3
 order by l.ord

@@ -3,7 +3,8 @@
 with taken as (
   delete from waggle.dead_letter d
   using unnest($1::bigint[], $2::bigint[]) with ordinality as i (id, key_hash, ord)
-  where d.id = i.id
+  cross join lateral (select n.ctid from waggle.dead_letter n where n.id between i.id and i.id order by n.id limit 1) n
+  where d.ctid = n.ctid
   returning d.*, i.key_hash, i.ord
 ), inserted as (
   insert into waggle.replay (queue_id, partition_id, group_name, record_offset, message_id, transaction_id, producer_sub, payload,
@@ -12,12 +13,19 @@ with taken as (
          t.sealed, t.pushed_at, t.error, t.retry_count, t.key_hash,
          case when g.id < 0
                 or t.ord = min(t.ord) over (partition by t.partition_id, t.group_name)
-                   and not exists (select from waggle.replay r where r.partition_id = t.partition_id and r.group_name = t.group_name)
+                   and (select true from waggle.replay r where r.partition_id = any (array[t.partition_id]) and r.group_name = t.group_name
+                        order by r.partition_id desc, r.id desc limit 1) is null
               then statement_timestamp() end
   from taken t
   join waggle.consumer_group g on g.queue_id = t.queue_id and g.name = t.group_name
   order by t.ord
   on conflict (partition_id, group_name, record_offset) do nothing
+  returning queue_id, group_name, due_at
+), announced as (
+  -- A new xmin ends the bounds of replay_due.sql, which may have passed these rows before they commit. The queue is locked.
+  update waggle.queue set version = version
+  where id = (select i.queue_id from inserted i where i.due_at is not null and (
+    select g.id > 0 from waggle.consumer_group g where g.queue_id = i.queue_id and g.name = i.group_name) limit 1)
 ), notice as (
   insert into waggle.setting (name, value)
   select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null'

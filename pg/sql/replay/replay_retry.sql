@@ -2,4 +2,4 @@
 update waggle.replay
 set lease = null, attempts = $2, failures = $3, due_at = clock_timestamp() + $4::bigint * interval '1 millisecond'
     /*stamp , stamp = clock_timestamp() stamp*/
-where id = $1
+where ctid = (select n.ctid from waggle.replay n where n.id between $1 and $1 order by n.id desc limit 1)

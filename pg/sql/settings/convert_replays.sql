@@ -1,2 +1,3 @@
 -- ConfigureGroup, under the lock of group $2 of queue $1: counts its pending replays.
-select count(*) from waggle.replay r join waggle.consumer_group g on g.name = r.group_name where r.queue_id = $1 and g.id = $2
+select count(*) from waggle.replay r
+where r.queue_id = $1 and r.group_name = (select g.name from waggle.consumer_group g where g.id = $2)

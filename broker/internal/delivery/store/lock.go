@@ -11,6 +11,8 @@ import (
 	"waggle/pg"
 )
 
+var readGroup = statements.Text("read_group")
+
 // Locked is a group's row as read under its lock.
 type Locked struct {
 	// Now is the server's time after the lock was granted.
@@ -35,6 +37,8 @@ type Locked struct {
 	Options []byte
 	// NewReplays says that the group has replays which are not open messages yet.
 	NewReplays bool
+	// ReplayBound is at the first of those, or else before all that will be added.
+	ReplayBound
 }
 
 // Since is what a cached state already contains.
@@ -53,6 +57,8 @@ type Lock struct {
 	QueueVersion int64
 	// Since is nil if no state is cached.
 	Since *Since
+	// Replays is where the search for new replays begins.
+	Replays ReplayBound
 	// Wanted are partitions whose positions are read too.
 	Wanted []Wanted
 	// Form is that of the cached settings.
@@ -71,7 +77,8 @@ type Lock struct {
 // Queue adds the statements to a batch, which fills in the results.
 func (l *Lock) Queue(batch *pgx.Batch) {
 	batch.Queue(statements.Text("lock_group"), l.Group)
-	batch.Queue(statements.Text("read_group"), l.Group, l.QueueVersion).Query(func(rows pgx.Rows) (err error) {
+	read := batch.Queue(readGroup, l.Group, l.QueueVersion, l.Replays.ReplayedAt, l.Replays.ReplayID)
+	read.Query(func(rows pgx.Rows) (err error) {
 		l.Locked, err = pgx.CollectOneRow(rows, pgx.RowToAddrOfStructByPos[Locked])
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
@@ -105,7 +112,7 @@ func (l *Lock) queueChanges(batch *pgx.Batch) {
 
 // PeekRate reads a group's row without a lock. It returns pg.ErrNoGroup if there is none.
 func PeekRate(ctx context.Context, db *pg.DB, group int64) (*Locked, error) {
-	return oneGroup(pg.Read(ctx, db, pgx.RowToAddrOfStructByPos[Locked], statements.Text("read_group"), group, nil))
+	return oneGroup(pg.Read(ctx, db, pgx.RowToAddrOfStructByPos[Locked], readGroup, group, nil, nil, nil))
 }
 
 // LockRate locks and reads a group's row. It returns pg.ErrNoGroup if there is none.
@@ -113,7 +120,7 @@ func LockRate(ctx context.Context, tx pg.Tx, group int64) (*Locked, error) {
 	if _, err := tx.Exec(ctx, statements.Text("lock_group"), group); err != nil {
 		return nil, fmt.Errorf("lock group: %w", err)
 	}
-	return oneGroup(pg.Collect(ctx, tx, pgx.RowToAddrOfStructByPos[Locked], statements.Text("read_group"), group, nil))
+	return oneGroup(pg.Collect(ctx, tx, pgx.RowToAddrOfStructByPos[Locked], readGroup, group, nil, nil, nil))
 }
 
 func oneGroup(found []*Locked, err error) (*Locked, error) {

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -21,7 +22,7 @@ type Polled struct {
 }
 
 // Poll returns the groups that have changed since their cached states. With a negative LastID, any change is due now.
-func Poll(ctx context.Context, db *pg.DB, groups []int64, cached []Since) ([]Polled, error) {
+func Poll(ctx context.Context, db *pg.DB, groups []int64, cached []Since, replaysFrom []time.Time) ([]Polled, error) {
 	versions := make([]int64, len(cached))
 	lastIDs := make([]int64, len(cached))
 	for i, since := range cached {
@@ -31,7 +32,7 @@ func Poll(ctx context.Context, db *pg.DB, groups []int64, cached []Since) ([]Pol
 
 	query := statements.Text("poll_groups")
 	scan := pgx.RowToStructByPos[Polled]
-	polled, err := pg.ReadIndexed(ctx, db, scan, query, groups, versions, lastIDs, maxPolledRows)
+	polled, err := pg.ReadIndexed(ctx, db, scan, query, groups, versions, lastIDs, maxPolledRows, replaysFrom)
 	if err != nil {
 		return nil, fmt.Errorf("poll open messages: %w", err)
 	}

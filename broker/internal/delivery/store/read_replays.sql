@@ -5,6 +5,7 @@ select r.partition_id, r.record_offset, r.message_id, r.transaction_id, coalesce
 from unnest($1::bigint[], $3::bigint[]) with ordinality as i (partition_id, record_offset, ord)
 cross join lateral (
   select * from waggle.replay r
-  where r.partition_id = i.partition_id and r.group_name = $2 and r.record_offset = i.record_offset limit 1
+  where r.partition_id = i.partition_id and r.group_name = $2 and r.record_offset between i.record_offset and i.record_offset
+  order by r.record_offset desc limit 1
 ) r
 order by i.ord

@@ -38,10 +38,19 @@ type NewReplay struct {
 	TransactionID string
 }
 
+// ReplayBound is a position among a group's new replays, before which there is none. The zero value is the start.
+type ReplayBound struct {
+	// ReplayedAt and ReplayID are the due_at and the id of a row.
+	ReplayedAt time.Time
+	ReplayID   int64
+}
+
 // OpenReplays marks the oldest new replays of a locked group as open, and returns them.
-func OpenReplays(ctx context.Context, tx pg.Tx, queue int64, group string, limit int) ([]NewReplay, error) {
+func OpenReplays(ctx context.Context, tx pg.Tx, queue int64, group string, from ReplayBound, limit int,
+) ([]NewReplay, error) {
 	scan := pgx.RowToStructByPos[NewReplay]
-	replays, err := pg.Collect(ctx, tx, scan, statements.Text("open_replays"), queue, group, limit)
+	replays, err := pg.Collect(ctx, tx, scan, statements.Text("open_replays"),
+		queue, group, limit, from.ReplayedAt, from.ReplayID)
 	if err != nil {
 		return nil, fmt.Errorf("open replays: %w", err)
 	}
