@@ -4,4 +4,4 @@
 update "inbox" set
   --+ "updated_at" = clock_timestamp(),
   "lease_expires_at" = clock_timestamp() + $3::bigint * interval '1 millisecond'
-where "id" = $1 and "state" = 'processing' and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
+where "id" = $1 and ("state" = 'processing') is true and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()

@@ -5,4 +5,4 @@ update "inbox" set
   --+ "updated_at" = clock_timestamp(),
   "state" = 'pending', "attempt" = "attempt" + 1, "last_error" = $3, "claim_token" = null, "lease_expires_at" = null,
   "scheduled_at" = clock_timestamp() + $4::bigint * interval '1 millisecond'
-where "id" = $1 and "state" = 'processing' and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
+where "id" = $1 and ("state" = 'processing') is true and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()

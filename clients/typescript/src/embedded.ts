@@ -102,7 +102,7 @@ returning "id"::text, "claim_token"::text, "idempotency_key"::text, coalesce("ag
 update "inbox" set
   --+ "updated_at" = clock_timestamp(),
   "state" = 'processed', "processed_at" = clock_timestamp(), "claim_token" = null, "lease_expires_at" = null
-where "id" = $1 and "state" = 'processing' and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
+where "id" = $1 and ("state" = 'processing') is true and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
 `,
   dead: `-- Gives a row up with the error $3.
 -- $1 is the ID and $2 the token. If no row is updated, the claim is lost.
@@ -110,7 +110,7 @@ where "id" = $1 and "state" = 'processing' and "claim_token" = $2 and "lease_exp
 update "inbox" set
   --+ "updated_at" = clock_timestamp(),
   "state" = 'dead', "attempt" = "attempt" + 1, "last_error" = $3, "claim_token" = null, "lease_expires_at" = null
-where "id" = $1 and "state" = 'processing' and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
+where "id" = $1 and ("state" = 'processing') is true and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
 `,
   renew: `-- Extends a claim to $3 milliseconds from now.
 -- $1 is the ID and $2 the token. If no row is updated, the claim is lost.
@@ -118,7 +118,7 @@ where "id" = $1 and "state" = 'processing' and "claim_token" = $2 and "lease_exp
 update "inbox" set
   --+ "updated_at" = clock_timestamp(),
   "lease_expires_at" = clock_timestamp() + $3::bigint * interval '1 millisecond'
-where "id" = $1 and "state" = 'processing' and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
+where "id" = $1 and ("state" = 'processing') is true and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
 `,
   retry: `-- Records the error $3 and retries the row after $4 milliseconds.
 -- $1 is the ID and $2 the token. If no row is updated, the claim is lost.
@@ -127,7 +127,7 @@ update "inbox" set
   --+ "updated_at" = clock_timestamp(),
   "state" = 'pending', "attempt" = "attempt" + 1, "last_error" = $3, "claim_token" = null, "lease_expires_at" = null,
   "scheduled_at" = clock_timestamp() + $4::bigint * interval '1 millisecond'
-where "id" = $1 and "state" = 'processing' and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
+where "id" = $1 and ("state" = 'processing') is true and "claim_token" = $2 and "lease_expires_at" > clock_timestamp()
 `,
 };
 

@@ -1,5 +1,8 @@
 -- checkBinary: the first $1 queues, timers and schedules that need record format 4, each with its remedy. The content of such a timer
 -- or schedule begins with segment's binaryLetterMark. Locks nothing.
+-- scans queue: a migration command checks the whole installation
+-- scans schedule: a migration command checks the whole installation
+-- scans timer: a migration command checks the whole installation
 (select format('queue %L is in record format 4: use `waggle migrate queue down QUEUE --target-version 3`, and wait for `waggle migrate queue status`', name)
  from waggle.queue where read_floor >= 4 order by name limit $1::int)
 union all

@@ -1,4 +1,5 @@
 -- checkJobControl: a group that uses step 23, and whether it does so by its settings. Locks nothing.
+-- scans consumer_group: a migration command checks the whole installation
 select g.name, q.name, s.configured
 from waggle.consumer_group g
 join waggle.queue q on q.id = g.queue_id

@@ -1,5 +1,6 @@
 -- Records, down: under the exclusive lock on the gate. As up, the other way; the read floor falls when the leader has rewritten what is
 -- stored. Locks the rows that it changes, in the order of their ids.
+-- scans queue: a migration command, which may change every queue
 with held as materialized (
   select id from waggle.queue
   where ($1::uuid is null or tenant = $1::uuid) and ($2::text[] is null or name = any ($2::text[])) and write_format > $3::smallint

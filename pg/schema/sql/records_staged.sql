@@ -1,5 +1,6 @@
 -- checkStagedRecords, under the exclusive lock on the gate: one of the queues that records_down.sql would move, if a Kafka transaction
 -- has staged records for it. Locks nothing.
+-- scans queue: a migration command checks the whole installation
 select q.name
 from waggle.kafka_transaction_partition p
 join waggle.queue q on q.tenant = p.tenant and q.name = p.topic

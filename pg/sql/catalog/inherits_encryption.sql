@@ -2,8 +2,8 @@
 -- or another queue that has ever been encrypted. Locks nothing.
 select distinct o.heir
 from unnest($1::bigint[], $2::uuid[], $3::text[]) as o (heir, tenant, name)
-where exists (select from waggle.setting s where s.name = 'deleted_encrypted:' || o.tenant || ':' || o.name)
-  or exists (
-    select from waggle.queue q
+where (select true from waggle.setting s where s.name = 'deleted_encrypted:' || o.tenant || ':' || o.name)
+  or (
+    select true from waggle.queue q
     where q.tenant = o.tenant and q.name = o.name and q.id <> o.heir
       and (q.options @> '{"encryptionEnabled": true}' or q.options @> '{"everEncrypted": true}'))

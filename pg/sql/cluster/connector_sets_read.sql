@@ -2,6 +2,6 @@
 -- Locks nothing.
 select b.start_id, b.name, s.value
 from waggle.broker b
-join waggle.setting s on s.name = 'connectors:' || b.start_id
+cross join lateral (select s.value from waggle.setting s where s.name = 'connectors:' || b.start_id limit 1) s
 where b.left_at is null and b.seen_at > clock_timestamp() - make_interval(secs => $1::float8)
 order by b.name, b.start_id

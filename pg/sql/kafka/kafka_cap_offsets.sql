@@ -3,10 +3,13 @@
 with beyond as materialized (
   select c.id
   from waggle.queue q
-  join waggle.consumer_group g on g.queue_id = q.id and g.name = any ($2::text[])
-  join waggle.partition p on p.queue_id = q.id
-  join waggle.cursor c on c.partition_id = p.id and c.group_id = g.id
-  where q.tenant = $1 and c.kafka_committed = c.committed and c.kafka_offset > c.committed + 1
-  for no key update of c skip locked
+  cross join lateral (select g.id, g.queue_id, g.name from waggle.consumer_group g where g.queue_id = q.id offset 0) g
+  cross join lateral (select p.id from waggle.partition p where p.queue_id = g.queue_id offset 0) p
+  cross join lateral (
+    select c.id from waggle.cursor c
+    where c.partition_id = p.id and c.group_id = g.id and c.kafka_committed = c.committed and c.kafka_offset > c.committed + 1
+    for no key update of c skip locked
+  ) c
+  where q.tenant = $1 and g.name = any ($2::text[])
 )
-update waggle.cursor c set kafka_offset = c.committed + 1 from beyond b where c.id = b.id
+update waggle.cursor c set kafka_offset = c.committed + 1 where c.id = any (array(select id from beyond))

@@ -9,10 +9,11 @@ with held as materialized (
   select c.id, c.partition_id, i.topic, i.number, g.registered_at is not null as registered,
          c.kafka_offset is not null and c.attempt_offset = -1 and c.lease is null and g.id > 0 as is_kafka
   from unnest($3::text[], $4::int[]) as i (topic, number)
-  join waggle.queue q on q.tenant = $1 and q.name = i.topic
-  join waggle.consumer_group g on g.queue_id = q.id and g.name = $2
-  join waggle.partition p on p.queue_id = q.id and p.name = i.number::text
-  join waggle.cursor c on c.partition_id = p.id and c.group_id = g.id
+  cross join lateral (select q.id from waggle.queue q where q.tenant = $1 and q.name = i.topic limit 1) q
+  cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id and g.name = $2 limit 1) g
+  cross join lateral (select p.id from waggle.partition p where p.queue_id = g.queue_id and p.name = i.number::text limit 1) p
+  cross join lateral (select k.id from waggle.cursor k where k.partition_id = p.id and k.group_id = g.id limit 1) k
+  join waggle.cursor c on c.id = k.id
   order by c.partition_id for update of c
 ), deleted as (
   delete from waggle.cursor c using held h where c.id = h.id and h.is_kafka and not h.registered

@@ -4,14 +4,18 @@
 -- Unless the queue name $3 is null, a group is spared if all its members subscribe only to other topics: it may be another team's.
 -- A subscription has six bytes and then the topics, each after its length.
 with held as materialized (
-  select g.name from waggle.kafka_group g where g.tenant = $1 and g.name = any ($2::text[])
-    and (select bool_and((length(m.metadata[1]) > 6 and position(
-                  int2send(least(octet_length($3::text), 250)::smallint) || convert_to($3, 'UTF8') in m.metadata[1]) = 0) is true)
-         from waggle.kafka_member m where m.tenant = g.tenant and m.group_name = g.name and not m.pending) is not true
-  order by g.name for update
+  select g.tenant, g.name
+  from (select distinct name collate "C" from unnest($2::text[]) as i (name) order by 1) i
+  cross join lateral (
+    select g.tenant, g.name from waggle.kafka_group g where g.tenant = $1 and g.name = i.name
+      and (select bool_and((length(m.metadata[1]) > 6 and position(
+                    int2send(least(octet_length($3::text), 250)::smallint) || convert_to($3, 'UTF8') in m.metadata[1]) = 0) is true)
+           from waggle.kafka_member m where m.tenant = g.tenant and m.group_name = g.name and not m.pending) is not true
+    for update
+  ) g
 )
 update waggle.kafka_group g
 set phase = 'Empty', generation = g.generation % 2147483647 + 1, protocol_type = '', protocol = '', leader = '', assigned = false,
     deadline = null, not_before = null, token = (random() * 9e15)::bigint + 1
 from held h
-where g.tenant = $1 and g.name = h.name
+where g.tenant = any (array[h.tenant]) and g.name = h.name

@@ -17,7 +17,7 @@ from (
     with ordinality as i (queue, partition, first, bytes, cached_from, cached_to, ord)
   cross join lateral (
     select q.id, q.options @> '{"everCompacted": true}' as compacted from waggle.queue q
-    where q.tenant = $1::uuid and q.name = i.queue limit 1
+    where q.tenant = any (array[$1::uuid]) and q.name = i.queue order by q.tenant limit 1
   ) q
   left join lateral (select p.id from waggle.partition p where p.queue_id = q.id and p.name = i.partition limit 1) p on true
   left join lateral (select l.live_offset from waggle.log_start l where l.partition_id = p.id limit 1) l on true

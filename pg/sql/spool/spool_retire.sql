@@ -2,10 +2,10 @@
 -- Locks the checkpoint row, and expired ones without waiting.
 with expired as (
   delete from waggle.setting
-  where name in (
+  where name = any (array(
     select name from waggle.setting
     where name > 'spool:' and name < 'spool;' and name <> 'spool:' || $1::text
       and value ? 'retired' and changed_at < now() - interval '720 hours'
-    limit 100 for update skip locked)
+    limit 100 for update skip locked))
 )
 update waggle.setting set value = value || '{"retired":true}', changed_at = clock_timestamp() where name = 'spool:' || $1::text

@@ -87,8 +87,9 @@ with recursive consumer as materialized (
   select 'leased', leased from logs
   union all
   -- Replayed dead letters that are not open messages yet.
-  select 'visible', count(*) from waggle.replay r
-  where r.queue_id = $1::bigint and r.group_name = $2::text and r.due_at is not null
+  select 'visible', count(*) from (
+    select from waggle.replay r where r.queue_id = $1::bigint and r.group_name = $2::text and r.due_at is not null order by r.due_at
+  ) r
   union all
   select 'delayed', count(*) from waggle.timer t
   where $5::boolean and t.tenant = $6::uuid and t.queue = $7::text and t.timer_key > $8::text and t.timer_key < $9::text

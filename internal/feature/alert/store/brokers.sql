@@ -2,6 +2,6 @@
 select b.start_id, b.name, b.http, b.left_at is not null, b.started_at, clock_timestamp() - b.seen_at,
        s.value, coalesce(clock_timestamp() - s.changed_at, '0')
 from waggle.broker b
-left join waggle.setting s on s.name = 'alertreport:' || b.start_id::text
+left join lateral (select * from waggle.setting s where s.name = 'alertreport:' || b.start_id::text limit 1) s on true
 order by b.seen_at desc
 limit $1::int

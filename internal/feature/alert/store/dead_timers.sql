@@ -1,5 +1,6 @@
 -- DeadTimers: up to $1 queues that have dead timers, and their number up to $2. It skips through the index timer_dead.
 -- Locks nothing.
+-- scans timer: the search begins at the first entry of timer_dead
 with recursive queues as (
   (select t.tenant, t.queue from waggle.timer t where t.due_at is null order by t.tenant, t.queue limit 1)
   union all

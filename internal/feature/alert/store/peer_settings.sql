@@ -2,7 +2,7 @@
 -- Locks nothing.
 select s.value -> 'settings'
 from waggle.broker b
-join waggle.setting s on s.name = 'alertreport:' || b.start_id::text
+cross join lateral (select s.value from waggle.setting s where s.name = 'alertreport:' || b.start_id::text limit 1) s
 where b.left_at is null and s.value -> 'settings' is not null
   and not exists (select from waggle.broker n where n.name = b.name and n.started_at > b.seen_at)
 order by b.started_at desc

@@ -1,4 +1,5 @@
 -- Repair: ends the leases and retry delays of archives.
+-- scans archive: it runs only after the clock was set back, when any row may be affected
 with ended as (
   update waggle.archive set held_until = $1::timestamptz + (greatest(held_until, stamp) - stamp)
   where ctid = any (array(

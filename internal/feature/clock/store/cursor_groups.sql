@@ -1,5 +1,7 @@
 -- Repair.Run: locks the groups in which cursors.sql has work after the step at $1, and makes every broker reload them.
 -- Skips locked groups.
+-- scans cursor: it runs only after the clock was set back, when any row may be affected
+-- scans consumer_group: it runs only after the clock was set back, when any row may be affected
 with changed as (
   update waggle.consumer_group set generation = generation + 1
   where id = any (array(

@@ -1,4 +1,5 @@
 -- Repair, under cursor_groups.sql: ends the leases and retry delays of partitions.
+-- scans cursor: it runs only after the clock was set back, when any row may be affected
 with ended as (
   update waggle.cursor set lease_expires_at = $1::timestamptz + (lease_expires_at - stamp)
   where ctid = any (array(

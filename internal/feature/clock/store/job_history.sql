@@ -1,4 +1,5 @@
 -- Repair: ends the history of jobs once their group's historySeconds have passed since the step.
+-- scans consumer_group: it runs only after the clock was set back, when any row may be affected
 with ahead as materialized (
   select g.id, $1::timestamptz + g.history_seconds * interval '1 second' as ends from waggle.consumer_group g
   where g.history_seconds > 0

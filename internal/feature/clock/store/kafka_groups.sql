@@ -1,5 +1,6 @@
 -- Repair: restarts the sessions and the rebalance deadline of Kafka groups, and has the next request check them.
 -- Locks groups, then their members. 500 ms is state.InitialDelay.
+-- scans kafka_group: it runs only after the clock was set back, when any row may be affected
 with limits as materialized (
   select g.tenant, g.name, m.rebalance
   from waggle.kafka_group g
@@ -18,9 +19,9 @@ with limits as materialized (
   set check_at = $1,
       deadline = case when g.deadline is not null then least(g.deadline, clock_timestamp() + h.rebalance) end,
       not_before = case when g.not_before is not null then least(g.not_before, clock_timestamp() + interval '500 milliseconds') end
-  from held h where g.tenant = h.tenant and g.name = h.name
+  from held h where g.tenant = any (array[h.tenant]) and g.name = h.name
 ), members as (
   update waggle.kafka_member m set seen_at = clock_timestamp()
-  from held h where m.tenant = h.tenant and m.group_name = h.name and m.seen_at > clock_timestamp()
+  from held h where m.tenant = any (array[h.tenant]) and m.group_name = h.name and m.seen_at > clock_timestamp()
 )
 select min($1::timestamptz) from limits

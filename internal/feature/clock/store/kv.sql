@@ -1,4 +1,5 @@
 -- Repair: ends the TTLs of keys, and so of locks.
+-- scans kv: it runs only after the clock was set back, when any row may be affected
 with ended as (
   update waggle.kv set expires_at = $1::timestamptz + (expires_at - updated_at)
   where ctid = any (array(

@@ -1,4 +1,5 @@
 -- Repair, under open_message_groups.sql: ends the leases and retry delays of key and message delivery.
+-- scans open_message: it runs only after the clock was set back, when any row may be affected
 with ended as (
   update waggle.open_message set due_at = $1::timestamptz + (due_at - stamp)
   where ctid = any (array(

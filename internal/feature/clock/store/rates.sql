@@ -1,4 +1,5 @@
 -- Repair: lets rate limits refill from the step on.
+-- scans consumer_group: it runs only after the clock was set back, when any row may be affected
 with ended as (
   update waggle.consumer_group set rate_at = $1
   where id = any (array(

@@ -1,8 +1,9 @@
 -- Repair: ends the deduplication windows of SQS FIFO queues that lie further ahead than a window is long.
+-- scans sqs_digest: it runs only after the clock was set back, when any row may be affected
 with ahead as materialized (
   select d.queue_id, d.digest, d.expires_at, $1::timestamptz + w.length as ends
   from waggle.sqs_digest d
-  join waggle.queue q on q.id = d.queue_id
+  cross join lateral (select q.options from waggle.queue q where q.id = d.queue_id limit 1) q
   cross join lateral (
     select make_interval(secs => case when jsonb_typeof(q.options -> 'dedupWindowSeconds') = 'number'
                                       then (q.options ->> 'dedupWindowSeconds')::float8 else 3600 end) as length

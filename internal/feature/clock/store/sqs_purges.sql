@@ -1,5 +1,6 @@
 -- Repair: a purge before the step has left a time in the future, until which the SQS FIFO queue would find no duplicates.
 -- The new version makes every broker read the options again.
+-- scans queue: it runs only after the clock was set back, when any row may be affected
 with ahead as materialized (
   select id from waggle.queue
   where case when jsonb_typeof(options -> 'sqsDedupSince') = 'number'

@@ -1,4 +1,5 @@
 -- Repair: ends the retry delays of timers that could not be fired. One that was tried early waits for its time again.
+-- scans timer: it runs only after the clock was set back, when any row may be affected
 with ended as (
   update waggle.timer set due_at = greatest($1::timestamptz + (due_at - updated_at), deliver_at)
   where ctid = any (array(

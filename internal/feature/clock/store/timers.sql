@@ -1,4 +1,5 @@
 -- Repair: makes timers with a delay due. Those for a named time have no stamp.
+-- scans timer: it runs only after the clock was set back, when any row may be affected
 with ended as (
   update waggle.timer set deliver_at = $1::timestamptz + (deliver_at - stamp), due_at = $1::timestamptz + (deliver_at - stamp)
   where ctid = any (array(

@@ -23,8 +23,9 @@ with input as materialized (
 ), settled as (
   delete from waggle.compaction_removal where ctid = any (array(
     select (select r.ctid from waggle.compaction_removal r
-            where r.index_id = $1::bigint and r.partition_id = d.partition_id and r.base_offset = d.base_offset
-              and r.positions = d.positions::int4multirange)
+            where r.index_id = $1::bigint and r.partition_id = d.partition_id
+              and r.base_offset between d.base_offset and d.base_offset and r.positions = d.positions::int4multirange
+            order by r.base_offset desc limit 1)
     from done d))
 ), queued as (
   insert into waggle.compaction_empty (index_id, due_at, partition_id, base_offset)
@@ -44,7 +45,7 @@ with input as materialized (
     where w.base_offset < (select x.next from waggle.partition_stat x where x.partition_id = w.partition_id)
     group by w.partition_id
   ) c
-  where s.partition_id = c.partition_id
+  where s.partition_id = any (array[c.partition_id])
 ), told as (
   insert into waggle.touched (partition_id) select distinct w.partition_id from written w
 )

@@ -2,5 +2,5 @@
 -- without a body. Locks nothing.
 select p.name, (select case when s.body is not null then s.created_at end from waggle.segment s
                 where s.partition_id = p.id and s.base_offset <= $3 order by s.base_offset desc limit 1)
-from waggle.partition p
-where p.id = $2 and p.queue_id = $1
+from (select * from waggle.partition p where p.id = $2 limit 1) p
+where p.queue_id = $1

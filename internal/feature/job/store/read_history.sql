@@ -2,8 +2,9 @@
 select h.ordinal < 0, h.members, h.attempt, h.started_at, h.ended_at, h.outcome, h.state, h.sealed, h.body
 from waggle.consumer_group g
 cross join lateral (
-  select * from waggle.message_history h
-  where h.group_id = g.id and h.partition_id = $2 and h.first_offset = $3 and h.ordinal = -1 - $4::int
+  (select * from waggle.message_history h
+   where h.group_id = g.id and h.partition_id = $2 and h.first_offset = $3 and h.ordinal between -1 - $4::int and -1 - $4::int
+   order by h.ordinal desc limit 1)
   union all (
     select * from waggle.message_history h
     where h.group_id = g.id and h.partition_id = $2 and h.first_offset = $3 and h.ordinal > 0

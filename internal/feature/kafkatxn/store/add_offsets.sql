@@ -2,9 +2,13 @@
 -- Returns the partition's ID for each in order, or 0 without a cursor.
 with wanted as materialized (
   select i.*, (
-    select p.id from waggle.consumer_group g, waggle.partition p, waggle.cursor c
-    where g.queue_id = i.queue_id and g.name = $2 and g.id > 0 and p.queue_id = i.queue_id and p.name = i.number::text
-      and c.partition_id = p.id and c.group_id = g.id) as partition_id
+    select p.id
+    from (select g.id from waggle.consumer_group g where g.queue_id = i.queue_id and g.name = $2 limit 1) g
+    cross join (select p.id from waggle.partition p where p.queue_id = i.queue_id and p.name = i.number::text limit 1) p
+    cross join lateral (
+      select from waggle.cursor c where c.partition_id = p.id and c.group_id between g.id and g.id order by c.group_id desc limit 1
+    ) c
+    where g.id > 0) as partition_id
   from unnest($3::bigint[], $4::int[], $5::bigint[], $6::bytea[]) with ordinality as i (queue_id, number, next, metadata, n)
 ), stored as (
   insert into waggle.kafka_transaction_offset (transaction_id, group_name, queue_id, number, next_offset, metadata)

@@ -4,6 +4,7 @@ from (select distinct * from unnest($1::uuid[], $2::text[], $3::int[]) as i (id,
 cross join lateral (
   select p.transaction_id, p.topic, p.number, p.partition_id, p.stage, p.records, p.segments, p.bytes, p.batches
   from waggle.kafka_transaction_partition p
-  where p.transaction_id = i.id and p.topic = i.topic and p.number = i.number and p.added
+  where p.transaction_id = i.id and p.topic = i.topic and p.number between i.number and i.number and p.added
+  order by p.number desc limit 1
   for no key update
 ) p

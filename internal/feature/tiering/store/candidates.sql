@@ -6,7 +6,7 @@ cross join lateral (
   select case when not exists (
            select from waggle.consumer_group g
            where g.queue_id = (select x.queue_id from waggle.partition x where x.id = p.id) and g.registered_at is not null
-             and not exists (select from waggle.cursor k where k.partition_id = p.id and k.group_id = g.id)
+             and (select true from waggle.cursor k where k.partition_id = p.id and k.group_id = g.id) is null
          ) then min(c.committed) end as committed
   from waggle.cursor c where c.partition_id = p.id
 ) c

@@ -4,7 +4,7 @@ with page as materialized (
   select (select s.created_at + interval '1 microsecond' from waggle.segment s
           where s.created_at >= $1::timestamptz order by s.created_at offset $2::int limit 1) as next
 ), written as materialized (
-  select distinct s.partition_id from waggle.segment s
+  select distinct s.partition_id + 0 as partition_id from waggle.segment s
   where s.created_at >= $1 and s.created_at < (select coalesce(next, 'infinity') from page)
 ), quiet as materialized (
   select w.partition_id, p.queue_id, coalesce(t.next_offset, 0) as next

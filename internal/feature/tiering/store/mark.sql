@@ -3,4 +3,5 @@
 update waggle.object o
 set marked_at = greatest(statement_timestamp(), $2::timestamptz),
     delete_after = greatest(statement_timestamp(), $2::timestamptz) + (select delete_delay from waggle.object_state)
-where o.id = any ($1::bigint[]) and (select true from waggle.segment s where s.object_id = o.id limit 1) is null
+where o.ctid = any (array(select n.ctid from waggle.object n where n.id = any ($1::bigint[]) order by n.id))
+  and (select true from waggle.segment s where s.object_id = o.id limit 1) is null

@@ -1,5 +1,6 @@
 -- ReadState. An adoption holds only for the cluster that made it, and not for that cluster's copies. Locks nothing.
 -- A database on which no broker has started has no cluster ID yet, and owns nothing.
+-- scans object: it stops at the first row
 select t.location, t.delete_delay,
        array[coalesce(i.cluster_id::text, '00000000-0000-0000-0000-000000000000')]
          || case when t.adopted_by = i.cluster_id then t.adopted end,

@@ -1,5 +1,6 @@
 -- EndWaits: makes the rows due that were inserted without a delay before the clock was set back, and ends claims that last
 -- longer than a relay's 10 s. Skips locked rows. Returns $1 if rows needed that, and otherwise null.
+-- scans application_outbox: it runs only after the clock was set back, and reads the unsent rows
 with waggle_waiting as materialized (
   select "id" as id, "sequence" as sequence from "outbox"
   where "state" = 'pending' and "scheduled_at" > now() + interval '2 seconds'

@@ -77,7 +77,7 @@
 
 - name: a heartbeat postpones the check of another tenant's group
   file: internal/frontend/kafka/group/store/heartbeat.sql
-  old: "g.tenant = q.tenant and "
+  old: "g.tenant = any (array[q.tenant]) and "
   new: ""
   package: internal/frontend/kafka/group
   test: TestAHeartbeatPostponesNoCheckThatItCannotDecide

@@ -1,13 +1,13 @@
 - name: a fetch reads another tenant's queue
   file: pg/sql/log/read_logs.sql
-  old: q.tenant = $1::uuid
+  old: q.tenant = any (array[$1::uuid])
   new: $1::uuid is not null
   package: internal/frontend/kafka
   test: TestFetch
 
 - name: offsets are those of another tenant's queue
   file: pg/sql/log/log_ends.sql
-  old: q.tenant = i.tenant and
+  old: q.tenant = any (array[i.tenant]) and
   new: ""
   package: internal/frontend/kafka
   test: TestFetch

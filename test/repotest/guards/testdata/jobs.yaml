@@ -1,6 +1,6 @@
 - name: a name finds another tenant's queue
   file: internal/feature/job/store/find_scope.sql
-  old: "q.tenant = $1 and "
+  old: "q.tenant = any (array[$1::uuid]) and "
   new: ""
   package: internal/feature/job
   test: TestTenantsDoNotReachEachOthersJobs

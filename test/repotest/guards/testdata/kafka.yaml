@@ -140,7 +140,7 @@
 
 - name: a seek evicts members of another tenant
   file: pg/sql/kafka/kafka_evict_members.sql
-  old: "m.tenant = $1"
+  old: "m.tenant = any (array[e.tenant])"
   new: "$1::uuid is not null"
   package: internal/frontend/kafka
   test: TestASeekDeletesNoMemberOfAnotherTenant

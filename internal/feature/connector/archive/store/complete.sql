@@ -9,7 +9,6 @@ with done as (
 ), moved as (
   update waggle.cursor c
   set committed = $4 - 1, batch_end = null, lease = null, lease_expires_at = null, attempt_offset = -1, attempt = 0, retry = 0
-  from done d
-  where c.partition_id = d.partition_id and c.group_id = $5 and c.committed < $4 - 1
+  where c.partition_id = (select d.partition_id from done d) and c.group_id = $5 and c.committed < $4 - 1
 )
 select from done

@@ -5,13 +5,18 @@ select coalesce(m.id, ''), coalesce(m.instance_id, ''), m.pending is true, m.met
        coalesce((select g.protocol_type from waggle.kafka_group g where g.tenant = $1 and g.name = $2), ''),
        case when not exists (
          select from waggle.consumer_group o
-         join waggle.partition p on p.queue_id = o.queue_id
-         join waggle.cursor c on c.partition_id = p.id and c.group_id = o.id
+         cross join lateral (select p.id from waggle.partition p where p.queue_id = o.queue_id offset 0) p
+         cross join lateral (
+           select c.kafka_offset from waggle.cursor c
+           where c.partition_id = p.id and c.group_id between o.id and o.id order by c.group_id desc limit 1
+         ) c
          where o.queue_id = any ($4::bigint[]) and o.name = $2 and c.kafka_offset is not null
        ) then array(
-         select q.name from waggle.queue q join waggle.consumer_group o on o.queue_id = q.id and o.name = $2
+         select q.name from waggle.queue q
+         cross join lateral (select o.id from waggle.consumer_group o where o.queue_id = q.id and o.name = $2 limit 1) o
          where q.tenant = $1 and q.options @> '{"kafka": true}' and o.id > 0
-         order by (select true from waggle.partition p join waggle.cursor c on c.partition_id = p.id and c.group_id = o.id
+         order by (select true from waggle.partition p
+                   cross join lateral (select * from waggle.cursor c where c.partition_id = p.id and c.group_id = o.id limit 1) c
                    where p.queue_id = q.id and c.kafka_offset is not null limit 1) nulls last
          fetch first row with ties) end
 from (select) always

@@ -5,9 +5,12 @@ with rewound as materialized (
   from unnest($2::bigint[], $3::int[], $4::bigint[]) as i (queue_id, number, next)
   cross join lateral (
     select c.committed
-    from waggle.consumer_group g, waggle.partition p, waggle.cursor c
+    from waggle.consumer_group g, waggle.partition p
+    cross join lateral (
+      select c.committed from waggle.cursor c
+      where c.partition_id = p.id and c.group_id between g.id and g.id order by c.group_id desc limit 1
+    ) c
     where g.queue_id = i.queue_id and g.name = $1 and p.queue_id = i.queue_id and p.name = i.number::text
-      and c.partition_id = p.id and c.group_id = g.id
     limit 1
   ) c
   where i.next between 0 and c.committed

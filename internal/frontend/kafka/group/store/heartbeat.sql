@@ -16,7 +16,7 @@ with held as materialized (
 ), renewed as (
   update waggle.kafka_member m set seen_at = clock_timestamp()
   from held h
-  where m.tenant = h.tenant and m.group_name = h.group_name and m.id = h.id and not h.pending
+  where m.tenant = any (array[h.tenant]) and m.group_name = h.group_name and m.id = h.id and not h.pending
 ), quiet as materialized (
   select g.tenant, g.name, s.first_end
   from (select distinct tenant, group_name from held) h
@@ -36,7 +36,7 @@ with held as materialized (
     for no key update skip locked
   ) l
 ), postponed as (
-  update waggle.kafka_group g set check_at = q.first_end from quiet q where g.tenant = q.tenant and g.name = q.name
+  update waggle.kafka_group g set check_at = q.first_end from quiet q where g.tenant = any (array[q.tenant]) and g.name = q.name
 )
 select h.n - 1, g.phase, g.generation, coalesce(q.first_end, g.check_at) <= clock_timestamp(), h.instance_id, h.pending,
        g.protocol_type, h.subscription

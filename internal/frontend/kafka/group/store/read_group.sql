@@ -9,9 +9,11 @@ select clock_timestamp(), coalesce(g.token, 0), coalesce(g.check_at, now()), coa
        greatest(m.seen_at, case when m.created_at < pg_postmaster_start_time() then pg_postmaster_start_time() end),
        case when $3::boolean then m.metadata[1] end,
        case when $3 and row_number() over (order by m.created_at, m.id) = 1 then array(
-         select q.name from waggle.queue q join waggle.consumer_group o on o.queue_id = q.id and o.name = $2
+         select q.name from waggle.queue q
+         cross join lateral (select o.id from waggle.consumer_group o where o.queue_id = q.id and o.name = $2 limit 1) o
          where q.tenant = $1 and q.options @> '{"kafka": true}' and o.id > 0
-         order by (select true from waggle.partition p join waggle.cursor c on c.partition_id = p.id and c.group_id = o.id
+         order by (select true from waggle.partition p
+                   cross join lateral (select * from waggle.cursor c where c.partition_id = p.id and c.group_id = o.id limit 1) c
                    where p.queue_id = q.id and c.kafka_offset is not null limit 1) nulls last
          fetch first row with ties) end
 from (select) always

@@ -12,9 +12,9 @@ with held as materialized (
                        then (select l.live_offset from waggle.log_start l where l.partition_id = p.id)
                        else (select s.base_offset + s.count from waggle.segment s
                              where s.partition_id = p.id order by s.base_offset desc limit 1) end, 0) - 1 as committed
-  from held g, waggle.partition p
-  where p.queue_id = $1 and p.name = any ($3::int[]::text[])
-    and not exists (select from waggle.cursor c where c.partition_id = p.id and c.group_id = g.id)
+  from held g, unnest($3::int[]::text[]) as i (name)
+  cross join lateral (select p.id from waggle.partition p where p.queue_id = $1 and p.name = i.name limit 1) p
+  where (select true from waggle.cursor c where c.partition_id = p.id and c.group_id = g.id) is null
 )
 insert into waggle.cursor (partition_id, group_id, committed, kafka_committed, kafka_offset)
 select s.partition_id, s.group_id, s.committed, s.committed, -1 from seeds s order by s.partition_id
