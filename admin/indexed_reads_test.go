@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/domain/brief"
 	"waggle/pg"
 )
 
@@ -183,4 +184,15 @@ func TestGroupsOfOneQueue(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, groups, 1)
 	require.Equal(t, "billing", groups[0].Name)
+}
+
+func TestABriefListHasNamesButNoCounters(t *testing.T) {
+	b := setup(t)
+	b.partition(b.queue("q"), "p")
+	require.EqualValues(t, 1, b.only("q").Partitions)
+
+	queues, err := b.reader.Queues(brief.With(t.Context()), b.tenant)
+	require.NoError(t, err)
+	require.Equal(t, "q", queues[0].Name)
+	require.Zero(t, queues[0].Partitions)
 }

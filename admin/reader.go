@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/domain/brief"
 	"waggle/internal/domain/queuesize"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
@@ -110,10 +111,18 @@ func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, 
 	if err != nil {
 		return nil, failed("list queues", err)
 	}
+
 	ids := make([]int64, len(rows))
-	for i, row := range rows {
-		ids[i] = row.ID
+	queues := make([]QueueSummary, len(rows))
+	for i := range rows {
+		ids[i] = rows[i].ID
+		queues[i].QueueIdentity = r.identify(&rows[i])
+		queues[i].MaxBytes = queuesize.PolicyOf(rows[i].Options).MaxBytes
 	}
+	if brief.Wanted(ctx) {
+		return queues, nil
+	}
+
 	counted, err := r.db.QueueCounts(ctx, ids)
 	if err != nil {
 		return nil, failed("read counters", err)
@@ -126,10 +135,7 @@ func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, 
 	for i := range counted {
 		byQueue[counted[i].Queue] = &counted[i]
 	}
-	queues := make([]QueueSummary, len(rows))
 	for i := range rows {
-		queues[i].QueueIdentity = r.identify(&rows[i])
-		queues[i].MaxBytes = queuesize.PolicyOf(rows[i].Options).MaxBytes
 		if n := byQueue[rows[i].ID]; n != nil {
 			queues[i].Partitions, queues[i].RetainedBytes = n.Partitions, n.Bytes
 			queues[i].Segments, queues[i].Messages = n.Segments, n.Messages

@@ -57,7 +57,7 @@ func appendMember(dst []byte, m *Member) []byte {
 
 // showSchema is GET /api/v1/cluster/schema. The JSON names are those of `waggle migrate status --output json`.
 func (s *Server) showSchema(x *exchange) {
-	status, err := s.parts.Cluster.Schema(x.r.Context())
+	status, err := s.parts.Cluster.Schema(x.briefIfAsked())
 	if err != nil {
 		x.failBroker("schema not read", err)
 		return

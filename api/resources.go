@@ -1,19 +1,29 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"strconv"
 
 	"go.uber.org/zap"
 
 	"waggle/admin"
+	"waggle/internal/domain/brief"
 	"waggle/internal/domain/queuesize"
 )
+
+// briefIfAsked returns the request's context, marked if the request has brief=true.
+func (x *exchange) briefIfAsked() context.Context {
+	if parseQuery(x.r.URL.RawQuery).loose("brief") == "true" {
+		return brief.With(x.r.Context())
+	}
+	return x.r.Context()
+}
 
 // listQueues is GET /api/v1/resources/queues. Its parameter stats=cached changes nothing: the numbers are always those of
 // the last statistics pass.
 func (s *Server) listQueues(x *exchange) {
-	queues, err := s.parts.Reads.Queues(x.r.Context(), x.tenant)
+	queues, err := s.parts.Reads.Queues(x.briefIfAsked(), x.tenant)
 	if err != nil {
 		x.failBroker("list queues failed", err)
 		return

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"waggle/internal/domain/brief"
 )
 
 // Configuration creates a queue or changes its options.
@@ -154,7 +156,11 @@ func (c *Client) Queues(ctx context.Context) ([]QueueSummary, error) {
 	var got struct {
 		Queues []QueueSummary `json:"queues"`
 	}
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/resources/queues"}, &got)
+	path := "/api/v1/resources/queues"
+	if brief.Wanted(ctx) {
+		path += "?brief=true"
+	}
+	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
 	return got.Queues, err
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
+	"waggle/internal/domain/brief"
 	"waggle/pg/internal/sequences"
 )
 
@@ -213,6 +214,10 @@ func (m *Migration) status(ctx context.Context, q rowsQuerier, build Build) (*St
 	for i := range status.Brokers {
 		status.Brokers[i].Blocks = status.Brokers[i].Knows < aim
 	}
+	if brief.Wanted(ctx) {
+		return status, nil
+	}
+
 	status.Queues, err = collect(ctx, q, pgx.RowToStructByPos[QueueFormat], sqlText("migrate_queues"))
 	if err != nil {
 		return nil, fmt.Errorf("read record formats: %w", err)

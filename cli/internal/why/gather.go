@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/domain/brief"
 )
 
 // otherTimeout is short: from where this command runs, the brokers' own addresses may not be reachable.
@@ -97,7 +98,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 }
 
 func otherQueues(ctx context.Context, cl *client.Client, than string) (names []string, err error) {
-	queues, err := cl.Queues(ctx)
+	queues, err := cl.Queues(brief.With(ctx))
 	if err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}

@@ -92,7 +92,7 @@ type schemaState struct {
 }
 
 func (v *visit) upgrade() {
-	state, err := get[schemaState](v, "cluster/schema")
+	state, err := get[schemaState](v, "cluster/schema", "brief", "true")
 	if !v.ok(err) {
 		return
 	}

@@ -7,7 +7,8 @@ with place as materialized (
   select d.id, d.failed_at from place p
   cross join lateral (
     select d.id, d.failed_at from waggle.dead_letter d
-    where d.queue_id = any (array[$1::bigint]) and d.partition_id between p.id and p.id and d.group_name = $2 and $4::text is null
+    where d.queue_id = any (array[$1::bigint]) and d.partition_id between p.id and p.id and d.group_name between $2 and $2
+      and $4::text is null
     order by d.queue_id, d.partition_id limit 1000
   ) d
 ), of_message as materialized (
