@@ -3,10 +3,13 @@ package broker
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/delivery/store"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -53,7 +56,9 @@ func TestAReplayThatCommitsBehindTheBoundIsFound(t *testing.T) {
 	pgtest.AwaitBlocked(t, url, holder.PgConn().PID())
 
 	j.changeReplays("update waggle.replay set due_at = now()")
-	require.Empty(t, j.dueReplays())
+	for range 40 { // enough to advance the bound
+		require.Empty(t, j.dueReplays())
+	}
 	_, err = holder.Exec(t.Context(), "commit")
 	require.NoError(t, err)
 	require.NoError(t, <-replayed)
@@ -135,4 +140,65 @@ func TestReplaysThatFollowARoundAreFound(t *testing.T) {
 		}
 		j.take(1, 1, 0)
 	})
+}
+
+func TestAReplayBoundFromBeforeTheClockWasSetBackIsIgnored(t *testing.T) {
+	j := newJobs(t, PerKey, 1)
+	j.send("a")
+	j.deadLetter(0)
+	j.replay(1)
+	group := int64(j.number("select id from waggle.consumer_group"))
+
+	// The transaction hides the new replay from the broker's rounds.
+	tx, err := j.brokers[0].db.Pool().Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(t.Context()) }()
+	_, err = tx.Exec(t.Context(), "update waggle.replay set due_at = now() - interval '2 hours'")
+	require.NoError(t, err)
+
+	for ahead, found := range map[time.Duration]bool{-time.Hour: false, time.Hour: true} {
+		lock := store.Lock{Group: group, Replays: store.ReplayBound{ReplayedAt: time.Now().Add(ahead)}}
+		batch := &pgx.Batch{}
+		lock.Queue(batch)
+		require.NoError(t, tx.SendBatch(t.Context(), batch).Close())
+		require.Equal(t, found, lock.Locked.NewReplays)
+	}
+}
+
+// besideAnUpdate runs work, which must wait for the update's rows, and commits the update meanwhile.
+func (j *jobs) besideAnUpdate(update string, work func() error) {
+	j.t.Helper()
+	db := j.brokers[0].db
+	tx, err := db.Pool().Begin(j.t.Context())
+	require.NoError(j.t, err)
+	defer func() { _ = tx.Rollback(j.t.Context()) }()
+	_, err = tx.Exec(j.t.Context(), update)
+	require.NoError(j.t, err)
+
+	done := make(chan error, 1)
+	go func() { done <- work() }()
+	pgtest.AwaitBlocked(j.t, db.URL(), tx.Conn().PgConn().PID())
+	require.NoError(j.t, tx.Commit(j.t.Context()))
+	require.NoError(j.t, <-done)
+}
+
+func TestAReplayOrLetterThatIsBeingUpdatedIsStillRemoved(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	j.send("a")
+	j.deadLetter(0)
+	j.replay(1)
+	db := j.brokers[0].db
+
+	queue := int64(j.number("select id from waggle.queue"))
+	j.besideAnUpdate("update waggle.replay set replayed_at = now()", func() error {
+		return db.ReturnReplays(t.Context(), queue)
+	})
+	require.Zero(t, j.replays())
+
+	letter := int64(j.number("select id from waggle.dead_letter"))
+	j.besideAnUpdate("update waggle.dead_letter set failed_at = now()", func() error {
+		_, err := db.DeleteDeadLetter(t.Context(), letter)
+		return err
+	})
+	require.Zero(t, j.letters())
 }

@@ -11,18 +11,19 @@ import (
 const (
 	// maxReplayBounds limits the entries of each map.
 	maxReplayBounds = 10_000
-	// dueBoundLifetime limits the delay of a replay that appears below a bound unannounced: an older release has
-	// committed it late, or the clock was set back.
+	// searchesPerBound is how many searches share a bound. Advancing it takes a lock.
+	searchesPerBound = 16
+	// dueBoundLifetime limits the delay of a replay that became due while the clock was behind.
 	dueBoundLifetime = time.Minute
 )
 
 // dueBound says that no replay of a group is due before a time.
 type dueBound struct {
 	at time.Time
-	// queueXmin identifies the version of the queue's row that the bound holds for. See replay_move.sql.
-	queueXmin string
-	history   int64
-	expires   time.Time
+	// searchesLeft counts down to the next advance.
+	searchesLeft int
+	history      int64
+	expires      time.Time
 }
 
 // replayBounds is safe for concurrent use. The zero value is empty.

@@ -44,7 +44,7 @@ func returnReplays(ctx context.Context, tx pgx.Tx, queue int64, groups []string,
 		return err
 	}
 
-	for _, step := range []statementName{"replay_return_lock", "replay_return"} {
+	for _, step := range []statementName{"replay_return_lock", "replay_return_hold", "replay_return"} {
 		_, err := tx.Exec(ctx, statement(step), queue, groups, partitions.from, partitions.inclusive, partitions.to)
 		if err != nil {
 			return fmt.Errorf("%s: %w", step, err)

@@ -42,20 +42,35 @@ func (d *DB) DueReplays(ctx context.Context, q ReplayQuery) (partitions []int64,
 
 // dueReplaysFrom is DueReplays from a bound on, which it advances.
 func (d *DB) dueReplaysFrom(ctx context.Context, q ReplayQuery, bound dueBound) ([]int64, bool, error) {
+	next := bound
+	next.searchesLeft = max(bound.searchesLeft-1, 0)
+
+	// This must precede the search, which then sees every replay from before that time.
+	if bound.searchesLeft == 0 {
+		quiet, err := first(ctx, patient{d, d.pool}, "replay_quiet", pgx.RowTo[time.Time], q.Group)
+		if err != nil {
+			return nil, false, err
+		}
+		if quiet != nil {
+			next.at = *quiet
+			next.searchesLeft = searchesPerBound
+		}
+	}
+
 	type answer struct {
-		QueueXmin  string
 		Earliest   *time.Time
 		Partitions []int64
 	}
 	found, err := first(ctx, patient{d, d.pool}, "replay_due", pgx.RowToStructByPos[answer],
-		q.Queue, q.GroupName, q.Group, q.Partitions, leaseOrNull(q.Lease), maxDueReplays, bound.queueXmin, bound.at)
-	if found == nil || found.Earliest == nil {
+		q.Queue, q.GroupName, q.Group, q.Partitions, leaseOrNull(q.Lease), maxDueReplays, bound.at)
+	if err != nil || found.Earliest == nil {
 		return nil, false, err
 	}
 
-	bound.at = *found.Earliest
-	bound.queueXmin = found.QueueXmin
-	d.replays.due.set(q.Group, bound)
+	if found.Earliest.Before(next.at) {
+		next.at = *found.Earliest
+	}
+	d.replays.due.set(q.Group, next)
 	return found.Partitions, true, nil
 }
 

@@ -64,6 +64,13 @@ func (e *Engine) Poll(ctx context.Context, groups []GroupRef) (map[int64]time.Du
 			due[ids[polled.Index]] = time.Duration(*polled.DueIn) * time.Microsecond
 		}
 	}
+
+	for i, ref := range groups {
+		wait, isDue := due[ref.ID]
+		if replaysFrom[i].IsZero() && (!isDue || wait != 0) {
+			e.Group(ref).renewReplaySearch()
+		}
+	}
 	return due, nil
 }
 

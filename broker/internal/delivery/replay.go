@@ -35,6 +35,14 @@ func (g *Group) replaySearch() replaySearch {
 	return *last
 }
 
+// renewReplaySearch trusts the last bound again, after a poll from the start has found no new replay.
+func (g *Group) renewReplaySearch() {
+	if last := g.lastReplaySearch.Load(); last != nil {
+		renewed := &replaySearch{from: last.from, expires: time.Now().Add(replaySearchLifetime)}
+		g.lastReplaySearch.CompareAndSwap(last, renewed)
+	}
+}
+
 // OpenReplays runs a round, which makes new replays open messages and wakes waiting pops. Any other round would too.
 func (g *Group) OpenReplays() error {
 	return g.await(&request{items: 1, apply: func(*rules) error { return nil }})

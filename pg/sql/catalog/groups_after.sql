@@ -8,11 +8,20 @@ select p.queue, g.name, g.registered_at is not null, g.conflation,
        coalesce((s.row ->> 'max_in_flight_per_partition')::int, 0), coalesce((s.row ->> 'history_seconds')::int, 0)
 from (
   select q.name as queue, c.id
-  from waggle.queue q join waggle.consumer_group c on c.queue_id = q.id
-  where q.tenant = $1 and q.name >= $2 and q.name <> '' and (q.name > $2 or c.name > $3)
+  from (
+    -- The first queue may have no group left.
+    select q.id, q.name from waggle.queue q
+    where q.tenant = $1 and q.name >= $2 and q.name <> ''
+      and (select true from waggle.consumer_group c where c.queue_id = q.id limit 1)
+    order by q.name limit $4::bigint + 1
+  ) q
+  cross join lateral (
+    select c.id, c.name from waggle.consumer_group c
+    where c.queue_id = q.id and (q.name > $2 or c.name > $3) order by c.name limit $4
+  ) c
   order by q.name, c.name
   limit $4
 ) p
-join waggle.consumer_group g on g.id = p.id
+cross join lateral (select * from waggle.consumer_group g where g.id = p.id limit 1) g
 cross join lateral (select to_jsonb(g) as row offset 0) s
 order by p.queue, g.name

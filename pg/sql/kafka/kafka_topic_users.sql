@@ -20,8 +20,14 @@ select coalesce(
          ) t
          where q.id = $1 and t.added
        ) or exists (
-         select from waggle.segment s
-         where s.partition_id = any (array(select id from visible))
-           and (s.created_at > now() - make_interval(secs => $3::float8)) is true
-           and (s.producers is not null or s.max_timestamp > 0
+         select from visible p
+         cross join lateral (
+           select s.producers, s.max_timestamp from waggle.segment s
+           where s.partition_id = p.id and s.base_offset > coalesce((
+             select o.base_offset from waggle.segment o
+             where o.partition_id = p.id and (o.created_at <= now() - make_interval(secs => $3::float8)) is true
+             order by o.base_offset desc limit 1), -1)
+           offset 0
+         ) s
+         where (s.producers is not null or s.max_timestamp > 0
                 and not exists (select from waggle.consumer_group g where g.queue_id = $1 and g.name = 'sqs')))

@@ -20,12 +20,6 @@ with taken as (
   join waggle.consumer_group g on g.queue_id = t.queue_id and g.name = t.group_name
   order by t.ord
   on conflict (partition_id, group_name, record_offset) do nothing
-  returning queue_id, group_name, due_at
-), announced as (
-  -- A new xmin ends the bounds of replay_due.sql, which may have passed these rows before they commit. The queue is locked.
-  update waggle.queue set version = version
-  where id = (select i.queue_id from inserted i where i.due_at is not null and (
-    select g.id > 0 from waggle.consumer_group g where g.queue_id = i.queue_id and g.name = i.group_name) limit 1)
 ), notice as (
   insert into waggle.setting (name, value)
   select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null'

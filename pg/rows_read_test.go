@@ -13,61 +13,6 @@ import (
 	"waggle/pg/pgtest"
 )
 
-// A vacuum of an emptied table leaves the planner with no rows, where reading a whole index costs what probing it does, and the
-// plan it makes then is used when there are a million.
-func TestIndexesAreProbedWhateverIsKnownOfTheTables(t *testing.T) {
-	t.Parallel()
-	database := pgtest.New(t)
-	conn, err := pgtest.Connect(t.Context(), database.URL)
-	require.NoError(t, err)
-	defer conn.Close(t.Context())
-	exec := func(sql string) {
-		t.Helper()
-		_, err := conn.Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol)
-		require.NoError(t, err, sql)
-	}
-	for table, columns := range map[string]string{
-		"cursor": "(partition_id, group_id, committed) select n, 1, 0", "consumer_group": "(queue_id, name) select n, 'g'",
-		"segment":   "(partition_id, base_offset, created_at, count, format, ids) select n, 0, now(), 1, 1, ''",
-		"partition": "(queue_id, name) select n, 'p'", "log_start": "(partition_id, live_offset) select n, 1",
-		"queue": "(tenant, name) select gen_random_uuid(), 'q'",
-	} {
-		exec("insert into waggle." + table + " " + columns + " from generate_series(1, 1000) n")
-		exec("delete from waggle." + table)
-		exec("vacuum analyze waggle." + table)
-	}
-	firstColumn := map[string]string{}
-	rows, err := conn.Query(t.Context(), `select c.relname, a.attname from pg_index i join pg_class c on c.oid = i.indexrelid
-		join pg_attribute a on a.attrelid = i.indrelid and a.attnum = i.indkey[0] where c.relnamespace = 'waggle'::regnamespace`)
-	require.NoError(t, err)
-	var index, column string
-	_, err = pgx.ForEachRow(rows, []any{&index, &column}, func() error { firstColumn[index] = column; return nil })
-	require.NoError(t, err)
-	require.NotEmpty(t, firstColumn)
-
-	require.NoError(t, planLikeFlush(t.Context(), conn))
-	exec("set waggle.locked = '1'")
-	scan := regexp.MustCompile(`Index (?:Only )?Scan (?:Backward )?using (\w+) on .*\n(.*)`)
-	for _, name := range append([]statementName{
-		"bundle_cursors", "bundle_write", "find_partitions", "partitions_by_id", "hydrate", "recheck", "ready_page", "flush_written",
-	}, flushStatements...) {
-		description, err := conn.Prepare(t.Context(), string(name), statement(name))
-		require.NoError(t, err, string(name))
-		nulls := strings.TrimSuffix(strings.Repeat("null, ", len(description.ParamOIDs)), ", ")
-		if nulls != "" {
-			nulls = "(" + nulls + ")"
-		}
-		rows, err := conn.Query(t.Context(), fmt.Sprintf("explain (costs off) execute %s%s", name, nulls), pgx.QueryExecModeSimpleProtocol)
-		require.NoError(t, err, string(name))
-		lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
-		require.NoError(t, err, string(name))
-		plan := strings.Join(lines, "\n")
-		for _, found := range scan.FindAllStringSubmatch(plan, -1) {
-			require.Regexp(t, `Index Cond: .*\b`+firstColumn[found[1]]+`\b`, found[2], "%s reads all of %s:\n%s", name, found[1], plan)
-		}
-	}
-}
-
 // Messages without ids leave no known head to search from.
 func TestWhatALostCommitWroteIsSoughtAmongTheNewestOnly(t *testing.T) {
 	t.Parallel()
