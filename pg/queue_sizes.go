@@ -12,6 +12,7 @@ import (
 
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/queuescope"
 )
 
 // SizeQuery selects the queues of QueueSizes.
@@ -47,7 +48,7 @@ func queueSizes(ctx context.Context, db querier, query SizeQuery) ([]*queuesize.
 		tenant, name = &query.Only.Tenant, &query.Only.Name
 	}
 	rows, err := collect(ctx, db, "size_list", pgx.RowToStructByPos[row],
-		queuesize.Weights(tenant, name, queuesize.NearlyFullShare, query.Limit)...)
+		queuesize.Weights(tenant, name, queuesize.NearlyFullShare, query.Limit, queuescope.Of(ctx))...)
 	if err != nil {
 		return nil, err
 	}

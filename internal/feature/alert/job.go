@@ -34,8 +34,8 @@ type Job struct {
 	checks   []*check
 	trackers map[string]*tracker
 	letters  letterScan
-	// lagging and crowded choose the queues of checkLag and checkOpenLimit.
-	lagging, crowded survey
+	// These choose the queues of checkLag, checkOpenLimit and checkSizes.
+	lagging, crowded, large survey
 	// restFactor and letterPage hold the constants of those names, except in tests.
 	restFactor time.Duration
 	letterPage int

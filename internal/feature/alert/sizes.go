@@ -13,17 +13,25 @@ import (
 
 // checkSizes finds the queues that are near their limit, and those that only grow.
 func (j *Job) checkSizes(ctx context.Context, _ Settings, _ *state) (map[string]*observation, error) {
+	ctx, err := j.large.scope(ctx, j.service.env.DB)
+	if err != nil {
+		return nil, err
+	}
 	mayGrowFast := func(r *queuesize.Report) bool { return r.Policy.Unbounded() && r.StoredBytes >= health.FastGrowth }
 	reports, err := j.service.env.DB.QueueSizes(ctx, pg.SizeQuery{Limit: maxListed, Growth: mayGrowFast})
 	if err != nil {
 		return nil, err
 	}
 
+	var suspects []pg.QueueName
 	limits, growth := newObservation(), newObservation()
 	for _, r := range reports {
 		tenant, err := uuid.Parse(r.Tenant)
 		if err != nil {
 			return nil, fmt.Errorf("read tenant: %w", err)
+		}
+		if r.NearlyFull() || mayGrowFast(r) {
+			suspects = append(suspects, pg.QueueName{Tenant: tenant, Name: r.Queue})
 		}
 
 		size, subject := health.Size{Report: r}, tenantSubject(tenant, r.Queue)
@@ -41,5 +49,6 @@ func (j *Job) checkSizes(ctx context.Context, _ Settings, _ *state) (map[string]
 		limits.partial = last.NearlyFull()
 		growth.partial = last.NearlyFull() || last.StoredBytes >= health.FastGrowth
 	}
+	j.large.finish(suspects)
 	return map[string]*observation{kindQueueSize: limits, kindQueueGrowth: growth}, nil
 }

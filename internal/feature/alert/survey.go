@@ -8,10 +8,10 @@ import (
 	"waggle/pg"
 )
 
-// surveyPage is how many queues a check of groups examines without a reason.
-const surveyPage = 500
+// surveyPage is how many queues a check examines without a reason.
+const surveyPage = 200
 
-// survey chooses the queues for a check of groups, so that its cost does not grow with the idle ones. The first run
+// survey chooses the queues for a check, so that its cost does not grow with the idle ones. The first run
 // covers all queues. Later runs cover those with unfinished messages, according to the statistics or the last run, and
 // the next page of the others.
 type survey struct {

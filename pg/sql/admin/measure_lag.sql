@@ -8,6 +8,9 @@
 --
 -- A group with key or message delivery (a negative ID, see schema step 16) settles messages out of order. Its oldest
 -- unfinished message follows committed, and it has as many left as if its cursor stood at attempt_offset - attempt.
+-- scans consumer_group: without $2, the result covers every group
+-- scans partition: likewise
+-- scans cursor: likewise
 with heads as materialized (
   select p.id, p.queue_id, coalesce(f.live_offset, 0) as first, n.next
   from waggle.partition p

@@ -2,6 +2,8 @@
 -- maxOpen is below the default $3, the fullest first. Each comes with the partition that has the most waiting messages among those
 -- with open and unread ones. Reads the cursors of these groups only, and runs before schema step 16. Locks nothing.
 -- $4 limits the queues; see package queuescope.
+-- scans cursor: without $4, the result ranks every group
+-- scans partition: likewise
 with groups as materialized (
   select g.id, g.queue_id, g.name, coalesce(nullif((to_jsonb(g) ->> 'max_open')::int, 0), $3::int) as max_open
   from waggle.consumer_group g where g.id < 0 and ($4::bigint[] is null or g.queue_id = any ($4))

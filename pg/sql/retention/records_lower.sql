@@ -1,5 +1,6 @@
 -- Records: the floor falls where the last queue of a later format was deleted or taken back. Changes the gate's row only then; records_gate has
 -- locked it.
+-- scans queue: it takes one row from the end of queue_format
 update waggle.gate g set record_floor = f.needed
 from (
   select greatest(

@@ -1,5 +1,6 @@
 -- QueueSizes: the queue $5 of tenant $4, or else $7 queues: first those that have reached the share $6 of their limit, then the
 -- largest. $1 to $3 are queuesize.Weights. Locks nothing.
+-- $8 limits the queues; see package queuescope.
 -- scans queue: without a name it ranks all queues
 -- scans queue_stat: likewise
 select q.id, q.tenant::text, q.name, q.options, z.stored, coalesce(q.messages, 0)
@@ -10,7 +11,11 @@ from (
   union all
   select q.*, s.bytes, s.segments, s.messages from waggle.queue q
   left join waggle.queue_stat s on s.queue_id = q.id
-  where $5::text is null
+  where $5::text is null and $8::bigint[] is null
+  union all
+  select q.*, s.bytes, s.segments, s.messages from unnest($8) as l (id)
+  cross join lateral (select * from waggle.queue q where q.id = l.id limit 1) q
+  left join lateral (select * from waggle.queue_stat s where s.queue_id = q.id limit 1) s on true
 ) q
 cross join lateral (
   select coalesce(floor($1::float8 * (q.bytes + $2::bigint * q.segments + $3::bigint * q.messages))::bigint, 0) as stored,

@@ -1,16 +1,20 @@
 -- Expire: deletes up to $1 rows from each table. That includes those of deleted groups, and of groups whose history was switched
 -- off. It visits a page of the groups that have history, and finds each by its newest row, which is the last to be dead.
+-- A group that has a position is visited without a search, because all its rows may be dead.
 -- $2 and the result are those of package sweep. Skips locked rows.
 -- scans cancelled_message: it holds only the cancelled jobs that no group has reached yet
-with recursive recorded as (
-  (select h.group_id from waggle.message_history h where h.group_id < coalesce(($2::jsonb ->> 'after')::bigint, 9223372036854775807)
-   order by h.group_id desc, h.recorded_at desc limit 1)
+with recursive swept as materialized (
+  select key::bigint as group_id from jsonb_object_keys($2::jsonb - array['after', 'passed', 'timers']) key
+), recorded as (
+  select coalesce(($2 ->> 'after')::bigint, 9223372036854775807) as group_id, false as found
   union all
-  select n.group_id from recorded r,
-  lateral (select h.group_id from waggle.message_history h where h.group_id < r.group_id
-           order by h.group_id desc, h.recorded_at desc limit 1) n
+  select coalesce((
+    select h.group_id from waggle.message_history h where h.group_id < r.group_id and h.group_id > coalesce(n.group_id, -9223372036854775807)
+    order by h.group_id desc, h.recorded_at desc limit 1), n.group_id), true
+  from recorded r, lateral (select max(s.group_id) as group_id from swept s where s.group_id < r.group_id) n
+  where r.group_id is not null
 ), page as materialized (
-  select group_id from recorded limit 500
+  select group_id from recorded where found and group_id is not null limit 500
 ), history as (
   delete from waggle.message_history
   where ctid = any (array(

@@ -14,8 +14,8 @@
 
 - name: another tenant's full queue removes ticks
   file: internal/feature/cron/store/prune.sql
-  old: "q.tenant = s.tenant and q.name = s.queue"
-  new: "q.name = s.queue limit 1"
+  old: "q.tenant = any (array[s.tenant]) and q.name = s.queue order by q.tenant"
+  new: "q.name = s.queue"
   package: internal/feature/cron
   test: TestTicksThatWaitForAFullQueueAreBounded
 
