@@ -103,6 +103,15 @@ func TestADescriptionIsExactBetweenStatisticsPasses(t *testing.T) {
 
 	b.refresh()
 	requireRetained(2, 12, 23)
+
+	// Releases up to 0.5.0 rewrote bodies without correcting their size. The error goes with the last counted segment.
+	b.exec("update waggle.segment set body = null")
+	b.exec("update waggle.partition_stat set gone_segments = segments, gone_messages = messages, gone_bytes = 20")
+	b.segment(partition, 25, 1, 7, time.Now())
+	requireRetained(1, 1, 7)
+
+	b.refresh()
+	requireRetained(1, 1, 7)
 }
 
 func TestEveryStatementFindsTheSameStartForATime(t *testing.T) {

@@ -7,8 +7,9 @@ from (
     select t.* from waggle.trace t
     where t.partition_id = $2 and t.transaction_hash between $3 and $3 and t.transaction_id = $4 and t.tenant = $1
     order by t.transaction_hash desc, t.created_at desc
-    limit $5
+    fetch first ($5) rows with ties
   ) t
+  order by t.created_at desc, t.id desc limit $5
 ) t
 where before < $6
 order by created_at, id

@@ -3,7 +3,7 @@
 with place as materialized (
   select p.id, p.name as partition_name, q.name as queue_name, clock_timestamp() as now
   from waggle.partition p
-  join waggle.queue q on q.id = p.queue_id
+  cross join lateral (select q.tenant, q.name from waggle.queue q where q.id = p.queue_id limit 1) q
   where p.id = $2::bigint and q.tenant = $3::uuid
 ), written as (
   insert into waggle.trace (id, tenant, partition_id, queue_name, partition_name, transaction_hash, transaction_id,

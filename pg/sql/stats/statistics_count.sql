@@ -39,7 +39,7 @@ tails as materialized (
 logs as materialized (
   select t.*, t.new_segments + case when t.known then t.segments - t.gone_segments else 0 end as all_segments,
          t.new_messages + case when t.known then t.messages - t.gone_messages else 0 end as all_messages,
-         t.new_bytes + case when t.known then t.bytes - t.gone_bytes else 0 end as all_bytes
+         t.new_bytes + case when t.known and t.segments > t.gone_segments then t.bytes - t.gone_bytes else 0 end as all_bytes
   from tails t
 ),
 marks as (

@@ -60,7 +60,8 @@ type Position struct {
 // List returns the entries that follow a position, newest first.
 func List(ctx context.Context, db *pg.DB, scope Scope, q client.AuditQuery, after Position) ([]Entry, error) {
 	return pg.Read(ctx, db, pgx.RowToStructByPos[Entry], sql("list"), pgx.QueryExecModeCacheDescribe,
-		scope.Tenant, scope.Cluster, q.Queue, q.Subject, q.Action, q.Since, q.MaxAge.Seconds(), after.Time, after.ID, q.Limit)
+		scope.Tenant, scope.Cluster, q.Queue, q.Subject, q.Action, q.Since, q.MaxAge.Seconds(),
+		after.Time, after.ID, q.Limit)
 }
 
 // Expire deletes one batch of the entries that are older than retention.
