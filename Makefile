@@ -35,7 +35,7 @@ TEST_SHUFFLED  = $(GOTESTSUM) --format pkgname-and-test-fails -- -vet=off -p 2 -
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-growth test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-postgres test-proxies test-race test-restore test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-growth test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-plans test-postgres test-proxies test-race test-restore test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -171,6 +171,10 @@ test-objects: postgres ## Test tiered storage under faults, on a mock and on Sea
 	@deploy/dev/ensure-seaweedfs.sh
 	WAGGLE_TEST_OBJECTS=1 WAGGLE_TEST_CONNECTORS=1 $(GO) test -C test -count=1 -timeout 30m -parallel 6 -v \
 		-run '^TestScenarios$$/$(ONLY)' ./objecttest
+
+test-plans: ## Check the plan of every statement on PostgreSQL 18, which it installs unless PG18 names its directory.
+	@prefix=$(or $(PG18),$$(deploy/dev/ensure-postgres-18.sh)) && WAGGLE_PGTEST_DIR=$(IN_MEMORY) \
+		deploy/dev/each-postgres.sh "$$prefix" $(GO) test -C test -vet=off -count=1 ./plantest $(ARGS)
 
 test-postgres: ## Run the pg, broker and conformance tests on each installation in PG="/usr/lib/postgresql/17 ...". ARGS passes test flags.
 	@deploy/dev/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)
