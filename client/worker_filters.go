@@ -54,7 +54,7 @@ type WorkerFilter struct {
 type WorkerFilters struct {
 	// Stored is the filter that applies to all consumers of the group.
 	Stored GroupFilter `json:"stored"`
-	// Workers has up to 16 different filters.
+	// Workers has up to 16 different filters. It may be empty while there is no conflict.
 	Workers []WorkerFilter `json:"workers"`
 }
 

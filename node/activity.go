@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/feature/groupstats"
+	"waggle/internal/feature/idle"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
@@ -21,19 +22,24 @@ const activityTimeout = 10 * time.Second
 // writeActivity leaves what this broker did in the database, at every interval and once more at its end.
 func (n *Node) writeActivity(ctx context.Context) error {
 	meter := newMeter()
+	idleQueues, idleWorkers := n.newIdleRecorder(), n.newIdleRecorder()
 	for range chans.Ticks(ctx.Done(), n.config.MetricsFlush) {
-		n.flushActivity(ctx, meter)
+		n.flushActivity(ctx, meter, idleQueues, idleWorkers)
 	}
-	n.flushActivity(context.WithoutCancel(ctx), meter)
+	n.flushActivity(context.WithoutCancel(ctx), meter, idleQueues, idleWorkers)
 	return nil
 }
 
-func (n *Node) flushActivity(ctx context.Context, meter *meter) {
+func (n *Node) newIdleRecorder() *idle.Recorder {
+	return &idle.Recorder{DB: n.db, Logger: n.logger, Broker: n.config.Name, Interval: n.config.MetricsFlush}
+}
+
+func (n *Node) flushActivity(ctx context.Context, meter *meter, idleQueues, idleWorkers *idle.Recorder) {
 	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
 	_ = n.broker.FlushTouched(ctx) // best effort: the statistics find what goes unsaid
 	ctx = pg.InHistory(ctx, n.db.CurrentHistory())
-	queues := n.broker.TakeActivity()
+	queues := idleQueues.Queues(ctx, n.broker.TakeActivity())
 	self := meter.read()
 	self.PoolSize, self.PoolIdle = n.db.Conns()
 	self.DBErrors, self.Transactions = n.broker.TakeCounts()
@@ -45,7 +51,7 @@ func (n *Node) flushActivity(ctx context.Context, meter *meter) {
 		n.logger.Warn("what was done is not written, it will be with the next minute", zap.String("code", "WG0104"), zap.Error(err))
 	}
 
-	if err := groupstats.Flush(ctx, n.db, n.broker.Tally(), n.config.MetricsFlush); err != nil {
+	if err := groupstats.Flush(ctx, n.db, n.broker.Tally(), idleWorkers); err != nil {
 		n.logger.Warn("activity of consumer groups not written", zap.String("code", "WG0109"), zap.Error(err))
 	}
 }
@@ -58,7 +64,12 @@ func (n *Node) cleanMetrics(ctx context.Context, fenced *pg.Fenced) (rows int64,
 	}
 
 	ofGroups, more, err := groupstats.Expire(ctx, n.db, fenced)
-	return rows + ofGroups, more, err
+	if err != nil || more {
+		return rows + ofGroups, more, err
+	}
+
+	periods, more, err := idle.Expire(ctx, n.db, fenced, n.config.MetricsRetention)
+	return rows + ofGroups + periods, more, err
 }
 
 // meter measures this process between two readings.

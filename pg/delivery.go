@@ -32,8 +32,12 @@ type DeliveryQueue struct {
 
 // DeliveryQueue returns nil when the tenant has no such queue.
 func (d *DB) DeliveryQueue(ctx context.Context, queue QueueName, group string) (*DeliveryQueue, error) {
-	return first(ctx, d.pool, "delivery_queue", pgx.RowToStructByPos[DeliveryQueue],
+	found, err := collectMetrics(ctx, d, "delivery_queue", pgx.RowToStructByPos[DeliveryQueue],
 		[16]byte(queue.Tenant), queue.Name, group)
+	if len(found) == 0 {
+		return nil, err
+	}
+	return &found[0], nil
 }
 
 // DeliveryPartition is where a group stands in a partition, with sums over all partitions that were meant.

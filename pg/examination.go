@@ -224,7 +224,12 @@ type UnreadQueue struct {
 
 // Unread returns queues that nobody has asked for a message for that long although they were pushed to all the time.
 func (e *Examination) Unread(ctx context.Context, within time.Duration, limit int) ([]UnreadQueue, error) {
-	return collect(ctx, e.conn, "examine_queues", pgx.RowToStructByPos[UnreadQueue], within.Seconds(), limit)
+	hasPeriods, err := first(ctx, e.conn, "examine_idle", pgx.RowTo[bool])
+	if err != nil {
+		return nil, err
+	}
+	query := withIdle("examine_queues", *hasPeriods)
+	return queryAll(ctx, e.conn, pgx.RowToStructByPos[UnreadQueue], query, []any{within.Seconds(), limit})
 }
 
 // Jobs returns every job that a leader has ever had.

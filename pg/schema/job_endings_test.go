@@ -21,9 +21,9 @@ func TestTheTablesOfJobEndingsGetThePrivilegesOfCursors(t *testing.T) {
 
 	const query = `select has_table_privilege('pg_monitor', $1::text, 'insert')
 		and not has_table_privilege('pg_monitor', $1::text, 'delete')`
-	for _, table := range []string{"waggle.deferred_job", "waggle.dropped_range"} {
+	for _, table := range []string{"deferred_job", "dropped_range", "idle_run", "idle_period"} {
 		var copied bool
-		require.NoError(t, conn.QueryRow(t.Context(), query, table).Scan(&copied))
+		require.NoError(t, conn.QueryRow(t.Context(), query, "waggle."+table).Scan(&copied))
 		require.True(t, copied, table)
 	}
 }

@@ -22,7 +22,7 @@ import (
 // backgroundTables change without any request.
 var backgroundTables = []string{
 	"broker", "leader", "leader_seen", "job", "setting", "touched", "statistics_pass", "partition_stat", "queue_stat",
-	"queue_metric", "broker_metric", "group_metric", "group_worker",
+	"queue_metric", "broker_metric", "group_metric", "group_worker", "idle_run", "idle_period",
 }
 
 // kafkaReads has the fields of each request that lists or describes.

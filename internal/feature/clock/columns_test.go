@@ -55,6 +55,7 @@ var otherColumns = map[string][]string{
 		"audit_entry.recorded_at", "cancelled_timer.expires_at", "dead_letter.failed_at", "lease.expires_at",
 		"source_key.expires_at", "trace.created_at", "trace_name.created_at", "broker_metric.bucket",
 		"group_metric.bucket", "queue_metric.bucket", "deferred_job.expires_at", "dropped_range.expires_at",
+		"idle_period.since", "idle_period.until", "idle_period.connected_at",
 	},
 	"a step back delays the deletion, and after a step forward the object store's clock must agree": {
 		"object.marked_at", "object.delete_after", "object_beacon.created_at", "object_beacon.inherited_at",
@@ -65,6 +66,7 @@ var otherColumns = map[string][]string{
 	},
 	"its owner notices a time in the future and starts again": {
 		"compaction_state.discovered_until", "job.next_due", "schedule.next_at", "schedule.last_at",
+		"idle_run.seen_at", "idle_run.expires_at",
 	},
 	"the next heartbeat or store.Record replaces it": {"broker.seen_at", "broker.left_at", "leader_seen.seen_at"},
 	"only orders work, all of which is done": {

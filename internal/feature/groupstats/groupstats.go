@@ -13,23 +13,25 @@ import (
 
 	"waggle/internal/domain/tally"
 	"waggle/internal/feature/groupstats/store"
+	"waggle/internal/feature/idle"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
-// workerGrace is how long a worker may be silent, beyond the interval of the writes, and still count as connected.
-const workerGrace = 30 * time.Second
-
 // Flush stores what the sheet has collected, and sends nothing if that is nothing. It is called once per interval.
-// After a failure, the counts stay on the sheet.
-func Flush(ctx context.Context, db *pg.DB, sheet *tally.Sheet, interval time.Duration) error {
+// After a failure, the counts stay on the sheet. The recorder takes over the workers that stay connected.
+func Flush(ctx context.Context, db *pg.DB, sheet *tally.Sheet, recorder *idle.Recorder) error {
 	ctx = pg.InHistory(ctx, db.CurrentHistory())
 	batch := sheet.Take()
 	if !db.HasStep(migration.Teams) {
 		return nil
 	}
 
-	err := store.Write(ctx, db, batch, interval+workerGrace)
+	members, err := store.KafkaMembers(ctx, db, batch.Kafka)
+	if err == nil {
+		sightings := recorder.Workers(ctx, append(members, batch.Sightings...))
+		err = store.Write(ctx, db, batch.Counts, sightings, recorder.Interval+idle.Grace)
+	}
 	if err != nil && db.IsCurrent(pg.HistoryOf(ctx)) && !errors.Is(err, pg.ErrUnknownOutcome) {
 		for group, counts := range batch.Counts {
 			sheet.Add(group, *counts)

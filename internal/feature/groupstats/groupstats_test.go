@@ -11,6 +11,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/domain/tally"
 	"waggle/internal/feature/groupstats"
+	"waggle/internal/feature/idle"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
@@ -51,16 +52,17 @@ func TestActivityIsStoredAndExpires(t *testing.T) {
 	require.ErrorIs(t, err, groupstats.ErrNoGroup)
 
 	var sheet tally.Sheet
+	recorder := &idle.Recorder{DB: db, Interval: time.Hour}
 	group := tally.Group{Queue: queue, Name: "g"}
 	unavailable, cancel := context.WithCancel(ctx)
 	cancel()
-	require.NoError(t, groupstats.Flush(unavailable, db, &sheet, time.Hour), "an idle broker sends nothing")
+	require.NoError(t, groupstats.Flush(unavailable, db, &sheet, recorder), "an idle broker sends nothing")
 	sheet.Add(group, tally.Counts{Completed: 3})
-	require.Error(t, groupstats.Flush(unavailable, db, &sheet, time.Hour))
+	require.Error(t, groupstats.Flush(unavailable, db, &sheet, recorder))
 
 	sheet.See(group, tally.Worker{Name: "\xff"})
 	sheet.See(group, tally.Worker{Name: "\x00"}) // the same once it is stored
-	require.NoError(t, groupstats.Flush(ctx, db, &sheet, time.Hour))
+	require.NoError(t, groupstats.Flush(ctx, db, &sheet, recorder))
 	for _, span := range []time.Duration{time.Hour, 6 * time.Hour, 24 * time.Hour, groupstats.MaxSpan} {
 		require.Equal(t, groupstats.Point{Completed: 3, Workers: 1}, sum(read(span)), span)
 	}

@@ -3,6 +3,9 @@
 // A group has one filter, which the worker that started last has stored. Its workers announce their own filters every
 // few seconds, so that they and `waggle why` can see a disagreement through any broker. An announcement changes no
 // delivery. Workers with equal filters share one row, which expires once they have all stopped.
+//
+// While a group has no conflict, brokers answer its announcements from memory and let that row expire. A change of the
+// group, or a filter without a row, causes a change notice. The next announcements are then stored again.
 package workerfilter
 
 import (
@@ -46,6 +49,8 @@ var (
 type Registry struct {
 	// DB is the broker's database.
 	DB *pg.DB
+
+	agreements agreements
 }
 
 // List returns the filters of a group and of its workers. Its errors include ErrNoGroup and pg.ErrNotFinalized.
@@ -69,12 +74,22 @@ func (r *Registry) Announce(ctx context.Context, tenant uuid.UUID, queue, group,
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), timeout)
 	defer cancel()
 
+	key := groupKey{tenant, queue, group}
+	version := r.agreements.refresh(ctx, r.DB)
+	if filters, agreed := r.agreements.find(key, own); agreed {
+		return filters, nil
+	}
+
 	found, err := r.find(ctx, tenant, queue, group)
 	if err != nil {
 		return client.WorkerFilters{}, err
 	}
 	if !needsWrite(found, own) {
 		return found.WorkerFilters, nil
+	}
+
+	if len(found.Workers) == 1 && found.Workers[0].Equal(own) && (own.IsZero() || own.Equal(found.Stored)) {
+		r.agreements.add(key, found, version)
 	}
 
 	own.Topics = slices.Compact(slices.Sorted(slices.Values(own.Topics)))

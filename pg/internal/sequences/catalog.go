@@ -43,6 +43,7 @@ var catalog = []sequence{
 		indexed("dead_letter", "queue_id"),
 		indexed("group_metric", "queue_id"),
 		indexed("group_worker", "queue_id"),
+		indexed("idle_period", "queue_id"),
 		indexed("replay", "queue_id"),
 		indexed("queue_stat", "queue_id"),
 		indexed("compaction_index", "queue_id"),

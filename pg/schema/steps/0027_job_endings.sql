@@ -1,6 +1,6 @@
 -- scope: system
 -- kind: additive
--- What a job's status cannot tell from the log and the cursors. Earlier builds ignore these tables.
+-- What a job's status cannot tell from the log and the cursors, and the metrics of idle queues. Earlier builds ignore these tables.
 
 -- What became of a delayed or spooled push, whose message ID does not encode a place. ending is 'stored', 'cancelled' or 'replaced'.
 -- A stored one has the place of its message, or of the original that it duplicated. The others have the key of their timer.
@@ -36,7 +36,41 @@ create table if not exists waggle.dropped_range (
 
 create index if not exists dropped_range_expiry on waggle.dropped_range (expires_at);
 
--- Retention, timers and spools write these tables at once, so every role gets the privileges that it has on the cursors.
+-- An unbroken series of one broker's metric writes. seen_at is the last one. A run that has expired is never renewed.
+create table if not exists waggle.idle_run (
+  id         uuid primary key,
+  seen_at    timestamptz not null,
+  expires_at timestamptz not null
+) with (fillfactor = 50);
+
+-- Stands for the metric writes from since to until, which would all have said the same. While until is infinity, the period reaches
+-- to its run's seen_at. With an empty group_name, a queue had parked waiting pops, empty_pops a minute, and no other activity.
+-- Otherwise a worker was in the group, since connected_at; its columns are those of group_worker. brief periods are deleted sooner.
+create table if not exists waggle.idle_period (
+  run          uuid not null,
+  number       bigint not null,
+  queue_id     bigint not null,
+  since        timestamptz not null,
+  until        timestamptz not null default 'infinity',
+  parked       bigint not null,
+  empty_pops   double precision not null,
+  digest       bigint not null,
+  connected_at timestamptz not null,
+  brief        boolean not null default false,
+  broker       text collate "C" not null,
+  group_name   text collate "C" not null,
+  name         text not null,
+  host         text not null,
+  client       text not null,
+  subject      text not null,
+  primary key (run, number)
+);
+
+create index if not exists idle_period_queue on waggle.idle_period (queue_id, group_name, until);
+
+create index if not exists idle_period_age on waggle.idle_period (brief, until);
+
+-- Brokers write these tables at once, so every role gets the privileges that it has on the cursors.
 do $$
 declare
   held record;
@@ -47,6 +81,7 @@ begin
     where c.oid = 'waggle.cursor'::regclass and a.privilege_type in ('SELECT', 'INSERT', 'UPDATE', 'DELETE')
       and pg_get_userbyid(a.grantee) <> current_user
   loop
-    execute format('grant %s on waggle.deferred_job, waggle.dropped_range to %s', held.privilege_type, held.grantee);
+    execute format('grant %s on waggle.deferred_job, waggle.dropped_range, waggle.idle_run, waggle.idle_period to %s',
+                   held.privilege_type, held.grantee);
   end loop;
 end $$;

@@ -9,11 +9,18 @@ select q.id, q.options, clock_timestamp(), g.id is not null, g.registered_at is 
        coalesce((j.fields ->> 'max_open')::int, 0), coalesce((j.fields ->> 'fair')::boolean, false),
        coalesce((j.fields ->> 'max_in_flight_per_partition')::int, 0), coalesce((j.fields ->> 'history_seconds')::int, 0),
        coalesce((j.fields ->> 'rate_tokens')::float8, 0), (j.fields ->> 'rate_at')::timestamptz
-from waggle.queue q
-left join waggle.consumer_group g on g.queue_id = q.id and g.name = $3
+from (select * from waggle.queue q where q.tenant = any (array[$1::uuid]) and q.name = $2 order by q.tenant limit 1) q
+left join lateral (select * from waggle.consumer_group g where g.queue_id = q.id and g.name = $3 limit 1) g on true
 cross join lateral (select to_jsonb(g) as fields offset 0) j
 left join lateral (
-  select max(m.bucket) as bucket
+  select greatest(max(m.bucket) /*idle , (
+    select date_trunc('minute', max(p.until)) from (
+      (select p.until from waggle.idle_period p
+       where p.queue_id = q.id and p.group_name = '' and p.until <= now() order by p.until desc limit 1)
+      union all
+      select (select r.seen_at from waggle.idle_run r where r.id = p.run) from waggle.idle_period p
+      where p.queue_id = q.id and p.group_name = '' and p.until = 'infinity'
+    ) p where p.until between now() - interval '168 hours' and clock_timestamp()) idle*/) as bucket
   from (values (1, now() - interval '1 hour'), (60, now() - interval '168 hours')) as i (minutes, since)
   cross join lateral (
     select m.bucket from waggle.queue_metric m
@@ -22,4 +29,3 @@ left join lateral (
     order by m.bucket desc limit 1
   ) m
 ) a on true
-where q.tenant = $1 and q.name = $2

@@ -26,8 +26,9 @@ with own as materialized (
              order by s.created_at offset 0) s
        group by s.partition_id) w
  cross join lateral (
-   select p.id, p.queue_id from waggle.partition p where p.id = w.partition_id and p.queue_id = any ($1::bigint[]) limit 1
- ) p)
+   select p.id, p.queue_id from waggle.partition p where p.id = w.partition_id limit 1
+ ) p
+ where p.queue_id = any ($1::bigint[]))
 union all
 (select 0, p.id, p.queue_id, n.newest
  from waggle.partition p
@@ -37,6 +38,10 @@ union all
  ) n
  where (select name <> 'time' from method) and p.queue_id = any ($1::bigint[]) and n.created_at >= $2::timestamptz)
 union all
-(select 1, g.id, g.generation, 0 from waggle.consumer_group g where g.id = any ($3::bigint[]))
+(select 1, g.id, g.generation, 0
+ from unnest($3::bigint[]) as i (id)
+ cross join lateral ( -- newest version first, as in lock_group.sql
+   select g.id, g.generation from waggle.consumer_group g where g.id >= i.id and g.id <= i.id order by g.id desc limit 1
+ ) g)
 union all
 (select 2, q.id, q.version, 0 from waggle.queue q where q.id = any ($1::bigint[]))

@@ -6,9 +6,9 @@ select greatest(min(l.queue_id), (
 from generate_series(0, 59) n
 cross join lateral (
   select m.queue_id from waggle.queue_metric m
-  where m.minutes = 1 and m.bucket = $1::timestamptz + make_interval(mins => n) order by m.queue_id limit 1
+  where m.minutes = 1 and m.bucket = $1::timestamptz + make_interval(mins => n) order by m.queue_id, m.broker limit 1
 ) l
 cross join lateral (
   select m.queue_id from waggle.queue_metric m
-  where m.minutes = 1 and m.bucket = $1::timestamptz + make_interval(mins => n) order by m.queue_id desc limit 1
+  where m.minutes = 1 and m.bucket = $1::timestamptz + make_interval(mins => n) order by m.queue_id desc, m.broker desc limit 1
 ) h

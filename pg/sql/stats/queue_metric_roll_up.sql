@@ -11,8 +11,11 @@ select 60, $1::timestamptz, queue_id, broker,
     sum(completed), sum(evicted), sum(retention_steps), sum(lag_count), sum(lag_sum_ms), max(lag_max_ms),
     max(parked), sum(conflated)
 from generate_series(0, 59) n
-join waggle.queue_metric on minutes = 1 and bucket = $1::timestamptz + make_interval(mins => n)
-  and queue_id >= $2::bigint and queue_id <= $3::bigint
+cross join lateral (
+  select * from waggle.queue_metric
+  where minutes = 1 and bucket = $1::timestamptz + make_interval(mins => n) and queue_id >= $2::bigint and queue_id <= $3::bigint
+  order by queue_id, broker offset 0
+) m
 group by queue_id, broker
 order by queue_id, broker
 on conflict (minutes, bucket, queue_id, broker) do update set

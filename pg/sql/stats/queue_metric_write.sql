@@ -11,6 +11,7 @@ from (
   select q.id as queue_id, ($3::bigint[])[(q.ord - 1) * 20 + 1:q.ord * 20] as v
   from unnest($2::bigint[]) with ordinality as q (id, ord)
 ) n
+where n.queue_id <> 0 -- which counts only in the totals
 order by n.queue_id
 on conflict (minutes, bucket, queue_id, broker) do update set
     push_requests = m.push_requests + excluded.push_requests,

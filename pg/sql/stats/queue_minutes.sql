@@ -1,20 +1,34 @@
 -- QueueMinutes: what was done in the last whole minute, by queue name over all tenants, and how many dead letters each name has;
 -- the $1 most active of them, the others together under an empty name. Also how old the newest row of each is, in seconds. Locks
 -- nothing.
+-- scans dead_letter: the gauge of dead letters is exact
+-- scans idle_run: it has two rows for each broker
 with minute as (
   select date_trunc('minute', clock_timestamp()) - interval '1 minute' as at
+), rows as (
+  select queue_id, broker, parked, pop_empty, push_messages, push_requests, pop_messages, ack_success, ack_failed, transactions,
+         lag_sum_ms, lag_count, lag_max_ms, conflated
+  from waggle.queue_metric where minutes = 1 and bucket = (select at from minute)
+  /*idle union all
+  select p.queue_id, p.broker, p.parked, p.empty_pops::bigint, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0
+  from waggle.idle_period p
+  where p.brief = any (array[false, true]) and p.until >= (select at from minute) and length(p.group_name) = 0
+    and p.since < (select at from minute) + interval '1 minute'
+    and (p.until < 'infinity' or p.run::text = any (array(
+      select r.id::text from waggle.idle_run r where r.seen_at >= (select at from minute)))) idle*/
 ), done as (
   select q.name, sum(m.push_messages) as push_messages, sum(m.push_requests) as push_requests, sum(m.pop_messages) as pop_messages,
          sum(m.pop_empty) as pop_empty, sum(m.ack_success) as ack_success, sum(m.ack_failed) as ack_failed,
-         sum(m.transactions) as transactions, sum(m.parked) as parked, sum(m.lag_sum_ms) as lag_sum, sum(m.lag_count) as lag_count,
+         sum(m.transactions) as transactions, sum(m.parked) filter (where m.rank = 1) as parked,
+         sum(m.lag_sum_ms) as lag_sum, sum(m.lag_count) as lag_count,
          max(m.lag_max_ms) as lag_max, sum(m.conflated) as conflated
-  from waggle.queue_metric m join waggle.queue q on q.id = m.queue_id
-  where m.minutes = 1 and m.bucket = (select at from minute)
+  from (select *, row_number() over (partition by queue_id, broker order by parked desc) as rank from rows) m
+  cross join lateral (select q.name from waggle.queue q where q.id = m.queue_id limit 1) q
   group by 1
 ), letters as (
   select q.name, sum(d.letters) as letters
   from (select queue_id, count(*) as letters from waggle.dead_letter group by queue_id) d
-  join waggle.queue q on q.id = d.queue_id
+  cross join lateral (select q.name from waggle.queue q where q.id = d.queue_id limit 1) q
   group by 1
 ), named as (
   select coalesce(d.name, l.name) as name, coalesce(l.letters, 0) as letters, d.push_messages, d.push_requests, d.pop_messages,

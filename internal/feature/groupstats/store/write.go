@@ -16,30 +16,27 @@ import (
 const maxKafkaSightings = 10_000
 
 // Write adds a batch in one transaction. A worker counts as connected for the given time after it was seen.
-func Write(ctx context.Context, db *pg.DB, taken tally.Batch, connected time.Duration) error {
-	sightings, err := kafkaMembers(ctx, db, taken.Kafka)
-	if err != nil {
-		return err
-	}
-	sightings = append(sightings, taken.Sightings...)
-
+func Write(ctx context.Context, db *pg.DB, counts map[tally.Group]*tally.Counts, sightings []tally.Sighting,
+	connected time.Duration,
+) error {
 	groups := map[tally.Group]*tally.Counts{}
 	for _, sighting := range sightings {
 		groups[sighting.Group] = &tally.Counts{}
 	}
-	maps.Copy(groups, taken.Counts)
+	maps.Copy(groups, counts)
 	if len(groups) == 0 {
 		return nil
 	}
 
 	queue := func(batch *pgx.Batch) {
 		queueWorkers(batch, sightings, connected)
-		queueCounts(batch, groups)
+		queueCounts(batch, withIdle(db, "write_counts"), groups)
 	}
 	return db.WriteBatch(ctx, queue, func() bool { return true })
 }
 
-func kafkaMembers(ctx context.Context, db *pg.DB, groups map[tally.KafkaGroup]bool) ([]tally.Sighting, error) {
+// KafkaMembers returns a sighting of each live member of the groups in each of its topics.
+func KafkaMembers(ctx context.Context, db *pg.DB, groups map[tally.KafkaGroup]bool) ([]tally.Sighting, error) {
 	if len(groups) == 0 {
 		return nil, nil
 	}
@@ -74,7 +71,7 @@ func queueWorkers(batch *pgx.Batch, sightings []tally.Sighting, connected time.D
 	batch.Queue(sql("write_workers"), queues, groups, names, hosts, clients, subjects, ages, connected.Seconds())
 }
 
-func queueCounts(batch *pgx.Batch, groups map[tally.Group]*tally.Counts) {
+func queueCounts(batch *pgx.Batch, statement string, groups map[tally.Group]*tally.Counts) {
 	var names []string
 	var queues, completed, failed, retried, timed, sums, longest []int64
 	for group, counts := range groups {
@@ -87,5 +84,5 @@ func queueCounts(batch *pgx.Batch, groups map[tally.Group]*tally.Counts) {
 		sums = append(sums, counts.SumMillis)
 		longest = append(longest, counts.MaxMillis)
 	}
-	batch.Queue(sql("write_counts"), queues, names, completed, failed, retried, timed, sums, longest, CoarseMinutes)
+	batch.Queue(statement, queues, names, completed, failed, retried, timed, sums, longest, CoarseMinutes)
 }

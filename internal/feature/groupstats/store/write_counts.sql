@@ -7,8 +7,15 @@ select i.queue_id, i.group_name, r.minutes, date_bin(make_interval(mins => r.min
 from unnest($1::bigint[], $2::text[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bigint[], $8::bigint[])
   as i (queue_id, group_name, completed, failed, retried, timed, sum_ms, max_ms)
 cross join lateral (
-  select count(*) as workers from waggle.group_worker w
-  where w.queue_id = i.queue_id and w.group_name = i.group_name and w.expires_at > now()
+  select count(*) as workers from (
+    select w.digest from waggle.group_worker w
+    where w.queue_id = i.queue_id and w.group_name = i.group_name and w.expires_at > now()
+    /*idle union
+    select p.digest from waggle.idle_period p
+    cross join lateral (select * from waggle.idle_run r where r.id = p.run limit 1) r
+    where p.queue_id = i.queue_id and p.group_name = i.group_name and p.until = 'infinity'
+      and r.expires_at > now() and r.seen_at <= clock_timestamp() idle*/
+  ) w
 ) c
 cross join (values (1), ($9::int)) r (minutes)
 order by 1, 2, 3

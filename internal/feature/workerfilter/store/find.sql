@@ -9,6 +9,5 @@ select q.id, now(), g.topics, g.filter, (
     limit $5
   ) a
 )
-from waggle.queue q
-join waggle.consumer_group g on g.queue_id = q.id
-where q.tenant = $1 and q.name = $2 and g.name = $3
+from (select * from waggle.queue q where q.tenant = any (array[$1::uuid]) and q.name = $2 order by q.tenant limit 1) q
+cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id and g.name = $3 limit 1) g

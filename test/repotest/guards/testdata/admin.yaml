@@ -154,14 +154,14 @@
 
 - name: a tenant reads the activity of another's group
   file: internal/feature/groupstats/store/find_group.sql
-  old: "q.tenant = $1"
+  old: "q.tenant = any (array[$1::uuid])"
   new: "$1::uuid is not null"
   package: internal/feature/groupstats
   test: TestActivityIsStoredAndExpires
 
 - name: Kafka members are workers of another tenant's queue
   file: internal/feature/groupstats/store/kafka_members.sql
-  old: " and q.tenant = i.tenant"
+  old: " and q.tenant = any (array[i.tenant])"
   new: ""
   package: internal/feature/groupstats
   test: TestEveryWayToConsumeIsCounted
@@ -182,7 +182,7 @@
 
 - name: a tenant reads the worker filters of another's group
   file: internal/feature/workerfilter/store/find.sql
-  old: "q.tenant = $1"
+  old: "q.tenant = any (array[$1::uuid])"
   new: "$1::uuid is not null"
   package: internal/feature/workerfilter
   test: TestAnnouncementsAreSharedBoundedAndExpire

@@ -91,7 +91,7 @@
 
 - name: why checks the objects of another tenant
   file: pg/sql/admin/delivery_queue.sql
-  old: "where q.tenant = $1 and"
+  old: "where q.tenant = any (array[$1::uuid]) and"
   new: "where (q.tenant = $1 or true) and"
   package: broker
   test: TestAnotherTenantNeitherSeesNorSkipsADamagedObject
