@@ -3,8 +3,8 @@
 // # Notices
 //
 // A statement writes a notice if it creates or deletes a queue, raises a queue's version or a group's generation,
-// deletes a group, adds replays, or raises the start of a log. A notice is a row of waggle.setting, which exists at
-// every supported schema step. Its name holds the transaction's ID and the queue's:
+// deletes a group or a partition, adds replays, or raises the start of a log. A notice is a row of waggle.setting,
+// which exists at every supported schema step. Its name holds the transaction's ID and the queue's:
 //
 //	insert into waggle.setting (name, value)
 //	select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null' from changed on conflict do nothing
@@ -59,7 +59,7 @@ func (f *Feed) Read(ctx context.Context, db *pg.DB) (Changes, error) {
 }
 
 // ReadWithAppends is Read, and adds the queues with appends since a safe point. If there are maxSegments of those
-// appends or more, it reports all queues.
+// appends or more, or the clock was set back behind that point, it reports all queues.
 func (f *Feed) ReadWithAppends(ctx context.Context, db *pg.DB, since time.Time, maxSegments int) (Changes, error) {
 	ctx = pg.OneHistory(ctx)
 	began := time.Now()
@@ -68,7 +68,8 @@ func (f *Feed) ReadWithAppends(ctx context.Context, db *pg.DB, since time.Time, 
 		return Changes{}, err
 	}
 
-	continues := f.snapshot != nil && f.history == pg.HistoryOf(ctx) && time.Since(f.readAt) < maxPause
+	lastRead := f.readAt
+	continues := f.snapshot != nil && f.history == pg.HistoryOf(ctx) && time.Since(lastRead) < maxPause
 	*f = Feed{snapshot: &found.Snapshot, history: pg.HistoryOf(ctx), readAt: began}
 	if found.HasOldBroker {
 		f.snapshot = nil
@@ -78,7 +79,9 @@ func (f *Feed) ReadWithAppends(ctx context.Context, db *pg.DB, since time.Time, 
 	}
 
 	changes := Changes{Queues: map[int64]bool{}, OnlyAppends: len(found.Noticed) == 0}
-	changes.All = maxSegments > 0 && found.Segments == maxSegments
+	// After a step back, the clock has shown nothing earlier than this since the last read.
+	earliest := found.Now.Add(-time.Since(lastRead))
+	changes.All = maxSegments > 0 && found.Segments == maxSegments || earliest.Before(since)
 	for _, queue := range append(found.Noticed, found.Appended...) {
 		changes.Queues[queue] = true
 	}

@@ -76,6 +76,10 @@ func TestAFeedReportsAllQueuesWhenNoticesMayBeMissing(t *testing.T) {
 	testkit.RunSQL(t, conn, "update waggle.broker set system_knows = 27")
 	expect("its last changes", true, false)
 
+	changes, err := feed.ReadWithAppends(t.Context(), plane.Env.DB, time.Now().Add(time.Hour), 2)
+	require.NoError(t, err)
+	require.True(t, changes.All, "the clock is behind the safe point")
+
 	testkit.RunSQL(t, conn, `insert into waggle.segment (partition_id, base_offset, created_at, count, format, ids)
 		select 1, generate_series(0, 1), now(), 1, 1, ''`)
 	expect("too many appends", true)
@@ -117,13 +121,16 @@ func TestEveryStatementThatNeedsANoticeWritesOne(t *testing.T) {
 	t.Parallel()
 	needsNotice := regexp.MustCompile(`(?s)update waggle\.queue\b.*\bversion = (\w+\.)?version \+` +
 		`|update\b.*\bgeneration = (\w+\.)?generation \+` +
-		`|delete from waggle\.(queue|consumer_group)\b` +
+		`|delete from waggle\.(queue|partition|consumer_group)\b` +
 		`|insert into waggle\.(queue|replay|log_start)\b|update waggle\.log_start\b`)
 
 	root, found := os.DirFS("../.."), 0
 	check := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".sql") || strings.HasPrefix(path, "pg/schema/steps/") {
 			return err
+		}
+		if strings.HasSuffix(path, "delete_queue_partitions.sql") {
+			return nil // delete_queue_rest.sql follows in the same transaction
 		}
 		text, err := fs.ReadFile(root, path)
 		if needsNotice.Match(text) {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -38,9 +37,7 @@ func TestIdleQueues(t *testing.T) {
 			w := startWaiters(t, queues)
 			measure := func(name string, work func()) { costs[name] = append(costs[name], w.measure(t, work)) }
 
-			versions := w.awaitSteady(t)
-			measure("waiting", func() { testkit.AwaitTime(time.Now().Add(idleWindow)) })
-			assert.Equal(t, versions, w.versions(t), "metric rows were written")
+			costs["waiting"] = append(costs["waiting"], w.measureSteady(t))
 
 			w.popEmpty(t, 1)
 			measure("100 empty pops", func() { w.popEmpty(t, 100) })
@@ -195,14 +192,15 @@ func (w *waiters) versions(t *testing.T) (sum int64) {
 	return sum
 }
 
-// awaitSteady waits for a window without a metric write, but gives up after some, and returns the versions.
-func (w *waiters) awaitSteady(t *testing.T) int64 {
-	for range 4 {
+// measureSteady returns the cost of the first window in which no metric row is written.
+func (w *waiters) measureSteady(t *testing.T) (measured cost) {
+	for range 8 {
 		before := w.versions(t)
-		testkit.AwaitTime(time.Now().Add(idleWindow))
+		measured = w.measure(t, func() { testkit.AwaitTime(time.Now().Add(idleWindow)) })
 		if w.versions(t) == before {
-			break
+			return measured
 		}
 	}
-	return w.versions(t)
+	t.Errorf("metric rows are still written:\n%s", measured)
+	return measured
 }

@@ -63,7 +63,7 @@ func startServer(t *testing.T, folder string) *local.Server {
 // template returns the folder of a stopped server that holds an installation of that size.
 func template(t *testing.T, scale int) string {
 	parent := cmp.Or(os.Getenv("WAGGLE_TEST_GROWTH_DIR"), runFolder)
-	version := sha256.Sum256([]byte(fillSQL))
+	version := sha256.Sum256(fmt.Append(nil, fillSQL, schema.Steps()))
 	folder := filepath.Join(parent, fmt.Sprintf("template-%x-%d", version[:4], scale))
 	if _, err := os.Stat(folder); err == nil {
 		return folder

@@ -61,7 +61,7 @@ func TestAPollReadsOnlyTheLogsThatHaveChanged(t *testing.T) {
 	testkit.RunSQL(t, late, `begin;
 		insert into waggle.segment (partition_id, base_offset, created_at, count, format, ids)
 		select max(id), 1, clock_timestamp(), 1, 1, '' from waggle.partition`)
-	testkit.AwaitTime(time.Now().Add(1100*time.Millisecond)) // beyond the margin of the safe point
+	testkit.AwaitTime(time.Now().Add(1100 * time.Millisecond)) // beyond the margin of the safe point
 	expect()
 	testkit.RunSQL(t, late, "commit")
 	expect(names[2])
@@ -82,7 +82,7 @@ func TestTheSweepTakesTheQueuesInTurn(t *testing.T) {
 	t.Parallel()
 	selector := pollscope.Selector{DB: featuretest.New(t).Env.DB, Sweep: 2}
 	for _, want := range []map[int64]bool{nil, {1: true, 4: true}, {7: true, 1: true}, {4: true, 7: true}} {
-		changes, err := selector.Select(t.Context(), []int64{7, 1, 4, 4}, time.Now())
+		changes, err := selector.Select(t.Context(), []int64{7, 1, 4, 4}, time.Time{})
 		require.NoError(t, err)
 		require.Equal(t, want, changes.Queues)
 		require.Equal(t, want == nil, changes.All)

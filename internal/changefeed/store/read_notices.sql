@@ -1,4 +1,4 @@
--- Read: the current snapshot; whether a registered broker knows less than step $2; the queues with notices that snapshot $1 could
+-- Read: the current snapshot and time; whether a registered broker knows less than step $2; the queues with notices that snapshot $1 could
 -- not see; and those of the first $4 segments since $3, with the number of those segments. Runs at any schema step. Locks nothing.
 with unseen (first, next) as (
   select format('change:%20s:', pg_snapshot_xmax($1::text::pg_snapshot)), format('change:%20s:', pg_snapshot_xmax(pg_current_snapshot()))
@@ -9,7 +9,7 @@ with unseen (first, next) as (
 ), appended as materialized (
   select s.partition_id from waggle.segment s where s.created_at >= $3::timestamptz order by s.created_at limit $4::int
 )
-select pg_current_snapshot()::text,
+select pg_current_snapshot()::text, clock_timestamp(),
        (select true from waggle.broker b where b.system_knows < $2::int limit 1) is not null,
        array(select distinct split_part(n.name, ':', 3)::bigint
              from unseen u

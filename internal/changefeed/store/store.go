@@ -26,6 +26,8 @@ var sql = sqlfs.MustLoad(files).Text
 type Reading struct {
 	// Snapshot is that of the statement.
 	Snapshot string
+	// Now is the database's time.
+	Now time.Time
 	// HasOldBroker says that a registered broker writes no notices.
 	HasOldBroker bool
 	// Noticed and Appended are queue IDs.

@@ -157,8 +157,10 @@ func TestRowsAreWrittenAgainWhenAPeriodCannotGoOn(t *testing.T) {
 	require.True(t, f.flush(1, 2) && f.flush(1, 2), "beside an old broker")
 	f.exec("delete from waggle.broker")
 
-	settle()
-	require.True(t, f.flush(1, 100), "another rate of empty pops")
+	for range 10 {
+		settle()
+	}
+	require.True(t, f.flush(1, 10), "a burst of empty pops after an hour")
 }
 
 func TestAWaitingWorkerStaysListedWithoutWrites(t *testing.T) {
@@ -179,6 +181,7 @@ func TestAWaitingWorkerStaysListedWithoutWrites(t *testing.T) {
 	visit := sheet.Enter(group, tally.Worker{Name: "a"})
 	first := flush().Workers[0]
 	require.Len(t, flush().Workers, 1)
+	require.Equal(t, 1, f.number("select count(*) from waggle.idle_period where since = connected_at"), "no gap")
 	f.exec(`delete from waggle.group_worker; delete from waggle.group_metric;
 		update waggle.idle_period set since = since - interval '2 hours'`)
 

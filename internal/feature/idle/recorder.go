@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// A period ends if its empty pops differ from the estimate by more than this share, plus popsOfJitter for each
-	// waiting pop. That is first checked after minutesToJudge.
+	// A period ends if its recent empty pops differ from the estimate by more than this share, plus popsOfJitter for
+	// each waiting pop. That is first checked after minutesToJudge.
 	tolerance      = 0.1
 	popsOfJitter   = 2
 	minutesToJudge = 2
+	recentMinutes  = 10
 )
 
 // Recorder keeps the periods of either one broker's queues or its workers. Call the method for that kind once per
@@ -50,12 +51,14 @@ type streak struct {
 	emptyPerMinute float64
 	minutes        float64
 	emptyPops      int64
+	// surplus is the empty pops beyond the estimate. It fades over recentMinutes.
+	surplus float64
 }
 
 func (s streak) hasDrifted(parked int64) bool {
-	expected := s.emptyPerMinute * s.minutes
+	expected := s.emptyPerMinute * min(s.minutes, recentMinutes)
 	allowed := tolerance*expected + float64(popsOfJitter*parked)
-	return s.minutes >= minutesToJudge && math.Abs(float64(s.emptyPops)-expected) > allowed
+	return s.minutes >= minutesToJudge && math.Abs(s.surplus) > allowed
 }
 
 func (r *Recorder) covers(state store.State) bool { return r.streaks[state].number != 0 }
@@ -96,6 +99,8 @@ func (r *Recorder) advance(observed map[store.State]int64) (update store.Update,
 		s, continues := r.streaks[state]
 		s.minutes += r.Interval.Minutes()
 		s.emptyPops += emptyPops
+		s.surplus *= math.Exp(-r.Interval.Minutes() / recentMinutes)
+		s.surplus += float64(emptyPops) - s.emptyPerMinute*r.Interval.Minutes()
 
 		switch {
 		case continues && s.number == 0:

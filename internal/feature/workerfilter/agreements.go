@@ -12,14 +12,12 @@ import (
 	"waggle/client"
 	"waggle/internal/changefeed"
 	"waggle/internal/feature/workerfilter/store"
+	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 
-const (
-	// The change feed is read every refreshAfter, and a reading is trusted for trustFor.
-	refreshAfter = time.Second
-	trustFor     = 3 * time.Second
-)
+// refreshGap is the least time between two reads of the change feed. The announcements of that time share one.
+const refreshGap = 250 * time.Millisecond
 
 type groupKey struct {
 	tenant       uuid.UUID
@@ -34,7 +32,7 @@ type agreement struct {
 
 // agreements caches the groups without a conflict. The zero value is ready for concurrent use.
 type agreements struct {
-	feedMu sync.Mutex // guards feed, and is never waited for
+	feedMu sync.Mutex // guards feed
 	feed   changefeed.Feed
 
 	mu     sync.Mutex // guards the rest
@@ -43,20 +41,44 @@ type agreements struct {
 	version time.Time
 }
 
-// refresh evicts the groups that have changed, if that is due. It returns the version to pass to add.
-func (a *agreements) refresh(ctx context.Context, db *pg.DB) time.Time {
+// currentVersion returns the version to pass to add.
+func (a *agreements) currentVersion() time.Time {
 	a.mu.Lock()
-	version := a.version
-	a.mu.Unlock()
-	if time.Since(version) < refreshAfter || !a.feedMu.TryLock() {
-		return version
+	defer a.mu.Unlock()
+	return a.version
+}
+
+// confirm is find, after a read of the feed that began during the call. A worker must learn at once that its group has
+// lost its filter.
+func (a *agreements) confirm(ctx context.Context, db *pg.DB, key groupKey, own client.GroupFilter,
+) (client.WorkerFilters, bool) {
+	if _, cached := a.find(key, own); !cached {
+		return client.WorkerFilters{}, false
 	}
+	if err := a.refresh(ctx, db); err != nil {
+		return client.WorkerFilters{}, false // the caller's own read reports the failure
+	}
+	return a.find(key, own)
+}
+
+// refresh evicts the groups that had changed when it was called.
+func (a *agreements) refresh(ctx context.Context, db *pg.DB) error {
+	called := time.Now()
+	a.feedMu.Lock()
 	defer a.feedMu.Unlock()
+
+	version := a.currentVersion()
+	if version.After(called) {
+		return nil
+	}
+	if err := retry.Sleep(ctx, refreshGap-time.Since(version)); err != nil {
+		return err
+	}
 
 	began := time.Now()
 	changes, err := a.feed.Read(ctx, db)
 	if err != nil {
-		return version // after trustFor, each announcement reads for itself and reports the failure
+		return err
 	}
 
 	a.mu.Lock()
@@ -65,7 +87,7 @@ func (a *agreements) refresh(ctx context.Context, db *pg.DB) time.Time {
 		return changes.Has(cached.group.Queue) || began.Sub(cached.usedAt) > time.Minute
 	})
 	a.version = began
-	return began
+	return nil
 }
 
 // find returns the group's filters if its workers agree on this one.
@@ -74,14 +96,14 @@ func (a *agreements) find(key groupKey, own client.GroupFilter) (client.WorkerFi
 	defer a.mu.Unlock()
 
 	cached := a.groups[key]
-	if cached == nil || time.Since(a.version) > trustFor || !cached.group.Workers[0].Equal(own) {
+	if cached == nil || !cached.group.Workers[0].Equal(own) {
 		return client.WorkerFilters{}, false
 	}
 	cached.usedAt = time.Now()
 	return cached.group.WorkerFilters, true
 }
 
-// add caches a group that was read after refresh had returned the version. It does nothing if the feed has moved on,
+// add caches a group that was read while the cache had the version. It does nothing if the feed has moved on,
 // because that may have passed a change which the read did not see.
 func (a *agreements) add(key groupKey, group *store.Group, version time.Time) {
 	a.mu.Lock()

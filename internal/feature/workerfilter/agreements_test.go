@@ -30,9 +30,7 @@ func TestWorkersThatAgreeAreStoredOnlyAfterAChange(t *testing.T) {
 	announce := func(r *Registry, filter client.GroupFilter) int {
 		testkit.RunSQL(t, conn, `update waggle.group_worker
 			set seen_at = now() - interval '5 s', expires_at = now() + interval '1 hour'`)
-		r.agreements.version = time.Time{}
-		r.agreements.refresh(ctx, r.DB)
-		r.agreements.version = time.Now().Add(time.Hour)
+		r.agreements.version = time.Time{} // skips the gap
 
 		_, err := r.Announce(ctx, broker.DefaultTenant, "q", "g", "w", filter)
 		require.NoError(t, err)
@@ -42,8 +40,9 @@ func TestWorkersThatAgreeAreStoredOnlyAfterAChange(t *testing.T) {
 	}
 	afterExpiry := func() int {
 		testkit.RunSQL(t, conn, "delete from waggle.group_worker")
-		announce(here, own)
-		announce(here, own)
+		for range 3 {
+			announce(here, own)
+		}
 		testkit.RunSQL(t, conn, "delete from waggle.group_worker")
 		return announce(here, own)
 	}
@@ -60,12 +59,15 @@ func TestWorkersThatAgreeAreStoredOnlyAfterAChange(t *testing.T) {
 	}
 
 	configure("b")
+	filters, err := here.Announce(ctx, broker.DefaultTenant, "q", "g", "w", own)
+	require.NoError(t, err)
+	require.Equal(t, []string{"b"}, filters.Stored.Topics, "at once")
 	require.Equal(t, 1, afterExpiry(), "a conflict with the group")
 }
 
 func TestAGroupThatWasReadBeforeARefreshIsNotCached(t *testing.T) {
 	t.Parallel()
 	cache := agreements{version: time.Now()}
-	cache.add(groupKey{}, &store.Group{}, cache.version.Add(-refreshAfter))
+	cache.add(groupKey{}, &store.Group{}, cache.version.Add(-refreshGap))
 	require.Empty(t, cache.groups)
 }

@@ -75,11 +75,11 @@ func (r *Registry) Announce(ctx context.Context, tenant uuid.UUID, queue, group,
 	defer cancel()
 
 	key := groupKey{tenant, queue, group}
-	version := r.agreements.refresh(ctx, r.DB)
-	if filters, agreed := r.agreements.find(key, own); agreed {
+	if filters, agreed := r.agreements.confirm(ctx, r.DB, key, own); agreed {
 		return filters, nil
 	}
 
+	version := r.agreements.currentVersion()
 	found, err := r.find(ctx, tenant, queue, group)
 	if err != nil {
 		return client.WorkerFilters{}, err

@@ -68,7 +68,8 @@ create table if not exists waggle.idle_period (
 
 create index if not exists idle_period_queue on waggle.idle_period (queue_id, group_name, until);
 
-create index if not exists idle_period_age on waggle.idle_period (brief, until);
+-- The condition is always true. It keeps the statements for one queue from choosing this index while the table is empty.
+create index if not exists idle_period_age on waggle.idle_period (brief, until) where parked >= 0;
 
 -- Brokers write these tables at once, so every role gets the privileges that it has on the cursors.
 do $$

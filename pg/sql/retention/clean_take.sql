@@ -32,6 +32,9 @@ with idle as materialized (
   delete from waggle.cursor c using cursors k where c.id = k.id
 ), gone as (
   delete from waggle.partition p using idle i where p.id = i.id returning p.id
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null' from idle on conflict do nothing
 ), purged as (
   insert into waggle.purge (partition_id) select g.id from gone g order by g.id on conflict (partition_id) do nothing
 ), uncounted as (

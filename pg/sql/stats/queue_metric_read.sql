@@ -35,8 +35,8 @@ with chosen as materialized (
   select m.*, (select names from chosen) ->> m.queue_id::text as name
   from spans s
   cross join lateral (
-    select * from waggle.queue_metric m
-    where (select most from share) and m.minutes = s.minutes and m.bucket >= s.low and m.bucket < s.high
+    (select * from waggle.queue_metric m
+     where (select most from share) and m.minutes = s.minutes and m.bucket >= s.low and m.bucket < s.high order by m.bucket)
     union all
     select m.* from unnest((select ids from chosen)) as i (id)
     cross join lateral (select * from waggle.queue_metric m

@@ -8,12 +8,15 @@ with minute as (
 ), rows as (
   select queue_id, broker, parked, pop_empty, push_messages, push_requests, pop_messages, ack_success, ack_failed, transactions,
          lag_sum_ms, lag_count, lag_max_ms, conflated
-  from waggle.queue_metric where minutes = 1 and bucket = (select at from minute)
+  from (select * from waggle.queue_metric where minutes = 1 and bucket = (select at from minute) order by queue_id, broker offset 0) m
   /*idle union all
   select p.queue_id, p.broker, p.parked, p.empty_pops::bigint, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0
-  from waggle.idle_period p
-  where p.brief = any (array[false, true]) and p.until >= (select at from minute) and length(p.group_name) = 0
-    and p.since < (select at from minute) + interval '1 minute'
+  from (values (false), (true)) k (brief)
+  cross join lateral (
+    select * from waggle.idle_period p
+    where p.parked >= 0 and p.brief = k.brief and p.until >= (select at from minute) order by p.until offset 0
+  ) p
+  where p.group_name = '' and p.since < (select at from minute) + interval '1 minute'
     and (p.until < 'infinity' or p.run::text = any (array(
       select r.id::text from waggle.idle_run r where r.seen_at >= (select at from minute)))) idle*/
 ), done as (

@@ -4,11 +4,10 @@ select date_bin(make_interval(mins => $4::int), bucket, $5::timestamptz),
        sum(completed)::bigint, sum(failed)::bigint, sum(retried)::bigint, sum(timed)::bigint,
        round(sum(duration_sum_ms) / greatest(sum(timed), 1), 1)::float8, max(duration_max_ms), max(workers)
 from (
-  (select bucket, completed, failed, retried, timed, duration_sum_ms, duration_max_ms, workers
-   from waggle.group_metric
-   -- The array and the order select the primary key.
-   where queue_id = $1 and group_name = any (array[$2::text]) and minutes = $3 and bucket between $5 and now()
-   order by group_name, bucket)
+  select bucket, completed, failed, retried, timed, duration_sum_ms, duration_max_ms, workers
+  from waggle.group_metric
+  -- The row comparison rules out group_metric_age, which has the rows of all groups.
+  where queue_id = $1 and (group_name, minutes, bucket) between ($2::text, $3::int, $5) and ($2, $3, now())
   /*idle union all
   select b.bucket, 0, 0, 0, 0, 0, 0, count(distinct p.digest)
   from waggle.idle_period p

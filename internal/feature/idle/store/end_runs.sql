@@ -12,7 +12,8 @@ with run as materialized (
     select o.ctid from run r
     cross join lateral (
       -- As text, the run is not looked up in the primary key, which also has all its ended periods.
-      select o.ctid from waggle.idle_period o where not o.brief and o.until = 'infinity' and o.run::text = r.id::text limit $1::int
+      select o.ctid from waggle.idle_period o
+      where o.parked >= 0 and not o.brief and o.until >= 'infinity' and o.run::text = r.id::text order by o.until limit $1::int
     ) o))
   returning 1
 ), deleted as (

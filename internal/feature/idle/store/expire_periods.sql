@@ -8,7 +8,7 @@ with deleted as (
     cross join lateral (
       select p.ctid from waggle.idle_period p
       where p.brief = k.brief and p.until >= coalesce(($4::jsonb ->> k.brief::text)::timestamptz, '-infinity')
-        and p.until < now() - make_interval(secs => k.kept)
+        and p.until < now() - make_interval(secs => k.kept) and p.parked >= 0
       order by p.until limit $3 for update skip locked
     ) o))
   returning brief, until
