@@ -39,8 +39,7 @@ func (r *Retention) followRules(ctx context.Context) (bool, error) {
 	}
 
 	r.versions = versions
-	r.removals.Add(partitions)
-	r.expiries.Add(partitions)
+	r.fenced.changes.Changed(partitions)
 	if len(queues) == 0 || len(queues) == maxFollowed || len(partitions) == maxFollowed {
 		r.removals.Reset()
 	}

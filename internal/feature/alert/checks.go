@@ -20,8 +20,9 @@ const (
 	maxListed = 2000
 	// One run reads up to letterPages pages of letterPage dead letters. A longer scan continues in the next run.
 	letterPage, letterPages = 5000, 20
-	// calmLetterPages takes the place of letterPages while a scan can only confirm or resolve alerts.
-	calmLetterPages = 4
+	// While a scan can only confirm or resolve alerts, its pages are calmShrink times smaller, and a run ends after
+	// calmGroups counts.
+	calmShrink, calmGroups = 5, 1000
 	// maxTimerCount is where the count of a queue's dead timers stops.
 	maxTimerCount = 100
 )
@@ -33,7 +34,7 @@ func (s Settings) carriesAlerts(tenant uuid.UUID, queue string) bool {
 }
 
 func (j *Job) checkLag(ctx context.Context, settings Settings, _ *state) (map[string]*observation, error) {
-	ctx, err := j.lagging.scope(ctx, j.service.env.DB)
+	ctx, err := j.lagging.scope(ctx, j.service.env.DB, groupPage)
 	if err != nil {
 		return nil, err
 	}
@@ -113,16 +114,21 @@ func (j *Job) checkDeadLetters(ctx context.Context, settings Settings, s *state)
 		scan.groups = map[string]*letterCount{}
 	}
 
-	pages, err := j.paceLetters(ctx, settings, s.Alerts[kindDeadLetters])
+	size, err := j.paceLetters(ctx, settings, s.Alerts[kindDeadLetters])
 	if err != nil {
 		return nil, err
 	}
-	for range pages {
-		page, err := store.DeadLetters(ctx, j.service.env.DB, scan.afterID, j.letterPage)
+	groups := 0
+	for range letterPages {
+		if scan.calm && groups >= calmGroups {
+			break
+		}
+		page, err := store.DeadLetters(ctx, j.service.env.DB, scan.afterID, size)
 		if err != nil {
 			return nil, err
 		}
-		if scan.add(page, settings, s.Alerts[kindDeadLetters]) == int64(j.letterPage) {
+		groups += len(page)
+		if scan.add(page, settings, s.Alerts[kindDeadLetters]) == int64(size) {
 			continue
 		}
 
@@ -136,14 +142,14 @@ func (j *Job) checkDeadLetters(ctx context.Context, settings Settings, s *state)
 	return nil, nil
 }
 
-// paceLetters returns how many pages the scan reads in this run. It hurries only if an alert may be about to fire.
+// paceLetters returns the size of the pages in this run. The scan hurries only if an alert may be about to fire.
 func (j *Job) paceLetters(ctx context.Context, settings Settings, alerts map[string]*alert) (int, error) {
 	scan := &j.letters
 	for _, a := range alerts {
 		scan.calm = scan.calm && a.Firing
 	}
 	if !scan.calm {
-		return letterPages, nil
+		return j.letterPage, nil
 	}
 
 	page, err := store.DeadLetters(ctx, j.service.env.DB, scan.newestID, j.letterPage)
@@ -158,9 +164,9 @@ func (j *Job) paceLetters(ctx context.Context, settings Settings, alerts map[str
 	}
 
 	if scan.calm {
-		return calmLetterPages, nil
+		return max(j.letterPage/calmShrink, 1), nil
 	}
-	return letterPages, nil
+	return j.letterPage, nil
 }
 
 // add counts a page, and returns its number of dead letters. Beyond maxListed groups, it counts only those that have

@@ -15,7 +15,7 @@ import (
 // checkOpenLimit finds the groups in which maxOpen has stopped a partition.
 func (j *Job) checkOpenLimit(ctx context.Context, settings Settings, s *state) (map[string]*observation, error) {
 	env := j.service.env
-	ctx, err := j.crowded.scope(ctx, env.DB)
+	ctx, err := j.crowded.scope(ctx, env.DB, groupPage)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 
 // checkSizes finds the queues that are near their limit, and those that only grow.
 func (j *Job) checkSizes(ctx context.Context, _ Settings, _ *state) (map[string]*observation, error) {
-	ctx, err := j.large.scope(ctx, j.service.env.DB)
+	ctx, err := j.large.scope(ctx, j.service.env.DB, sizePage)
 	if err != nil {
 		return nil, err
 	}

@@ -8,8 +8,8 @@ import (
 	"waggle/pg"
 )
 
-// surveyPage is how many queues a check examines without a reason.
-const surveyPage = 200
+// How many queues a check examines without a reason. A check of groups reads all their partitions.
+const groupPage, sizePage = 50, 500
 
 // survey chooses the queues for a check, so that its cost does not grow with the idle ones. The first run
 // covers all queues. Later runs cover those with unfinished messages, according to the statistics or the last run, and
@@ -21,12 +21,12 @@ type survey struct {
 }
 
 // scope returns the context for the next run.
-func (s *survey) scope(ctx context.Context, db *pg.DB) (context.Context, error) {
+func (s *survey) scope(ctx context.Context, db *pg.DB, page int) (context.Context, error) {
 	if !s.started {
 		return ctx, nil
 	}
 
-	next, err := store.SurveyQueues(ctx, db, s.afterID, surveyPage, s.suspects)
+	next, err := store.SurveyQueues(ctx, db, s.afterID, page, s.suspects)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestLagIsFoundAmongIdleQueues(t *testing.T) {
 	f := newFixture(t)
-	f.sql(`insert into waggle.queue (tenant, name) select $1, generate_series(1, $2::int)`, ours, 2*surveyPage)
+	f.sql(`insert into waggle.queue (tenant, name) select $1, generate_series(1, $2::int)`, ours, 2*groupPage)
 	f.addLag(ours, "early", "g")
 	require.Equal(t, []string{"firing lag:early/g"}, f.run(), "the first run covers all queues")
 
@@ -24,7 +24,7 @@ func TestLagIsFoundAmongIdleQueues(t *testing.T) {
 func TestTheScanOfDeadLettersHurriesForANewGroup(t *testing.T) {
 	f := newFixture(t)
 	f.job.letterPage = 2
-	f.addDeadLetters(ours, "q", "known", 6*calmLetterPages)
+	f.addDeadLetters(ours, "q", "known", letterPages+5)
 	require.Equal(t, []string{"firing dead-letters:q/known"}, f.run())
 
 	require.Empty(t, f.run())

@@ -22,4 +22,9 @@ func TestLimitsAreEnforcedAmongIdleQueues(t *testing.T) {
 	f.step()
 	f.step()
 	testkit.AwaitSQL(t, f.conn, `(select options ? 'fullAt' from waggle.queue where name = '700')`)
+
+	f.step()
+	testkit.RunSQL(t, f.conn, `update waggle.queue_stat set bytes = 0`)
+	f.step() // a full queue does not wait for its page either
+	testkit.AwaitSQL(t, f.conn, `(select not options ? 'fullAt' from waggle.queue where name = '700')`)
 }

@@ -10,7 +10,8 @@
 //
 // A statement with a range for each queue, group or partition visits one page of them, after the position "after".
 // It returns that key with the last one of a full page, or else with null. The first run visits all pages. Each later
-// run visits one, so that its cost does not grow with their number.
+// run visits one, so that its cost does not grow with their number. It goes on while pages have much work, and to the
+// end if the cycle has taken too many runs.
 package sweep
 
 import (
@@ -29,7 +30,11 @@ const (
 	restartEvery = time.Hour
 	// maxRanges bounds the memory of one statement.
 	maxRanges = 10_000
-	pageKey   = "after"
+	// busyRows are worth a visit to the next page.
+	busyRows = 100
+	// maxCycle is the most runs that a visit to all pages takes.
+	maxCycle = 24
+	pageKey  = "after"
 )
 
 type contextKey struct{}
@@ -47,6 +52,8 @@ type Sweep struct {
 	// after precedes the next page, and is nil for the first. visitedAll says that the last page has been reached.
 	after      json.RawMessage
 	visitedAll bool
+	// pages counts those that this cycle has left behind.
+	pages int
 }
 
 type progress struct {
@@ -87,10 +94,15 @@ func Run(ctx context.Context, db Transactor, sql string, size int64, args ...any
 
 		s.Advance(batch)
 		rows += batch.Rows
-		if batch.full || s.visitedAll {
+		if batch.full || !s.continues(batch) {
 			return rows, batch.full, nil
 		}
 	}
+}
+
+// continues reports whether a run goes on to the next page.
+func (s *Sweep) continues(last Batch) bool {
+	return s.after != nil && (!s.visitedAll || last.Rows >= busyRows || s.pages >= maxCycle)
 }
 
 // Batch is what one statement has deleted.
@@ -159,7 +171,11 @@ func (s *Sweep) Advance(batch Batch) {
 
 	if !batch.full {
 		s.after = after
-		s.visitedAll = s.visitedAll || after == nil
+		s.pages++
+		if after == nil {
+			s.visitedAll = true
+			s.pages = 0
+		}
 	}
 }
 

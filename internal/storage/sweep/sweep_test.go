@@ -48,4 +48,10 @@ func TestAPageIsLeftOnlyWhenItIsDone(t *testing.T) {
 	s.Advance(Batch{ranges: []deletion{{pageKey, 0, nil}}})
 	requirePositions(t, `{"after": null}`, s, time.Now())
 	require.True(t, s.visitedAll)
+
+	for page := 1; page <= maxCycle; page++ {
+		s.Advance(Batch{ranges: firstPage})
+		require.True(t, s.continues(Batch{Rows: busyRows}))
+		require.Equal(t, page == maxCycle, s.continues(Batch{}))
+	}
 }

@@ -24,6 +24,8 @@ const (
 	staleAfter = 30 * time.Second
 	// maxDrift is the largest step of the database's clock that leaves the recorded times in use.
 	maxDrift = time.Minute
+	// maxWait bounds the effect of a wait that a change of options has made too long.
+	maxWait = 24 * time.Hour
 )
 
 // Feed passes what the statistics pass finds to the agendas. The zero value is ready for concurrent use.
@@ -149,7 +151,8 @@ func (a *Agenda) Record(waits Waits, last bool) {
 
 	now := time.Now()
 	for partition, seconds := range waits {
-		a.plan(partition, now.Add(time.Duration(seconds*float64(time.Second))))
+		wait := min(max(seconds, 0), maxWait.Seconds())
+		a.plan(partition, now.Add(time.Duration(wait*float64(time.Second))))
 	}
 	if last && a.walking {
 		a.complete = true

@@ -39,6 +39,12 @@ func TestARoundListsWhatIsDueOrHasChanged(t *testing.T) {
 	})
 }
 
+func TestNoPartitionWaitsLongerThanADay(t *testing.T) {
+	t.Parallel()
+	a := walked(t, Waits{1: 3e9})
+	require.LessOrEqual(t, time.Until(a.times[1]), maxWait)
+}
+
 func TestAWholeWalkFollowsWhenChangesMayHaveBeenMissed(t *testing.T) {
 	t.Parallel()
 	for name, event := range map[string]func(*Agenda){

@@ -2,8 +2,12 @@
 -- selects all. One row for each group, or with $6 for each group and partition. An idle partition is one in which the group has nothing
 -- unfinished in the log. Leases of key and message delivery are counted whatever $5 is. Needs schema step 16. Locks nothing.
 -- Before step 25 the table has no replayed_at, and that name means the null of before_step.
--- scans queue: without a tenant it reports on all queues
-with replays as materialized (
+with recursive replayed (queue_id) as (
+  select 0::bigint
+  union all
+  select n.queue_id from replayed b,
+  lateral (select r.queue_id from waggle.replay r where r.queue_id > b.queue_id order by r.queue_id limit 1) n
+), replays as materialized (
   select q.tenant, q.name as queue, g.id as group_id, g.name as group_name, r.partition_id, count(*) as count,
          array_agg(r.lease) filter (where r.lease is not null) as leases, min(r.since) as since
   from (
@@ -11,7 +15,8 @@ with replays as materialized (
     union all
     select * from waggle.queue where tenant = $1::uuid and $2::text is null
     union all
-    select * from waggle.queue where $1::uuid is null and ($2::text is null or name = $2)
+    select q.* from replayed b, lateral (select * from waggle.queue where id = b.queue_id limit 1) q
+    where $1::uuid is null and ($2::text is null or name = $2)
   ) q
   cross join lateral (
     select g.id, g.name from waggle.consumer_group g

@@ -3,13 +3,13 @@
 -- retention that was under way, for which it waits.
 -- $2 bounds PostgreSQL's work, so a reference to the object store counts with its own length.
 -- $4 and the result are those of package sweep.
-with seen as (
-  select s.place, sum(s.bytes) over (order by s.partition_id, s.base_offset) - s.bytes as before
+with seen as materialized (
+  select s.partition_id, s.base_offset, sum(s.bytes) over (order by s.partition_id, s.base_offset) - s.bytes as before
   from (
-    select n.place, n.partition_id, n.base_offset, n.bytes
+    select n.partition_id, n.base_offset, n.bytes
     from unnest($1::bigint[]) as p (id)
     cross join lateral (
-      select s.ctid as place, s.partition_id, s.base_offset, coalesce(octet_length(s.body), 0)::bigint as bytes
+      select s.partition_id, s.base_offset, coalesce(octet_length(s.body), 0)::bigint as bytes
       from waggle.segment s
       where s.partition_id = p.id and s.base_offset >= coalesce(($4::jsonb ->> p.id::text)::bigint, 0)
       order by s.base_offset limit $3::int
@@ -17,7 +17,8 @@ with seen as (
     limit $3::int
   ) s
 ), deleted as (
-  delete from waggle.segment where ctid = any (array(select place from seen where before < $2::bigint))
-  returning partition_id, base_offset
+  delete from waggle.segment s using seen n
+  where s.partition_id = any (array[n.partition_id]) and s.base_offset = n.base_offset and n.before < $2::bigint
+  returning s.partition_id, s.base_offset
 )
 select partition_id::text, count(*), to_jsonb(max(base_offset)) from deleted group by partition_id

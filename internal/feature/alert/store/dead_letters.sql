@@ -7,4 +7,4 @@ with page as materialized (
 )
 select q.tenant, q.name, c.group_name, c.letters, c.last
 from counts c
-left join waggle.queue q on q.id = c.queue_id
+left join lateral (select q.tenant, q.name from waggle.queue q where q.id = c.queue_id limit 1) q on true

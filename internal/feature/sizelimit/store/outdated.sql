@@ -4,8 +4,8 @@
 -- Append times in the future do not show what is new, so while there are any and if $2, it looks at all partitions of those queues.
 -- The second column says whether package sighting may have work, and the third counts those partitions.
 -- It reads touched from the ID $3 on, and the fourth column is the first row that it found there, or $3.
--- Then come the limited queues that have changed or are among the 200 after ID $4, and the last ID of a full page, or 0.
--- scans queue: only after a step of the clock, and its index holds only the queues with a limit
+-- Then come the limited queues that have changed, are full or are among the 200 after ID $4, and the last ID of a full page, or 0.
+-- scans queue: its indexes hold only the full queues and, for a step of the clock, those with a limit
 with limited as materialized (
   select q.id from waggle.queue q where q.options ? 'maxBytes'
 ), page as materialized (
@@ -43,6 +43,6 @@ select array(
   order by s.counted_at nulls first),
   $2 and ((select stepped from clock) or exists (select from waggle.setting where name > 'clock:log:' and name < 'clock:log;')),
   (select count(*) from walked), coalesce((select min(id) from touched), $3),
-  array(select queue_id from affected union select id from page),
+  array(select queue_id from affected union select id from page union select id from waggle.queue where options ? 'fullAt'),
   (select case when count(*) = 200 then max(id) else 0 end from page)
 where exists (select from limited)

@@ -46,7 +46,7 @@ type Changes struct {
 	Walked int
 	// FirstTouched is the ID of the first row of touched that was read, or else the given bound.
 	FirstTouched int64
-	// Queues are those that have changed, and a page of the others. LastQueue precedes the next page.
+	// Queues are those that have changed or are full, and a page of the others. LastQueue precedes the next page.
 	Queues    []int64
 	LastQueue int64
 }
