@@ -205,3 +205,23 @@ func TestABriefListHasNamesButNoCounters(t *testing.T) {
 	require.Equal(t, "q", queues[0].Name)
 	require.Zero(t, queues[0].Partitions)
 }
+
+func TestTheLastPopIsFoundWithAndWithoutItsIndex(t *testing.T) {
+	b := setup(t)
+	popped := time.Now().Add(-50 * time.Hour).Truncate(time.Hour)
+	const store = `insert into waggle.queue_metric (minutes, bucket, queue_id, broker, pop_requests)
+		values (60, $1, $2, '', 1)`
+	b.exec(store, popped, b.queue("q"))
+	b.exec(store, popped.Add(time.Hour), b.queue("other"))
+
+	for _, change := range []string{
+		"drop index if exists waggle.queue_metric_queue",
+		"create index queue_metric_queue on waggle.queue_metric (queue_id, minutes, bucket)",
+	} {
+		b.exec(change)
+		queue, err := b.db.DeliveryQueue(t.Context(), pg.QueueName{Tenant: b.tenant, Name: "q"}, "g")
+		require.NoError(t, err)
+		require.NotNil(t, queue.LastPop)
+		require.WithinDuration(t, popped, *queue.LastPop, 0)
+	}
+}

@@ -1,6 +1,10 @@
 -- DeliveryQueue: the queue $2 of tenant $1, its group $3 where there is one, and the last minute or hour in which brokers
 -- say that somebody popped from the queue or waited for it. They say so each minute. Looks a week back.
 -- Locks nothing. The settings are read as in list_groups.sql.
+-- Until queue_metric_queue is built, it probes each minute and hour, because a range would pass the rows of all queues.
+with queue_index as materialized (
+  select exists (select from pg_index x where x.indexrelid = to_regclass('waggle.queue_metric_queue') and x.indisvalid) as built
+)
 select q.id, q.options, clock_timestamp(), g.id is not null, g.registered_at is not null, coalesce(g.start_mode, 0::smallint),
        g.start_at, coalesce(g.conflation, false), a.bucket, coalesce(g.id, 0),
        coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition'), coalesce((j.fields ->> 'max_in_flight')::int, 0),
@@ -23,9 +27,17 @@ left join lateral (
     ) p where p.until between now() - interval '168 hours' and clock_timestamp()) idle*/) as bucket
   from (values (1, now() - interval '1 hour'), (60, now() - interval '168 hours')) as i (minutes, since)
   cross join lateral (
-    select m.bucket from waggle.queue_metric m
-    where m.queue_id = q.id and m.minutes = i.minutes and m.bucket > i.since and m.bucket <= now()
-      and (m.pop_requests > 0 or m.parked > 0)
-    order by m.bucket desc limit 1
+    (select m.bucket from waggle.queue_metric m
+     where (select built from queue_index) and m.queue_id = q.id and m.minutes = i.minutes and m.bucket > i.since and m.bucket <= now()
+       and (m.pop_requests > 0 or m.parked > 0)
+     order by m.bucket desc limit 1)
+    union all
+    select m.bucket
+    from generate_series(date_bin(i.minutes * interval '1 minute', now(), 'epoch'), i.since, i.minutes * interval '-1 minute') as b (at)
+    cross join lateral (
+      select m.bucket from waggle.queue_metric m
+      where m.minutes = i.minutes and m.bucket = b.at and m.queue_id = q.id and (m.pop_requests > 0 or m.parked > 0) limit 1
+    ) m
+    where not (select built from queue_index)
   ) m
 ) a on true
