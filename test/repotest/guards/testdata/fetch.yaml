@@ -1,14 +1,14 @@
 - name: a fetch reads another tenant's queue
   file: pg/sql/log/read_logs.sql
-  old: q.tenant = any (array[$1::uuid])
-  new: $1::uuid is not null
+  old: q.tenant = any (array[$1::uuid]) and q.name = i.queue order by q.tenant
+  new: $1::uuid is not null and q.name = i.queue
   package: internal/frontend/kafka
   test: TestFetch
 
 - name: offsets are those of another tenant's queue
   file: pg/sql/log/log_ends.sql
-  old: q.tenant = any (array[i.tenant]) and
-  new: ""
+  old: q.tenant = any (array[i.tenant]) and q.name = i.queue order by q.tenant
+  new: q.name = i.queue
   package: internal/frontend/kafka
   test: TestFetch
 
