@@ -28,8 +28,8 @@ with chosen as materialized (
          least($3::timestamptz, case when $1::smallint = 60 then date_trunc('hour', now() - interval '5 minutes') end)
   union all -- what has not been summed up yet, as metric_rolled.sql has it
   select 1, greatest($2::timestamptz, (
-    select max(r.bucket) + interval '1 hour' from waggle.queue_metric r
-    where r.minutes = 60 and r.bucket < date_trunc('hour', now() - interval '5 minutes'))), $3::timestamptz
+    select r.bucket + interval '1 hour' from waggle.queue_metric r
+    where r.minutes = 60 and r.bucket < date_trunc('hour', now() - interval '5 minutes') order by r.bucket desc limit 1)), $3::timestamptz
   where $1::smallint = 60
 ), rows as (
   select m.*, (select names from chosen) ->> m.queue_id::text as name
