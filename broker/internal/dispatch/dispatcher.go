@@ -15,7 +15,6 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/logread"
-	"waggle/broker/internal/pollscope"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/safepoint"
 	"waggle/broker/internal/tail"
@@ -116,7 +115,7 @@ type Dispatcher struct {
 	waiting int // calls that wait
 	// missing are the pinned pops whose queue does not exist; discoveries the pops that take any queue of a namespace
 	// or task, newest the youngest queue whose first write made them look for others.
-	missing     *pollscope.Missing
+	missing     *catalog.Missing
 	discoveries map[*Call]struct{}
 	newest      int64
 	// expecting are the pops that have looked for queues and would take from others, parked or not, until EndExpecting
@@ -180,7 +179,7 @@ func New(config Config) *Dispatcher {
 		byQueue:     map[int64][]*ReadySet{},
 		named:       map[namedSet]*ReadySet{},
 		hintable:    catalog.NewNameIndex[[]int64](),
-		missing:     pollscope.NewMissing(),
+		missing:     catalog.NewMissing(),
 		discoveries: map[*Call]struct{}{},
 		expecting:   map[*Call]struct{}{},
 		drained:     make(chan struct{}),

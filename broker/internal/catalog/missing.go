@@ -1,30 +1,29 @@
-package pollscope
+package catalog
 
 import (
 	"slices"
 
-	"waggle/broker/internal/catalog"
 	"waggle/pg"
 )
 
 // Missing holds a channel for each pop that waits for a queue to be created. Polls look those queues up by name. It is
 // not safe for concurrent use.
 type Missing struct {
-	catalog.NameIndex[[]chan struct{}]
+	NameIndex[[]chan struct{}]
 }
 
 // NewMissing returns an empty index.
-func NewMissing() *Missing { return &Missing{catalog.NewNameIndex[[]chan struct{}]()} }
+func NewMissing() *Missing { return &Missing{NewNameIndex[[]chan struct{}]()} }
 
 // Add returns a channel that Appeared closes.
-func (m *Missing) Add(key catalog.QueueKey) chan struct{} {
+func (m *Missing) Add(key QueueKey) chan struct{} {
 	appeared := make(chan struct{})
 	m.Set(key, append(m.Get(key), appeared))
 	return appeared
 }
 
 // Remove undoes Add.
-func (m *Missing) Remove(key catalog.QueueKey, appeared chan struct{}) {
+func (m *Missing) Remove(key QueueKey, appeared chan struct{}) {
 	kept := slices.DeleteFunc(m.Get(key), func(other chan struct{}) bool { return other == appeared })
 	if len(kept) == 0 {
 		m.Delete(key)
@@ -34,7 +33,7 @@ func (m *Missing) Remove(key catalog.QueueKey, appeared chan struct{}) {
 }
 
 // Appeared closes and removes the queue's channels.
-func (m *Missing) Appeared(key catalog.QueueKey) {
+func (m *Missing) Appeared(key QueueKey) {
 	for _, appeared := range m.Get(key) {
 		close(appeared)
 	}
