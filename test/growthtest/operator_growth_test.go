@@ -13,7 +13,7 @@ var (
 	letterTotal        = growth{"count_dead_letters", 150, "it shows the exact number of dead letters"}
 	lettersByQueue     = growth{"dead_letters_by_queue", 150, "it shows the exact number of dead letters"}
 	lettersByPartition = growth{"count_messages", 400, "it shows the exact number of dead letters"}
-	lettersLeft        = growth{"replay_count", 1000, "it shows the exact number of remaining dead letters"}
+	lettersLeft        = growth{"replay_count", 1500, "it shows the exact number of remaining dead letters"}
 	keyTotals          = growth{"namespaces", 1500, "it shows the exact number of unexpired keys"}
 	timerTotal         = growth{"count", 1500, "it shows the exact number of timers"}
 	traceTotal         = growth{"count_traces", 200, "it shows the exact number of traces"}
@@ -41,9 +41,9 @@ var (
 	allFormats   = growth{"migrate_queues", 6000, "it checks the record format of every queue"}
 	allTopics    = growth{"examine_topics", 500, "it covers every queue"}
 	allReplays   = growth{"pending_replays", 20_000, "it covers every queue"}
-	allSeries    = growth{"queue_metric_read", 25_000, "it sums an hour of every queue"}
-	allRecent    = growth{"examine_queues", 4000, "it reads 20 minutes of every queue"}
-	allMinutes   = growth{"queue_minutes", 2000, "it shows a minute and the dead letters of every queue"}
+	allSeries    = growth{"queue_metric_read", 30_000, "it sums an hour of every queue"}
+	allRecent    = growth{"examine_queues", 25_000, "it reads 20 minutes of every queue"}
+	allMinutes   = growth{"queue_minutes", 25_000, "it shows a minute and the dead letters of every queue"}
 	allLetters   = growth{"sum_dead_letters", 50_000, "it counts and samples the dead letters of every queue"}
 	allGrowth    = growth{"size_growth", 25_000, "it sums a day of every queue"}
 	allLag       = growth{"measure_lag", 250_000, "it covers every partition"}

@@ -28,7 +28,8 @@ const customPlans = 5
 // periodic names the statements that a broker runs on timers of its own, and so during any operation.
 var periodic = []string{
 	"fence", "due", "pending", "walk_is_wasteful", "outdated", "access", "sequences", "recheck",
-	"job_claim", "job_wait", "leader_fence",
+	"job_claim", "job_wait", "leader_fence", "leader_heartbeat", "registry_heartbeat", "registry_live",
+	"registry_listed",
 }
 
 // operation is something that an operator does.
@@ -60,6 +61,30 @@ func TestOperators(t *testing.T) {
 	if compareOperations(t, operators, queueOperations) && complete {
 		requireAllRoutesUsed(t, usual)
 	}
+
+	// Workers send this request, so it must be cheap before the index has been built.
+	for _, o := range operators {
+		o.exec(t, "drop index waggle.queue_metric_queue")
+	}
+	compareOperations(t, operators, []operation{{do: "GET status/delivery?queue=old-jobs&brief=true"}})
+}
+
+func TestDoctorPassesOverOldMetrics(t *testing.T) {
+	s := newSite(t, usualScale)
+	s.start(t, 1)
+	o := &operator{site: s}
+	examine := func() cost {
+		all := o.cost(t, operation{do: "waggle doctor", ends: 1})
+		require.Positive(t, all["examine_queues"].calls)
+		return cost{"examine_queues": all["examine_queues"], "size_growth": all["size_growth"]}
+	}
+
+	before := examine()
+	s.exec(t, `insert into waggle.queue_metric (minutes, bucket, queue_id, broker, push_messages)
+		select 1, date_trunc('minute', now()) - n * interval '1 minute', id, 'broker-1', 1
+		from waggle.queue, generate_series(3000, 3600) n order by 2, 3`)
+	s.exec(t, "analyze waggle.queue_metric")
+	requireWithin(t, 2, before, examine())
 }
 
 // compareOperations reports whether -run has selected all of them.
