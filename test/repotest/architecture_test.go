@@ -73,6 +73,8 @@ var mayImport = map[string][]string{
 	"internal/domain":  nil,
 	// The system tests. Only their test files import the product.
 	"test": nil,
+	// The message paths that two suites share.
+	workloads: {"client", "internal/testkit", sqsFixture},
 	// Its Go program uses only the SDK, as an application does.
 	"test/clienttest": {"client"},
 	// These judge what is deployed, and are modules of their own.
@@ -82,6 +84,8 @@ var mayImport = map[string][]string{
 }
 
 const changeFeed = "internal/changefeed"
+
+const workloads = "test/workload"
 
 const kafkaFixture = "internal/frontend/kafka/kafkatest"
 
@@ -107,7 +111,7 @@ func onlyForTests(folder string) bool {
 	top, _ := room(folder)
 	return top == "internal/testkit" || top == kafkaFixture || top == sqsFixture || top == tenantLedger ||
 		top == javaFixture || folder == "pg/pgtest" || folder == "mesh/meshtest" ||
-		folder == "broker/internal/fixture"
+		folder == "broker/internal/fixture" || top == workloads
 }
 
 // meaningless are names that say nothing of what a package holds.
@@ -325,6 +329,9 @@ func TestOnlyPgHoldsSQL(t *testing.T) {
 		}
 		// bin holds installed tools, and clients has copies of the inbox's statements.
 		if err == nil && entry.IsDir() && (name == "bin" || name == "clients") {
+			return fs.SkipDir
+		}
+		if err == nil && strings.HasPrefix(name, "test/") && path.Base(name) == "testdata" {
 			return fs.SkipDir
 		}
 		folder, _ := room(path.Dir(name))
