@@ -154,7 +154,9 @@ func TestRowsAreWrittenAgainWhenAPeriodCannotGoOn(t *testing.T) {
 		f.exec(event)
 		require.True(t, f.flush(1, 2), event)
 	}
-	require.True(t, f.flush(1, 2) && f.flush(1, 2), "beside an old broker")
+	for range 2 {
+		require.True(t, f.flush(1, 2), "beside an old broker")
+	}
 	f.exec("delete from waggle.broker")
 
 	for range 10 {

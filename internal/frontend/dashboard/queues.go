@@ -116,7 +116,10 @@ func (v *visit) queue() {
 		{"Partitions", number(d.PartitionCount).Text},
 		{"Groups", number(len(groups)).Text},
 	}
-	v.Buttons = []cell{link("Messages", href("messages", "queue", name)), link("Dead letters", href("dead-letters", "queue", name))}
+	v.Buttons = []cell{
+		link("Messages", href("messages", "queue", name)),
+		link("Dead letters", href("dead-letters", "queue", name)),
+	}
 	for _, action := range []string{"push", "options", choose(paused, "resume", "pause"), "purge"} {
 		v.Buttons = append(v.Buttons, v.button(action, "queue", name))
 	}
@@ -134,7 +137,8 @@ func (v *visit) queue() {
 	if measured {
 		v.partitionTable(d)
 	} else {
-		s := v.section("Partitions").orElse("Each group's page lists the partitions in which it is furthest behind.", "")
+		s := v.section("Partitions").
+			orElse("Each group's page lists the partitions in which it is furthest behind.", "")
 		s.Links = []cell{groupLink(name, slowest.Name)}
 	}
 }

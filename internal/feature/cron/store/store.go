@@ -46,9 +46,11 @@ func (s *Schedule) Settings() audit.Values {
 
 var scanSchedule = pgx.RowToAddrOfStructByPos[Schedule]
 
-// Put stores the definition and fills in NextAt and LastAt. NextAt is nil if it has to be computed, from the returned time on.
+// Put stores the definition and fills in NextAt and LastAt. NextAt is nil if it has to be computed, from the
+// returned time on.
 func Put(ctx context.Context, tx pg.Tx, s *Schedule) (from time.Time, created bool, err error) {
-	err = tx.QueryRow(ctx, sql("put"), s.Tenant, s.Name, s.Cron, s.Timezone, s.CatchUp, s.Queue, s.Partition, s.ProducerSub, s.Content, s.Size, s.Sealed).
+	err = tx.QueryRow(ctx, sql("put"), s.Tenant, s.Name, s.Cron, s.Timezone, s.CatchUp, s.Queue, s.Partition,
+		s.ProducerSub, s.Content, s.Size, s.Sealed).
 		Scan(&s.NextAt, &s.LastAt, &from, &created)
 	return from, created, err
 }
