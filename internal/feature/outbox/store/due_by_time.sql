@@ -3,7 +3,7 @@
 (with waggle_bound as materialized (select "bound" as sequence)
 (select * from "rows" r
  where unclaimed and scheduled_at <= now() and sequence + 0 >= (select sequence from waggle_bound)
- order by scheduled_at limit (select null::int))
+ order by scheduled_at, due_order limit (select null::int))
 union all
 (select * from "rows" r
  where unclaimed and scheduled_at is null and sequence >= (select sequence from waggle_bound)
