@@ -164,7 +164,7 @@ var queueOperations = []operation{
 	{do: "GET /ui/queue?queue=old-jobs&range=7d"},
 	{do: "GET /ui/group?queue=old-jobs&group=workers"},
 	{do: "GET /ui/messages?queue=old-stream", shows: "p0"},
-	{do: "GET /ui/message?partitionId={partition}&id={message}", shows: "workers"},
+	{do: "GET /ui/message?partitionId={partition}&id={message}", shows: "workers", grows: []growth{logSearch}},
 	{do: "GET status/queues/old-stream", shows: "p9"},
 	{do: "GET status/protocols?queue=old-jobs&group=workers"},
 	{do: "GET resources/queues/old-jobs/depth?group=workers", shows: "p9"},

@@ -77,10 +77,7 @@ type trace struct {
 
 func (v *visit) message() {
 	id := v.param("id")
-	m, err := get[message](v, "resources/messages/"+url.PathEscape(id)) // needs no search
-	if err != nil || m.PartitionID != v.param("partitionId") {
-		m, err = get[message](v, "messages/"+messagePath(v.param("partitionId"), id))
-	}
+	m, err := get[message](v, "messages/"+messagePath(v.param("partitionId"), id))
 	// The IDs that timers and the spool assign are not indexed.
 	if errors.Is(err, client.ErrNotFound) && v.param("transactionId") != "" {
 		id = v.param("transactionId")
