@@ -65,7 +65,7 @@ type AckTx struct {
 // AckSet locks the group's cursor in the partition and lets decide say what to write. ErrNoCursor when there is none.
 func (d *DB) AckSet(ctx context.Context, queue, partition int64, group string, decide func(*AckTx) error) error {
 	return d.write(ctx, func(tx pgx.Tx) error {
-		a := &AckTx{ctx: ctx, tx: tx, stamped: d.stamped(), replays: &d.replays}
+		a := &AckTx{ctx: ctx, tx: tx, stamped: d.stamped(), replays: d.replays}
 		c := &a.Cursor
 		var lease *[16]byte
 		err := tx.QueryRow(ctx, statement("ack_cursor"), queue, partition, group).

@@ -106,7 +106,7 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 
 func (d *DB) bundle(ctx context.Context, b *Bundle) error {
 	b.stamped = d.stamped()
-	b.replays = &d.replays
+	b.replays = d.replays
 	b.timestamps = d.storesTimestamps(b.Appends)
 	pool := d.bundles
 	if b.Borrowed {

@@ -113,7 +113,7 @@ type DB struct {
 	sequences *sequences.Keeper
 
 	writers writerTracker
-	replays replayBounds
+	replays *replayBounds
 
 	// version is the schema version as last read, or 0.
 	version atomic.Int64
@@ -160,6 +160,7 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 		Logger:  cmp.Or(config.Logger, zap.NewNop()),
 	})
 	d.sequences = sequences.NewKeeper(cmp.Or(config.Logger, zap.NewNop()))
+	d.replays = &replayBounds{}
 	generalConns, bundleConns := config.shares()
 	general := d.poolConfig(generalConns, planGenerally)
 	general.Keep = generalIdleConns
