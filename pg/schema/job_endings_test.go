@@ -27,3 +27,22 @@ func TestTheTablesOfJobEndingsGetThePrivilegesOfCursors(t *testing.T) {
 		require.True(t, copied, table)
 	}
 }
+
+func TestTheUpgradeDiscardsSizesThatAFormatRewriteMayHaveOutdated(t *testing.T) {
+	t.Parallel()
+	db, m := openFinalized(t)
+	conn := open(t, db.URL)
+	_, err := m.Down(t.Context(), migration.JobEndings-1)
+	require.NoError(t, err)
+	execute(t, conn, `insert into waggle.queue (tenant, name, version)
+		values (gen_random_uuid(), 'rewritten', 3), (gen_random_uuid(), 'unchanged', 1)`)
+	execute(t, conn, `insert into waggle.partition_stat (partition_id, queue_id, segments)
+		select id, id, 1 from waggle.queue`)
+
+	_, err = m.Up(t.Context(), 0)
+	require.NoError(t, err)
+
+	const discarded = `select string_agg(q.name, ',') from waggle.queue q
+		join waggle.partition_stat s on s.queue_id = q.id where s.start < 0`
+	require.Equal(t, "rewritten", one[string](t, conn, discarded))
+}

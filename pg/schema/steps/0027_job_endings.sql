@@ -86,3 +86,9 @@ begin
                    held.privilege_type, held.grantee);
   end loop;
 end $$;
+
+-- Earlier builds rewrote a queue in an older record format without correcting its counted size. That raised the queue's version.
+-- Counters with another log start are ignored by exact counts, and the statistics job counts them again.
+update waggle.partition_stat s set start = -1
+from waggle.queue q
+where q.id = s.queue_id and q.version > 1 and q.write_format < 5 and s.start >= 0 and s.segments > s.gone_segments;
