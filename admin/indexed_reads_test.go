@@ -104,6 +104,12 @@ func TestADescriptionIsExactBetweenStatisticsPasses(t *testing.T) {
 	b.refresh()
 	requireRetained(2, 12, 23)
 
+	// Migration 27 discards counters in this way.
+	b.exec("update waggle.partition_stat set start = -1, bytes = 999")
+	requireRetained(2, 12, 23)
+	b.refresh()
+	requireRetained(2, 12, 23)
+
 	// Releases up to 0.5.0 rewrote bodies without correcting their size. The error goes with the last counted segment.
 	b.exec("update waggle.segment set body = null")
 	b.exec("update waggle.partition_stat set gone_segments = segments, gone_messages = messages, gone_bytes = 20")
@@ -112,6 +118,20 @@ func TestADescriptionIsExactBetweenStatisticsPasses(t *testing.T) {
 
 	b.refresh()
 	requireRetained(1, 1, 7)
+}
+
+func TestAListNearANameHasItsNeighboursInTheTenant(t *testing.T) {
+	b := setup(t)
+	const insert = "insert into waggle.queue (tenant, name) select $1, n || $2 from generate_series(100, 299) n"
+	b.exec(insert, b.tenant, "")
+	b.exec(insert, uuid.New(), "-foreign")
+
+	queues, err := b.reader.Queues(brief.Near(t.Context(), "200"), b.tenant)
+	require.NoError(t, err)
+	require.Len(t, queues, 2*brief.Neighbours)
+	for i, q := range queues {
+		require.Equal(t, fmt.Sprint(200-brief.Neighbours+i), q.Name)
+	}
 }
 
 func TestEveryStatementFindsTheSameStartForATime(t *testing.T) {

@@ -14,8 +14,9 @@ import (
 
 // briefIfAsked returns the request's context, marked if the request has brief=true.
 func (x *exchange) briefIfAsked() context.Context {
-	if parseQuery(x.r.URL.RawQuery).loose("brief") == "true" {
-		return brief.With(x.r.Context())
+	query := parseQuery(x.r.URL.RawQuery)
+	if query.loose("brief") == "true" {
+		return brief.Near(x.r.Context(), query.loose("near"))
 	}
 	return x.r.Context()
 }

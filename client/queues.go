@@ -160,6 +160,9 @@ func (c *Client) Queues(ctx context.Context) ([]QueueSummary, error) {
 	if brief.Wanted(ctx) {
 		path += "?brief=true"
 	}
+	if name := brief.NearName(ctx); name != "" {
+		path += "&near=" + url.QueryEscape(name)
+	}
 	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
 	return got.Queues, err
 }

@@ -2,8 +2,11 @@ package pg
 
 import (
 	"context"
+	"strings"
 	"time"
+	"unicode/utf8"
 
+	"waggle/internal/domain/brief"
 	"waggle/internal/domain/grant"
 
 	"github.com/google/uuid"
@@ -28,6 +31,11 @@ func (d *DB) ListQueues(ctx context.Context, tenant uuid.UUID, name *string) ([]
 	var granted []string
 	if name == nil { // the caller has authorized a queue that it names
 		granted = grant.Inspectable(ctx)
+	}
+	near := brief.NearName(ctx)
+	if name == nil && near != "" && utf8.ValidString(near) && !strings.Contains(near, "\x00") {
+		return collect(ctx, d.pool, "list_queues_near", pgx.RowToStructByPos[ListedQueue],
+			[16]byte(tenant), near, granted, brief.Neighbours)
 	}
 	return collect(ctx, d.pool, "list_queues", pgx.RowToStructByPos[ListedQueue], [16]byte(tenant), name, granted)
 }

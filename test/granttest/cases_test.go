@@ -113,6 +113,7 @@ var preparations = map[string]string{
 // lists name every queue or namespace that the credential may inspect.
 var lists = []string{
 	"GET status/pending", "GET resources/dead-letters",
+	"GET resources/queues?brief=true&near=a", "GET resources/queues?brief=true&near=z",
 	"GET resources/queues", "GET resources/namespaces", "GET status/queues", "GET status/paused",
 	"GET status/dead-letters", "GET analytics/queue-lag", "GET analytics/queue-ops",
 	"GET analytics/queue-parked-replicas", "GET analytics/retention?groupBy=queue", "GET analytics/workload",

@@ -112,7 +112,7 @@ var tenantOperations = []operation{
 var queueOperations = []operation{
 	// An empty queue.
 	{do: "waggle queue configure small leaseTime=600"},
-	{do: "waggle why small", maxPages: 150, grows: []growth{similarNames}},
+	{do: "waggle why small", maxPages: 150},
 	{do: "waggle queue describe small"},
 	{do: "GET /ui/queue?queue=small"},
 	{do: "waggle dlq list small"},

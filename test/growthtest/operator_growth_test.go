@@ -28,7 +28,6 @@ var (
 
 // Lists of the tenant's 500 queues.
 var (
-	similarNames   = growth{"list_queues", 200, "it suggests queues with similar names"}
 	exportedQueues = growth{"queues_after", 150, "its patterns are matched against all queues"}
 	exportedGroups = growth{"groups_after", 1000, "its patterns are matched against all queues"}
 )

@@ -29,7 +29,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 		switch refused.Code {
 		case "queue_not_found":
 			facts.missing = missingQueue
-			facts.names, err = otherQueues(ctx, cl, asked.Queue)
+			facts.names, err = otherQueues(brief.With(ctx), cl, asked.Queue)
 			return facts, err
 		case "partition_not_found":
 			facts.missing = missingPartition
@@ -77,7 +77,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 		}
 	}
 	if asked.Partition == "" && facts.isEmpty() {
-		if facts.queues, err = otherQueues(ctx, cl, asked.Queue); err != nil {
+		if facts.queues, err = otherQueues(brief.Near(ctx, asked.Queue), cl, asked.Queue); err != nil {
 			return nil, err
 		}
 	}
@@ -98,7 +98,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 }
 
 func otherQueues(ctx context.Context, cl *client.Client, than string) (names []string, err error) {
-	queues, err := cl.Queues(brief.With(ctx))
+	queues, err := cl.Queues(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}

@@ -9,7 +9,22 @@ import "context"
 type key struct{}
 
 // With returns a context whose reads are brief.
-func With(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, true) }
+func With(ctx context.Context) context.Context { return Near(ctx, "") }
+
+// Neighbours is how many queues a list near a name has before that name, and from it on.
+const Neighbours = 25
+
+// Near is With, and also limits the list of queues to a name's Neighbours in alphabetical order, unless the name is
+// empty. Over HTTP it is the parameter near.
+func Near(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, key{}, name)
+}
+
+// NearName returns the name that was passed to Near, or "".
+func NearName(ctx context.Context) string {
+	name, _ := ctx.Value(key{}).(string)
+	return name
+}
 
 // Wanted reports whether the context comes from With.
 func Wanted(ctx context.Context) bool { return ctx.Value(key{}) != nil }
