@@ -26,6 +26,7 @@ var unmeasured = map[string][]string{
 	},
 	"runs brokers or load": {"waggle serve", "waggle dev", "waggle bench"},
 	"is a message path": {
+		"POST /api/v1/pop/waits/:id/end",
 		"GET /api/v1/pop", "POST /api/v1/ack", "POST /api/v1/transaction", "POST /api/v1/lease/:leaseId/extend",
 		"POST /streams/v1/queries", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST /inbox/:source",
 	},

@@ -173,7 +173,10 @@ func (o *operator) cost(t *testing.T, op operation) cost {
 	}
 
 	send := func() { o.request(t, op, verb, rest) }
-	measured := o.measure(t, send)
+	measured := o.measure(t, func() {
+		send()
+		o.awaitStatements(t, op.grows)
+	})
 	if verb != http.MethodGet {
 		return measured
 	}
@@ -187,6 +190,16 @@ func (o *operator) cost(t *testing.T, op operation) cost {
 		}
 	}
 	return measured
+}
+
+// awaitStatements covers a read that goes on after its response, as that of the lag does after a slow scrape.
+func (o *operator) awaitStatements(t *testing.T, expected []growth) {
+	for _, g := range expected {
+		hasRun := func() bool { return o.costSoFar(t)[g.statement].calls > 0 }
+		if g == allLag || g == allReplays {
+			require.Eventually(t, hasRun, time.Minute, 50*time.Millisecond, g.statement)
+		}
+	}
 }
 
 func (o *operator) command(t *testing.T, op operation, arguments []string) {

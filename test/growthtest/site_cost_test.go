@@ -44,7 +44,11 @@ func (c cost) String() string {
 func (s *site) measure(t *testing.T, work func()) cost {
 	s.exec(t, "select pg_stat_statements_reset()")
 	work()
+	return s.costSoFar(t)
+}
 
+// costSoFar returns the cost since measure began.
+func (s *site) costSoFar(t *testing.T) cost {
 	const read = "select query, calls, shared_blks_hit + shared_blks_read from pg_stat_statements"
 	rows, err := s.conn.Query(t.Context(), read)
 	require.NoError(t, err)
