@@ -55,7 +55,7 @@ func (o *jobOptions) register(flags *flag.FlagSet) {
 	flags.IntVar(&o.keys, "keys", 10_000, "with -jobs: number of keys in the keys variant")
 	flags.IntVar(&o.partitions, "customers", 0, "with -jobs: number of named partitions on waggle; 0 lets it choose")
 	flags.DurationVar(&o.hold, "hold", time.Minute, "with -jobs: age of the snapshot when its variant is measured")
-	flags.StringVar(&o.profiles, "profile", "", "with -jobs: directory for CPU profiles of the worker and the brokers")
+	flags.StringVar(&o.profiles, "profile", "", "with -jobs or -ordinary: directory for CPU profiles")
 }
 
 // jobQueue is a running system with the queues of a jobLayout in jobDatabase.

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +21,7 @@ type ordinaryOptions struct {
 	scenarios string
 	delay     time.Duration
 	duration  time.Duration
+	quiet     time.Duration
 }
 
 func (o *ordinaryOptions) register(flags *flag.FlagSet) {
@@ -27,9 +29,10 @@ func (o *ordinaryOptions) register(flags *flag.FlagSet) {
 		"run ordinary load on waggle and river instead of the message workloads; "+ordinarySyntax)
 	flags.DurationVar(&o.delay, "delay", time.Millisecond, "with -ordinary: delay to PostgreSQL in each direction")
 	flags.DurationVar(&o.duration, "duration", 10*time.Second, "with -ordinary or -snapshot: length of a measurement")
+	flags.DurationVar(&o.quiet, "quiet", 2*time.Minute, "with -ordinary: time without jobs before a burst")
 }
 
-const ordinarySyntax = "use all, or a list of queues, trickle and fleet"
+const ordinarySyntax = "use all, or a list of idle, calm, calm-one, burst, queues, trickle and fleet"
 
 // ordinaryScenario is a load.
 type ordinaryScenario struct {
@@ -41,11 +44,17 @@ type ordinaryScenario struct {
 	handler time.Duration
 	// rate is the number of jobs per second in all. If it is 0, the workers get a backlog.
 	rate int
+	// burst measures one second of jobs after a quiet time, without a warm-up.
+	burst bool
 }
 
 const ordinaryHandlers = 8
 
 var ordinaryScenarios = []ordinaryScenario{
+	{name: "idle", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 1},
+	{name: "calm", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 50},
+	{name: "calm-one", queues: 1, workers: 3, handler: 10 * time.Millisecond, rate: 50},
+	{name: "burst", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 200, burst: true},
 	{name: "queues", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 200},
 	{name: "trickle", queues: 1, workers: 3, handler: 10 * time.Millisecond, rate: 200},
 	{name: "fleet", queues: 1, workers: 12, handler: 20 * time.Millisecond},
@@ -151,7 +160,7 @@ func measureOrdinaryCases(ctx context.Context, o options, cases []*ordinaryCase)
 			if err != nil {
 				return fmt.Errorf("%s on %s: %w", c.scenario.name, c.system, err)
 			}
-			fmt.Fprintf(os.Stderr, "round %d, %-7s %-8s %v\n", round, c.scenario.name, c.system, sample)
+			fmt.Fprintf(os.Stderr, "round %d, %-8s %-8s %v\n", round, c.scenario.name, c.system, sample)
 			c.samples = append(c.samples, sample)
 		}
 	}
@@ -170,7 +179,11 @@ func (c *ordinaryCase) measure(
 
 	url := fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable", proxy.Address(), jobDatabase)
 	layout := jobLayout{queues: c.scenario.queues, workers: c.scenario.workers}
-	run := ordinaryRun{scenario: c.scenario, duration: o.ordinary.duration, proxy: proxy}
+	run := ordinaryRun{scenario: c.scenario, duration: o.ordinary.duration, quiet: o.ordinary.quiet, proxy: proxy}
+	if o.jobs.profiles != "" {
+		name := fmt.Sprintf("%s-%s-%d", c.scenario.name, c.system, len(c.samples)+1)
+		run.profile = filepath.Join(o.jobs.profiles, name)
+	}
 	run.jobs = jobRun{postgres: server}
 	run.jobs.options = jobOptions{handlers: c.scenario.workers * ordinaryHandlers, keys: ordinaryKeys}
 

@@ -21,7 +21,7 @@ func TestJobFlagsOfOrdinaryLoadAreChecked(t *testing.T) {
 		"negative delay":   func(o *options) { o.ordinary.delay = -1 },
 	} {
 		o := ordinaryTestOptions("all")
-		if cases, err := selectOrdinaryCases(o); err != nil || len(cases) != 9 {
+		if cases, err := selectOrdinaryCases(o); err != nil || len(cases) != 21 {
 			t.Fatalf("%d cases, %v", len(cases), err)
 		}
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -17,14 +18,22 @@ const (
 	ordinaryKeys = 5000
 	// maxSettling is the longest time for which jobs flow before they are measured.
 	maxSettling = 5 * time.Second
+	// maxStartup is the longest time that the workers get to start before the first job.
+	maxStartup = 2 * time.Second
+	// minJobs makes a measurement at one job per second cover a whole long poll.
+	minJobs = 26
 )
 
 // ordinaryRun is one measurement of a scenario, on a system that has just been started.
 type ordinaryRun struct {
 	scenario ordinaryScenario
 	duration time.Duration
-	proxy    *distance.Proxy
-	jobs     jobRun
+	// quiet is the time before a burst.
+	quiet time.Duration
+	// profile, if set, is the prefix of CPU profiles.
+	profile string
+	proxy   *distance.Proxy
+	jobs    jobRun
 }
 
 // ordinarySample is the outcome of a measurement.
@@ -32,9 +41,11 @@ type ordinarySample struct {
 	jobs int
 	// latency is from the planned time of a send to the start of its handler. A backlog has rate instead.
 	latency percentiles
-	rate    float64
-	cpu     cpuTimes
-	wire    distance.Counts
+	// first is the latency of the jobs before those.
+	first percentiles
+	rate  float64
+	cpu   cpuTimes
+	wire  distance.Counts
 }
 
 func (s ordinarySample) perJob(total float64) float64 { return total / float64(s.jobs) }
@@ -44,7 +55,7 @@ func (s ordinarySample) millisPerJob(spent time.Duration) float64 {
 }
 
 func (s ordinarySample) String() string {
-	speed := fmt.Sprintf("median %6.1f ms, p99 %6.1f ms", s.latency.p50, s.latency.p99)
+	speed := fmt.Sprintf("median %6.1f ms, p99 %6.1f ms, at first %6.1f ms", s.latency.p50, s.latency.p99, s.first.p99)
 	if s.rate > 0 {
 		speed = fmt.Sprintf("%5.0f jobs/s", s.rate)
 	}
@@ -94,12 +105,23 @@ func (s schedule) timeOf(number int) time.Time {
 	return s.start.Add(time.Duration(number) * s.interval)
 }
 
+// plan returns the schedule for workers that start now.
+func (r *ordinaryRun) plan() schedule {
+	interval := time.Second / time.Duration(r.scenario.rate)
+	if r.scenario.burst {
+		return schedule{start: time.Now().Add(r.quiet), interval: interval, size: r.scenario.rate}
+	}
+
+	plan := schedule{start: time.Now().Add(min(r.duration, maxStartup)), interval: interval}
+	plan.settling = int(min(r.duration, maxSettling) / interval)
+	plan.size = plan.settling + max(int(r.duration/interval), minJobs)
+	return plan
+}
+
 // runSchedule sends single jobs at a fixed rate while the workers run.
 func (r *ordinaryRun) runSchedule(ctx context.Context) (ordinarySample, error) {
-	interval := time.Second / time.Duration(r.scenario.rate)
-	plan := schedule{start: time.Now(), interval: interval, settling: int(min(r.duration, maxSettling) / interval)}
-	sample := ordinarySample{jobs: int(r.duration / interval)}
-	plan.size = plan.settling + sample.jobs
+	plan := r.plan()
+	sample := ordinarySample{jobs: plan.size - plan.settling}
 
 	// Sends overlap, so they have no order to audit.
 	ledger := newJobLedger(jobHandler{duration: r.scenario.handler}, plan.size, ordinaryKeys, false)
@@ -112,17 +134,35 @@ func (r *ordinaryRun) runSchedule(ctx context.Context) (ordinarySample, error) {
 	tasks.Go(func() error { return r.send(ctx, plan) })
 
 	sleep(working, time.Until(plan.timeOf(plan.settling)))
+	stopProfiles := r.startProfiles(ctx)
 	cpu, wire := r.jobs.cpu(), r.proxy.Counts()
 	awaitJobs(working, ledger)
 	sample.cpu, sample.wire = r.jobs.cpu().minus(cpu), r.proxy.Counts().Minus(wire)
+	profileErr := stopProfiles()
 
 	stopWorking()
-	if err := tasks.Wait(); err != nil {
+	if err := errors.Join(tasks.Wait(), profileErr); err != nil {
 		return sample, err
 	}
 	r.jobs.sent += plan.size
 	sample.latency = percentilesOf(timed.latencies)
+	sample.first = sample.latency
+	if len(timed.earlier) > 0 {
+		sample.first = percentilesOf(timed.earlier)
+	}
 	return sample, ledger.verify()
+}
+
+// startProfiles leaves it to stop to report a failure.
+func (r *ordinaryRun) startProfiles(ctx context.Context) (stop func() error) {
+	if r.profile == "" {
+		return func() error { return nil }
+	}
+	stop, err := startProfiles(ctx, r.profile, r.jobs.queue.brokers())
+	if err != nil {
+		return func() error { return err }
+	}
+	return stop
 }
 
 // send gives each job a random key, and so a random queue, and a random one of the producers.
@@ -146,20 +186,24 @@ func (r *ordinaryRun) send(ctx context.Context, plan schedule) error {
 	return ctx.Err()
 }
 
-// timedHandler records how long jobs took to reach it, from the number first on.
+// timedHandler records how long jobs took to reach it: in latencies from the number first on, and else in earlier.
 type timedHandler struct {
 	ledger *jobLedger
 	first  int64
 
-	mu        sync.Mutex // guards latencies
-	latencies []time.Duration
+	mu                 sync.Mutex // guards the rest
+	latencies, earlier []time.Duration
 }
 
 func (h *timedHandler) handle(ctx context.Context, j job) error {
-	if s, err := readStamp([]byte(j.Payload)); err == nil && s.number >= h.first {
+	if s, err := readStamp([]byte(j.Payload)); err == nil {
 		latency := time.Since(s.published)
 		h.mu.Lock()
-		h.latencies = append(h.latencies, latency)
+		if s.number >= h.first {
+			h.latencies = append(h.latencies, latency)
+		} else {
+			h.earlier = append(h.earlier, latency)
+		}
 		h.mu.Unlock()
 	}
 	return h.ledger.handle(ctx, j)

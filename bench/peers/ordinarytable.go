@@ -13,6 +13,8 @@ type ordinaryResult struct {
 	Median float64 `json:"medianMillis,omitempty"`
 	P99    float64 `json:"p99Millis,omitempty"`
 	Rate   float64 `json:"jobsPerSecond,omitempty"`
+	// FirstP99 is that of the first seconds, which the other figures leave out.
+	FirstP99 float64 `json:"firstP99Millis,omitempty"`
 	// CPU covers all processes. The next three divide it by process; the client includes the proxy.
 	CPU         float64 `json:"millisPerJob"`
 	ClientCPU   float64 `json:"clientMillisPerJob"`
@@ -24,6 +26,7 @@ type ordinaryResult struct {
 	// The ratios are set if the run also measured the case that they compare with.
 	MedianToRiver   *ratio `json:"medianToRiver,omitempty"`
 	P99ToRiver      *ratio `json:"p99ToRiver,omitempty"`
+	FirstP99ToRiver *ratio `json:"firstP99ToRiver,omitempty"`
 	RateToRiver     *ratio `json:"rateToRiver,omitempty"`
 	RateToOneBroker *ratio `json:"rateToOneBroker,omitempty"`
 	CPUToRiver      *ratio `json:"cpuToRiver,omitempty"`
@@ -35,6 +38,8 @@ type ordinaryFigure func(ordinarySample) float64
 func (s ordinarySample) medianLatency() float64 { return s.latency.p50 }
 
 func (s ordinarySample) p99Latency() float64 { return s.latency.p99 }
+
+func (s ordinarySample) firstP99Latency() float64 { return s.first.p99 }
 
 func (s ordinarySample) jobsPerSecond() float64 { return s.rate }
 
@@ -61,6 +66,8 @@ func summarizeOrdinary(cases []*ordinaryCase) []ordinaryResult {
 		if c.scenario.rate > 0 {
 			result.MedianToRiver = c.ratioTo(cases, jobsOnRiver, ordinarySample.medianLatency)
 			result.P99ToRiver = c.ratioTo(cases, jobsOnRiver, ordinarySample.p99Latency)
+			result.FirstP99 = c.medianOf(ordinarySample.firstP99Latency)
+			result.FirstP99ToRiver = c.ratioTo(cases, jobsOnRiver, ordinarySample.firstP99Latency)
 		} else {
 			result.RateToRiver = c.ratioTo(cases, jobsOnRiver, ordinarySample.jobsPerSecond)
 			result.RateToOneBroker = c.ratioTo(cases, oneBroker, ordinarySample.jobsPerSecond)
@@ -88,8 +95,9 @@ func (c *ordinaryCase) ratioTo(cases []*ordinaryCase, system string, figure ordi
 func ordinaryTable(results []ordinaryResult) string {
 	var table strings.Builder
 	fmt.Fprintln(&table, "| scenario | system | median ms | of River's | p99 ms | of River's | jobs/s | of River's "+
-		"| of one broker's | CPU ms per job | of River's | client / brokers / PostgreSQL | trips | statements |")
-	fmt.Fprintln(&table, strings.Repeat("|---", 14)+"|")
+		"| of one broker's | CPU ms per job | of River's | client / brokers / PostgreSQL | trips | statements "+
+		"| p99 ms at first | of River's |")
+	fmt.Fprintln(&table, strings.Repeat("|---", 16)+"|")
 
 	for _, r := range results {
 		fmt.Fprintf(&table, "| %s | %s ", r.Scenario, r.System)
@@ -98,8 +106,9 @@ func ordinaryTable(results []ordinaryResult) string {
 		} else {
 			fmt.Fprintf(&table, "| %.1f | %v | %.1f | %v | | | ", r.Median, r.MedianToRiver, r.P99, r.P99ToRiver)
 		}
-		fmt.Fprintf(&table, "| %.2f | %v | %.2f / %.2f / %.2f | %.2f | %.2f |\n",
+		fmt.Fprintf(&table, "| %.2f | %v | %.2f / %.2f / %.2f | %.2f | %.2f ",
 			r.CPU, r.CPUToRiver, r.ClientCPU, r.BrokerCPU, r.PostgresCPU, r.Trips, r.Statements)
+		fmt.Fprintf(&table, "| %.1f | %v |\n", r.FirstP99, r.FirstP99ToRiver)
 	}
 	return table.String()
 }
