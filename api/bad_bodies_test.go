@@ -167,6 +167,11 @@ func badExtends(_, pattern string) []BadInput {
 	return append(rows, odd(named(pattern, "leaseId", longName), ``)...)
 }
 
+func badWaitEnds(_, pattern string) []BadInput {
+	rows := odd(named(pattern, "id", "a\x00b"), ``)
+	return append(rows, BadInput{Target: named(pattern, "id", longName), Says: "is too long"})
+}
+
 func badConfigures(_, pattern string) []BadInput {
 	rows := bodies(pattern, map[string]string{
 		``: noObject, `7`: noObject, `{"queue":"q"`: notJSON, `{}`: "queue is required", `{"queue":5}`: "queue is required and must be a string",

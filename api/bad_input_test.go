@@ -62,6 +62,7 @@ func BadInputs() map[string][]BadInput {
 		"GET /api/v1/pop":                                        badDiscoveries,
 		"GET /api/v1/pop/queue/:queue":                           badPops,
 		"GET /api/v1/pop/queue/:queue/partition/:partition":      badPops,
+		"POST /api/v1/pop/waits/:id/end":                         badWaitEnds,
 		"POST /api/v1/ack":                                       badAcks,
 		"POST /api/v1/ack/batch":                                 badBatches,
 		"POST /api/v1/transaction":                               badTransactions,

@@ -15,6 +15,7 @@ var routeResources = map[string]routeResource{
 	"GET /api/v1/pop":                                   inHandler,
 	"GET /api/v1/pop/queue/:queue":                      inHandler,
 	"GET /api/v1/pop/queue/:queue/partition/:partition": inHandler,
+	"POST /api/v1/pop/waits/:id/end":                    noResource,
 	"POST /api/v1/ack":                                  behindID,
 	"POST /api/v1/ack/batch":                            behindID,
 	"POST /api/v1/lease/:leaseId/extend":                behindID,

@@ -11,6 +11,7 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/longpoll"
 )
 
 // engine is what this server calls itself where the contract lets a clone say so.
@@ -43,7 +44,12 @@ func appendHealth(dst []byte, healthy bool, version string, cause fault.Cause) [
 var alive = []byte(`{"live":true}`)
 
 // live is GET /health/live: the process runs and answers.
-func (s *Server) live(x *exchange) { x.json(http.StatusOK, alive) }
+func (s *Server) live(x *exchange) {
+	if s.parts.Waits != nil && !s.parts.Waits.AllowsLong() {
+		x.w.Header().Set(longpoll.ShortHeader, "true")
+	}
+	x.json(http.StatusOK, alive)
+}
 
 // ready is GET /health/ready: whether a load balancer should send traffic here.
 func (s *Server) ready(x *exchange) {

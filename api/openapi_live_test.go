@@ -36,6 +36,7 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	popped := check(200, "GET", "/api/v1/pop/queue/{queue}", "/api/v1/pop/queue/bills?consumerGroup=ledger", "").(map[string]any)
 	lease, partition := popped["leaseId"].(string), popped["partitionId"].(string)
 	check(200, "POST", "/api/v1/lease/{leaseId}/extend", "/api/v1/lease/"+lease+"/extend", "")
+	check(204, "POST", "/api/v1/pop/waits/{id}/end", "/api/v1/pop/waits/unknown/end", "")
 	check(200, "POST", "/api/v1/lease/{leaseId}/extend", "/api/v1/lease/nobody/extend", "")
 	message := "/api/v1/messages/{partitionId}/{transactionId}"
 	check(200, "GET", message, "/api/v1/messages/"+partition+"/t-1", "")

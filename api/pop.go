@@ -50,6 +50,12 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 	case !x.mayPop(&request):
 		return
 	}
+	release := x.registerWait(&request)
+	if release == nil {
+		return
+	}
+	defer release()
+
 	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
 	x.setFilterVersion(&request)
 	if answer != nil {

@@ -57,6 +57,7 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/pop", scoped: true, methods: pop(s.popDiscovery)},
 		{pattern: "/api/v1/pop/queue/:queue/partition/:partition", scoped: true, methods: pop(s.popPinned)},
 		{pattern: "/api/v1/pop/queue/:queue", scoped: true, methods: pop(s.popQueue)},
+		{pattern: "/api/v1/pop/waits/:id/end", scoped: true, methods: post(s.endWait)},
 		{pattern: "/api/v1/ack", scoped: true, methods: post(s.ack)},
 		{pattern: "/api/v1/ack/batch", scoped: true, methods: post(s.ackBatch)},
 		{pattern: "/api/v1/transaction", scoped: true, methods: post(s.transaction)},

@@ -19,6 +19,7 @@ import (
 	"waggle/api/auth"
 	"waggle/fault"
 	"waggle/internal/domain/grant"
+	"waggle/internal/domain/longpoll"
 	"waggle/internal/domain/switches"
 	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/audittrail"
@@ -81,6 +82,8 @@ type Parts struct {
 	Declarations Declarations
 	// AckPopper may be nil: a pop that acks carry then follows them in a transaction of its own.
 	AckPopper AckPopper
+	// Waits may be nil: pops then keep their timeout parameter, and cannot be ended.
+	Waits *longpoll.Registry
 	// Settler may be nil: administrative responses then do not wait for synchronous standbys.
 	Settler Settler
 	// Spool is nil for a broker without a spool.

@@ -22,6 +22,7 @@ import (
 	"waggle/fault"
 	"waggle/internal/domain/compact"
 	"waggle/internal/domain/filterhint"
+	"waggle/internal/domain/longpoll"
 	"waggle/internal/lib/retry"
 )
 
@@ -59,6 +60,9 @@ type call struct {
 	messages bool
 	// pops is set if the response may lease messages.
 	pops bool
+	// waits is set for a pop that waits and carries no acks. poll is set while a worker can end it.
+	waits bool
+	poll  *longPoll
 	// once forbids a repeat after the request may have taken effect.
 	once bool
 	// timeout bounds one attempt; zero means the configured one.
@@ -92,6 +96,8 @@ type answer struct {
 	takesDelay bool
 	// takesCompactPush is set if the broker says that it reads compact push requests.
 	takesCompactPush bool
+	// shortWaits is set if the broker says that it keeps the pops of workers short.
+	shortWaits bool
 	// again says that an earlier try may have taken effect.
 	again bool
 }
@@ -112,7 +118,7 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 			if k.pops && winddown.IsStopping(ctx) {
 				return nil, context.Canceled
 			}
-			got, err := c.tryWithToken(ctx, s, k)
+			got, err := c.attempt(ctx, s, k)
 			if err == nil {
 				s.downUntil.Store(0)
 				got.again = again || k.wrote.Load() > 1 // the transport repeats it, too
@@ -252,6 +258,9 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	if c.config.Tenant != "" {
 		req.Header.Set(TenantHeader, c.config.Tenant)
 	}
+	if k.poll != nil {
+		k.poll.setHeaders(ctx, req.Header)
+	}
 	resp, err := c.http.Do(req)
 	if err != nil {
 		if errors.Is(context.Cause(ctx), errFrozen) {
@@ -265,6 +274,9 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	defer resp.Body.Close()
 	if k.pops && resp.StatusCode == http.StatusOK {
 		winddown.Delivering(ctx)
+		if k.poll != nil {
+			k.poll.responded()
+		}
 	}
 	if k.pops && resp.StatusCode/100 == 2 {
 		filterhint.Report(ctx, resp.Header.Get(filterhint.Header))
@@ -281,6 +293,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		return &answer{
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
 			compact: mediaType == compact.MediaType || isV2, compactV2: isV2, compactV3: isV3,
+			shortWaits: resp.Header.Get(longpoll.ShortHeader) != "",
 			warnings:   resp.Header.Values("Waggle-Warning"),
 			instance:   resp.Header.Get(compact.BrokerHeader),
 			takesDelay: resp.Header.Get("Waggle-Delayed-Push") == "true", takesCompactPush: takesCompactPush,

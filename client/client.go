@@ -82,7 +82,8 @@ type server struct {
 	shown     string
 	downUntil atomic.Int64
 	// doubted says that somebody asks it whether it lives.
-	doubted atomic.Bool
+	doubted   atomic.Bool
+	pollLimit pollLimit
 }
 
 // New checks the configuration; it does not connect.

@@ -140,7 +140,7 @@ func (c *Client) popOverHTTP(ctx context.Context, r PopRequest) (*PopAnswer, err
 	}
 
 	k := popCall(r)
-	k.method, k.path = http.MethodGet, path
+	k.method, k.path, k.waits = http.MethodGet, path, r.Wait
 	from, err := c.do(ctx, k)
 	if err != nil || from.status == http.StatusNoContent {
 		return nil, err

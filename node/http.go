@@ -85,7 +85,7 @@ func (n *Node) serve(ctx context.Context) error {
 	features := n.features.Load()
 	plane, spool := n.dataPlane()
 	handler, err := api.New(n.apiSettings(), api.Parts{
-		APIKeys: n.apiKeys,
+		APIKeys: n.apiKeys, Waits: n.waits,
 
 		Auth: n.authOnce(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Connectors: n.connectors(), KV: features.kv, Timers: features.timers, Schedules: features.schedules,

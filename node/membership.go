@@ -185,6 +185,9 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 	if err == nil {
 		n.confirmServer(ctx)
 		err = n.broker.CheckLanes(ctx)
+		if n.mesh == nil {
+			_, _ = (*registry)(n).Live(ctx) // for waitPeers, which otherwise keeps the last list
+		}
 	} else if stop.Err() == nil && failures.count == 0 {
 		n.logger.Warn("registry heartbeat failed", zap.String("code", "WG0102"), zap.Error(err))
 	}
@@ -308,6 +311,9 @@ func (h *meshHandler) Invalidate(items []mesh.Invalidation) {
 		return
 	}
 	for i := range items {
+		if (*Node)(h).endForwardedWait(&items[i]) {
+			continue
+		}
 		if items[i].TenantKnown && items[i].Tenant == uuid.Nil && items[i].Queue == settingsQueue {
 			(*Node)(h).hurryHeartbeat()
 		}

@@ -21,6 +21,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/domain/longpoll"
 	"waggle/internal/feature/alert"
 	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/audittrail"
@@ -54,6 +55,7 @@ type Node struct {
 	certificate  *certificate // nil without TLS
 	httpURL      string
 	mesh         *mesh.Mesh // nil with the mesh off
+	waits        *longpoll.Registry
 	ring         ring
 	keys         *seal.Keyring      // nil without encryption
 	objects      *objectread.Reader // nil without an object store
@@ -111,6 +113,7 @@ func New(config Config, logger *zap.Logger) (*Node, error) {
 		registry: prometheus.NewRegistry(), heartbeatNow: make(chan struct{}, 1), parts: newParts(logger),
 		reloads: reloadState{file: config.Connectors}, memory: memorySizesFor(memoryLimit, config.MaxBodyBytes),
 	}
+	n.waits = longpoll.NewRegistry((*waitPeers)(n))
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.registry.MustRegister(newBuildInfo(config.Version), newDroppedLogLines())
 	n.setReadiness(false, "WG0001", "starting")

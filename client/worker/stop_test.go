@@ -29,7 +29,7 @@ func respond(status int, body string) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
-func isPop(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/api/v1/pop/") }
+func isPop(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/api/v1/pop/queue/") }
 
 // elapse fails if the request is cancelled first.
 func elapse(r *http.Request, delay time.Duration) error {
@@ -120,8 +120,10 @@ func TestAStoppingWorkerPollsNoOtherBroker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var pops atomic.Int32
-		timeStop(t, worker.Config{}, func(*http.Request) (*http.Response, error) {
-			pops.Add(1)
+		timeStop(t, worker.Config{}, func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodGet {
+				pops.Add(1)
+			}
 			time.Sleep(100 * time.Millisecond)
 			return respond(http.StatusBadGateway, "")
 		}, time.Millisecond)

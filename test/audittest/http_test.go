@@ -17,6 +17,7 @@ import (
 
 // exemptRoutes belong to the data plane, or change no state.
 var exemptRoutes = []string{
+	"POST pop/waits/{}/end",
 	"POST push", "POST ack", "POST ack/batch", "POST transaction", "POST lease/{}/extend", "POST fetch",
 	"POST partitions/changed", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST traces",
 	"POST timers", "DELETE timers/{}/{}", "POST kv", "PUT kv/{}/{}", "DELETE kv/{}/{}", "POST resources/kv/list",

@@ -139,6 +139,7 @@ var sums = map[string]string{
 var open = []string{
 	"GET /health", "GET /health/live", "GET /health/ready", "GET /auth/me", "GET /auth/login", "POST /auth/logout",
 	"POST /inbox/source", "GET openapi.json", "GET /metrics", "GET /metrics/prometheus", "GET pop",
+	"POST pop/waits/own/end",
 }
 
 // closed are the prefixes of the routes that no grant opens.

@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/internal/domain/longpoll"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
@@ -252,8 +253,9 @@ func (d *Dispatcher) waitUntil(
 		outcome, err = d.cancel(ctx, c)
 		return outcome, true, err
 	case <-timer.C:
-		return outcome, false, nil
+	case <-longpoll.Ended(ctx):
 	}
+	return outcome, false, nil
 }
 
 // cancel ends a call whose context has ended. An autoAck claim that was already sent cannot be given back, so the call
@@ -558,6 +560,7 @@ func outlast(ctx context.Context, left time.Duration, moved, drained <-chan stru
 		return false
 	case <-timer.C:
 	case <-ctx.Done():
+	case <-longpoll.Ended(ctx):
 	case <-drained:
 	}
 	return true

@@ -14,6 +14,7 @@ import (
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/pollscope"
 	"waggle/broker/internal/safepoint"
+	"waggle/internal/domain/longpoll"
 	"waggle/pg"
 )
 
@@ -406,6 +407,7 @@ func (d *Dispatcher) AwaitQueue(ctx context.Context, key catalog.QueueKey, deadl
 		return true
 	case <-ctx.Done():
 	case <-d.tasks.Context().Done():
+	case <-longpoll.Ended(ctx):
 	case <-drained:
 	case <-timer.C:
 	}

@@ -1,8 +1,9 @@
 // Package winddown decides how long a worker that stops waits for its pop.
 //
-// Cancelling a pop whose response is on its way would leave the messages leased until they expire. So a worker's polls
-// are short, and a stop lets them end by themselves. Only a pop that is still silent after that is cancelled: its
-// broker or database is not responding. A broker that later finds the connection closed takes the messages back.
+// Cancelling a pop whose response is on its way would leave the messages leased until they expire. So a stop asks the
+// broker to end the pop; see package longpoll. Where that is not possible, pops are short and end by themselves. Only a
+// pop that is still silent after that is cancelled: its broker or database is not responding. A broker that later finds
+// the connection closed takes the messages back.
 package winddown
 
 import (
@@ -10,12 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 )
 
 const (
-	// Poll is how long a worker's pop may wait for messages.
+	// Poll is how long a worker's pop may wait for messages unless it can be ended.
 	Poll = 500 * time.Millisecond
 	// Grace is how long after a stop a pop may stay silent. It covers a poll, and leaves time to exit within a second.
 	Grace = 800 * time.Millisecond
@@ -25,14 +25,14 @@ type key struct{}
 
 // pop is the state of one pop, over all its attempts.
 type pop struct {
-	stop       <-chan struct{}
+	stop       context.Context
 	delivering atomic.Bool
 }
 
 // Begin returns the context for one pop. It ends with work, or Grace after stop unless messages are arriving by then.
 // The caller calls end when the pop has returned.
 func Begin(work, stop context.Context) (_ context.Context, end func()) {
-	p := &pop{stop: stop.Done()}
+	p := &pop{stop: stop}
 	ctx, cancel := context.WithCancel(context.WithValue(work, key{}, p))
 
 	detach := context.AfterFunc(stop, func() {
@@ -60,5 +60,13 @@ func IsStopping(ctx context.Context) bool {
 		return false
 	}
 
-	return chans.IsClosed(p.stop)
+	return p.stop.Err() != nil
+}
+
+// StopOf returns the context that ends when the pop's worker stops, or nil if ctx is not from Begin.
+func StopOf(ctx context.Context) context.Context {
+	if p, ok := ctx.Value(key{}).(*pop); ok {
+		return p.stop
+	}
+	return nil
 }

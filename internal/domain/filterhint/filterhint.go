@@ -39,6 +39,18 @@ func (w *Watch) IsFiltered() bool {
 	return w.version != ""
 }
 
+// Known returns the last version of the context's watch, or "". A long poll sends it in Header, and ends when it changes.
+func Known(ctx context.Context) string {
+	w, _ := ctx.Value(contextKey{}).(*Watch)
+	if w == nil {
+		return ""
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.version
+}
+
 // Report passes the version of a pop to the context's watch, if it has one.
 func Report(ctx context.Context, version string) {
 	w, _ := ctx.Value(contextKey{}).(*Watch)

@@ -1,0 +1,53 @@
+// Package longpoll lets a pop wait for long, although its worker must be able to stop within a second.
+//
+// A worker cannot just close the connection: messages may be on their way, and would stay leased. So it names each pop
+// in [IDHeader], and to stop, it posts to [EndPath] until the pop has returned. A load balancer may give that request to
+// another broker, which passes it on over the mesh. The repetition covers lost frames, and a pop that has yet to arrive.
+//
+// The pop's timeout parameter stays short. A broker uses the longer one in [TimeoutHeader] only while every broker can
+// pass the request on. Older brokers ignore both headers.
+package longpoll
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"time"
+)
+
+const (
+	// IDHeader has a random name for one pop.
+	IDHeader = "Waggle-Wait-Id"
+	// TimeoutHeader has the milliseconds for which that pop may wait if it can be ended.
+	TimeoutHeader = "Waggle-Wait-Timeout"
+	// ShortHeader is set on /health/live while the broker keeps pops short, as it does when a peer is silent. A pop that
+	// still waits is then probably at that peer.
+	ShortHeader = "Waggle-Short-Waits"
+
+	// MaxIDBytes is the longest ID.
+	MaxIDBytes = 64
+	// MaxTimeout replaces a longer timeout.
+	MaxTimeout = 5 * time.Minute
+)
+
+// EndPath returns the route that ends the pop with the ID.
+func EndPath(id string) string { return "/api/v1/pop/waits/" + id + "/end" }
+
+// Key identifies a pop among those of all callers. It reveals nothing about them.
+type Key string
+
+// KeyOf returns the key for an ID and for everything that identifies its caller.
+func KeyOf(id string, caller ...string) Key {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", id, caller))
+	return Key(hex.EncodeToString(sum[:16]))
+}
+
+type endedKey struct{}
+
+// Ended returns a channel that is closed when the context's pop should act as if its timeout had passed. It is nil
+// unless the context is from [Registry.Begin].
+func Ended(ctx context.Context) <-chan struct{} {
+	ended, _ := ctx.Value(endedKey{}).(<-chan struct{})
+	return ended
+}
