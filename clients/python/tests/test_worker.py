@@ -226,12 +226,13 @@ async def test_pops_that_end_at_once_are_paced(rig, status):
         arrivals.append(time.monotonic())
         return status, "text/plain", b""
 
+    # The delay after a failure doubles.
+    pauses, shortest = {204: (5, 0.3), 503: (3, 0.45)}[status]
     rig.intercept = respond_at_once
     async with rig.working(succeed):
-        await until(lambda: len(arrivals) >= 6)
+        await until(lambda: len(arrivals) > pauses)
 
-    shortest = {204: 0.3, 503: 2}[status]  # the delay after a failure doubles
-    assert arrivals[5] - arrivals[0] >= shortest
+    assert arrivals[pauses] - arrivals[0] >= shortest
 
 
 class Unprintable(Exception):

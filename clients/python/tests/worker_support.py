@@ -17,6 +17,7 @@ from waggle._worker import api
 from waggle._worker.pace import Pace
 
 DEADLINE = 30
+_FORWARDED = ("accept", "waggle-wait-id", "waggle-wait-timeout")
 
 
 @dataclass
@@ -32,9 +33,13 @@ class Request:
 
     @property
     def pop(self):
-        if self.path.startswith("/api/v1/pop/"):
+        if self.path.startswith("/api/v1/pop/queue/"):
             return dict(parse_qsl(urlsplit(self.path).query))
         return json.loads(self.body).get("pop") if self.acks else None
+
+    @property
+    def is_end(self):
+        return self.path.startswith("/api/v1/pop/waits/")
 
     @property
     def is_extension(self):
@@ -58,8 +63,8 @@ class Rig:
         self.url = f"http://127.0.0.1:{self.server.server_port}"
         self.group_path = f"/api/v1/consumer-groups/g/queues/{queue}"
 
-    def forward(self, request):
-        with contextlib.closing(http.client.HTTPConnection(self.broker, timeout=DEADLINE)) as connection:
+    def forward(self, request, broker=None):
+        with contextlib.closing(http.client.HTTPConnection(broker or self.broker, timeout=DEADLINE)) as connection:
             connection.request(request.method, request.path, request.body or None, request.headers)
             response = connection.getresponse()
             return response.status, response.getheader("content-type", ""), response.read()
@@ -125,7 +130,8 @@ class _Proxy(http.server.BaseHTTPRequestHandler):
     def relay(self):
         rig = self.server.rig
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
-        request = Request(self.command, self.path, {"accept": self.headers["accept"]}, body)
+        headers = {name: self.headers[name] for name in _FORWARDED if name in self.headers}
+        request = Request(self.command, self.path, headers, body)
         rig.requests.append(request)
 
         status, content_type, content = rig.intercept(request) or rig.forward(request)
@@ -143,7 +149,7 @@ class _Proxy(http.server.BaseHTTPRequestHandler):
 
 @pytest.fixture
 def rig(urls, name, monkeypatch):
-    monkeypatch.setattr(api, "_LONGEST_POLL", 0.02)  # a stop waits for the poll
+    monkeypatch.setattr(api, "_SHORT_POLL", 0.02)  # a stop waits for a poll that it cannot end
     rig = Rig(urls[0], name)
     threading.Thread(target=rig.server.serve_forever, args=(0.005,), daemon=True).start()
     yield rig

@@ -12,7 +12,7 @@ import re
 import ssl
 import time
 from collections.abc import Callable, Coroutine, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 import httpx
@@ -77,8 +77,10 @@ class Response:
 class Progress:
     """What a request and its caller tell each other while it runs."""
 
-    is_last_attempt: bool = False
-    """Set by the caller, so that no further broker is tried."""
+    is_long_poll: bool = False
+    """Whether the request is a worker's waiting pop; see `_long_poll`."""
+    stop: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set by the caller, so that a long poll ends and no further broker is tried."""
     has_content: bool = False
     """Set when a response with the status 200 begins."""
 
@@ -93,9 +95,13 @@ class Exchange:
     body: bytes | None = None
     limited: bool = False
     progress: Progress | None = None
+    is_probe: bool = False
+    """Whether it is the probe of long polls, for whose connection a close does not wait."""
     began: float = 0.0
     sent: bool = False
     """Whether any byte of the request may have left."""
+    responding: bool = False
+    """Whether the response has begun."""
     connecting: bool = False
     abandoned: bool = False
 
@@ -121,8 +127,9 @@ class Broker:
     def __init__(self, url: str, tls: ssl.SSLContext | None, alias: str | None = None) -> None:
         """`alias` replaces the URL in responses and errors, if that may be the beginning of a password."""
         parsed = _parse_url(url)
-        self._address = str(parsed.copy_with(userinfo=b"")).rstrip("/")
-        self.url = alias or self._address
+        self.address = str(parsed.copy_with(userinfo=b"")).rstrip("/")
+        self._parsed = parsed
+        self.url = alias or self.address
         self.basic_credentials = ""
         if parsed.userinfo:
             self.basic_credentials = base64.b64encode(f"{parsed.username}:{parsed.password}".encode()).decode()
@@ -149,14 +156,19 @@ class Broker:
         """Have requests prefer other brokers for a while."""
         self.down_until = time.monotonic() + DOWN_FOR
 
-    async def send(self, exchange: Exchange, limit: float, watch: bool) -> Response:
-        """Return any complete response within `limit` seconds. With `watch`, give up early on a frozen broker."""
+    async def send(
+        self, exchange: Exchange, limit: float, watch: bool, frozen: asyncio.Task[None] | None = None
+    ) -> Response:
+        """Return any complete response within `limit` seconds. With `watch`, give up early on a frozen broker.
+
+        Until the response begins, `frozen` takes the place of `watch`: the exchange is given up when that task ends.
+        """
         if self._closed:
             raise ClosedError("the client is closed")
 
         exchange.began = time.monotonic()
         deadline = exchange.began + limit
-        task = self._start(self._exchange(exchange))
+        task = self.start(self._exchange(exchange))
         self._exchanges[task] = exchange
         try:
             while not task.done():
@@ -164,8 +176,16 @@ class Broker:
                 if remaining <= 0:
                     raise UnavailableError(f"no response within {limit:g} s", outcome_unknown=exchange.sent)
 
-                await asyncio.wait([task], timeout=min(remaining, CHECK_AFTER))
-                if watch and not task.done() and await self._is_frozen(task, deadline):
+                pause = min(remaining, CHECK_AFTER)
+                if frozen is not None and not exchange.responding:
+                    either: list[asyncio.Task[Any]] = [task, frozen]
+                    await asyncio.wait(either, timeout=pause, return_when=asyncio.FIRST_COMPLETED)
+                    is_frozen = frozen.done() and not task.done() and not exchange.responding
+                else:
+                    await asyncio.wait([task], timeout=pause)
+                    is_frozen = watch and not task.done() and await self._is_frozen(task, deadline)
+
+                if is_frozen:
                     raise UnavailableError("no response, even to liveness checks", outcome_unknown=exchange.sent)
         finally:
             exchange.abandon(task)
@@ -174,10 +194,35 @@ class Broker:
             raise ClosedError("the client is closed", outcome_unknown=exchange.sent)
         return task.result()
 
+    async def notify(self, path: str, headers: dict[str, str], limit: float) -> int | None:
+        """Post no body on a new connection. Return the status, or None if none comes within `limit` seconds of sending.
+
+        This bypasses httpx, which takes too much CPU time when hundreds of workers stop at once. The path and the
+        headers must be printable ASCII.
+        """
+        prefix = self._parsed.raw_path.decode().rstrip("/")
+        fields = {"host": self._parsed.netloc.decode(), **headers, "content-length": "0", "connection": "close"}
+        lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
+        try:
+            reader, writer = await self._network.open_streams(self._parsed, self._tls)
+        except OSError:
+            return None
+
+        timer = asyncio.get_running_loop().call_later(limit, writer.transport.abort)
+        try:
+            writer.write(f"POST {prefix}{path} HTTP/1.1\r\n{lines}\r\n".encode())
+            status_line = await reader.readline()
+            return int(status_line.split()[1])
+        except (OSError, IndexError, ValueError):
+            return None
+        finally:
+            timer.cancel()
+            writer.transport.abort()
+
     def check(self) -> asyncio.Task[bool]:
         """Start or join a liveness check, which passes the broker over if it fails."""
         if self._check is None or self._check.done():
-            self._check = self._start(self._is_live())
+            self._check = self.start(self._is_live())
         return self._check
 
     async def close(self) -> None:
@@ -186,7 +231,7 @@ class Broker:
         for task, exchange in self._exchanges.items():
             exchange.abandon(task)
         if self._exchanges:
-            latest = max(exchange.began for exchange in self._exchanges.values())
+            latest = max((each.began for each in self._exchanges.values() if not each.is_probe), default=0.0)
             await asyncio.wait(self._exchanges, timeout=max(latest + _CONNECT_WAIT_AT_CLOSE - time.monotonic(), 0.05))
 
         while self._tasks:
@@ -197,7 +242,8 @@ class Broker:
         while self._idle:
             await self._idle.pop().aclose()
 
-    def _start(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def start(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """Run a task that `close` cancels."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._forget)
@@ -235,7 +281,7 @@ class Broker:
         except (httpx.TransportError, OSError) as failure:
             # The text of a protocol error quotes the bytes on the wire.
             detail = "" if isinstance(failure, httpx.ProtocolError) else printable(str(failure))
-            if self.url != self._address:
+            if self.url != self.address:
                 detail = f"at an address that may be part of a password; {_ESCAPING}"
             message = f"{type(failure).__name__} {detail}".strip()
             raise UnavailableError(message, outcome_unknown=exchange.sent) from None
@@ -243,7 +289,7 @@ class Broker:
     async def _use_connection(self, exchange: Exchange) -> Response:
         request = httpx.Request(
             exchange.method,
-            self._address + exchange.target,
+            self.address + exchange.target,
             headers=exchange.headers,
             content=exchange.body,
             extensions={"trace": exchange.trace, "timeout": {"connect": _CONNECT_TIMEOUT}},
@@ -252,6 +298,7 @@ class Broker:
 
         try:
             response = await connection.handle_async_request(request)
+            exchange.responding = True
             if exchange.progress is not None and response.status_code == 200:
                 exchange.progress.has_content = True
             body = await _read(response)

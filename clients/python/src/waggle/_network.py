@@ -59,6 +59,16 @@ class Network(httpcore.AsyncNetworkBackend):
         )
         return transport
 
+    async def open_streams(
+        self, url: httpx.URL, tls: ssl.SSLContext
+    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        """Connect without httpx, to the address that worked last. Call this on the client's own loop."""
+        host = url.raw_host.decode()
+        address = self._last_working or host
+        if url.scheme == "https":
+            return await asyncio.open_connection(address, url.port or 443, ssl=tls, server_hostname=host)
+        return await asyncio.open_connection(address, url.port or 80)
+
     async def connect_tcp(self, host: str, port: int, timeout: float | None = None, *_: Any, **options: Any) -> Any:
         """Return a stream to one of the host's addresses."""
         addresses = await self._addresses(host, timeout)
@@ -67,6 +77,7 @@ class Network(httpcore.AsyncNetworkBackend):
             return await self._sockets.connect_tcp(address, port, timeout, **options)
 
         if len(addresses) == 1:
+            self._last_working = addresses[0]
             return await connect(addresses[0])
         return await self._race(addresses, connect)
 

@@ -16,6 +16,7 @@ from urllib.parse import quote, urlencode
 from ._broker import Broker, Exchange, Progress, Response, brokers_of
 from ._handle.slots import WaitSlots
 from ._json import utf8
+from ._long_poll import LongPolls
 from ._loop import Loop
 from ._refusal import error_of_response, is_early_token, is_from_broker, is_retryable_reason, is_unreadable_reason
 from ._token import TokenSource, header_text
@@ -67,6 +68,7 @@ class Transport:
     ) -> None:
         self.timeout = timeout
         self._brokers = brokers_of(list(urls), tls)
+        self._long_polls = {broker: LongPolls(broker, token) for broker in self._brokers}
         self._token = token
         self._headers = {"user-agent": "waggle-python", "accept": "application/json"}
         self._host = quote(socket.gethostname(), errors="replace")
@@ -252,7 +254,7 @@ class Transport:
                     broker.pass_over()
                 if unknown and not route.repeatable:
                     raise _summarize(failures, unknown)
-                if exchange.progress is not None and exchange.progress.is_last_attempt:
+                if exchange.progress is not None and exchange.progress.stop.is_set():
                     raise _summarize(failures, unknown)
 
         raise _summarize(failures, unknown)
@@ -330,6 +332,8 @@ class Transport:
 
         has_alternative = len(self._brokers) > 1
         try:
+            if exchange.progress is not None and exchange.progress.is_long_poll:
+                return await self._long_polls[broker].send(exchange, limit, has_alternative, exchange.progress.stop)
             return await broker.send(exchange, limit, watch=has_alternative)
         except UnavailableError as failure:
             return failure

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import time
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from typing import Any, TypedDict
@@ -28,9 +29,10 @@ from .filters import Filter
 from .options import Options
 
 _ACCEPT = {"accept": f"{compact.V1}, {compact.V2}, {compact.V3}, application/json"}
+_FILTER_VERSION = "waggle-filter-version"
 _VERSIONS = {compact.V1: 1, compact.V2: 2, compact.V3: 3}
-# Short, because a stop waits for the poll, and because a lease is counted from when its pop was sent.
-_LONGEST_POLL = 0.5
+# The wait at a broker that cannot end a long poll. It is short, because a stop waits for it.
+_SHORT_POLL = 0.5
 _LONGEST_REQUEST = 15.0
 _UPGRADE = "upgrade all brokers to 0.4.0 or later, then run `waggle migrate finalize`"
 
@@ -89,6 +91,8 @@ class Exchange:
     # None if there were no messages.
     pop: compact.Pop | None = None
     pop_error: Exception | None = None
+    # When the renewal was sent that has confirmed the pop's lease, if there was one.
+    renewed_at: float | None = None
 
     @staticmethod
     def failed(error: Exception, acks: int, pop: PopRequest | None) -> "Exchange":
@@ -124,7 +128,7 @@ class Api:
         self._transport = transport
         self._options = options
         self._timeout = min(transport.timeout, _LONGEST_REQUEST)
-        self._poll = min(options.lease / 3, _LONGEST_POLL)
+        self._poll = min(options.lease / 3, _SHORT_POLL)
         self._pop_path = f"/api/v1/pop/queue/{path_segment(options.queue)}"
         self._group_path = group_path(options.queue, options.group)
         self._warned: set[str] = set()
@@ -139,6 +143,8 @@ class Api:
                 return Exchange(await self._ack(acks))
             if acks:
                 return await self._ack_and_pop(acks, pop)
+            if pop.wait:
+                return await self._long_poll(pop)
             return await self._pop(pop)
         except Exception as error:
             return Exchange.failed(error, len(acks), pop)
@@ -216,6 +222,22 @@ class Api:
         response = await self._request("POST", "/api/v1/ack/batch", body)
         with self._reading(response):
             return self._ack_failures(response, response.json(), len(acks))
+
+    async def _long_poll(self, pop: PopRequest) -> Exchange:
+        """Wait for messages, and renew their lease first if they come late.
+
+        A lease is counted from its request, because a long wait cannot be told from a delayed response.
+        """
+        sent = time.monotonic()
+        pop.progress.is_long_poll = True
+        exchange = await self._pop(pop)
+
+        received = time.monotonic()
+        if exchange.pop is not None and received - sent > self._options.lease / 2:
+            with contextlib.suppress(WaggleError):  # the lease then counts from the pop
+                if await self.extend(exchange.pop.lease_id, ()):
+                    exchange.renewed_at = received
+        return exchange
 
     async def _pop(self, pop: PopRequest) -> Exchange:
         timeout = self._timeout + self._poll
@@ -357,7 +379,7 @@ class Api:
             path,
             query=query,
             body=body,
-            headers=_ACCEPT if pops else None,
+            headers=self._pop_headers() if pops else None,
             timeout=timeout or self._timeout,
             affinity=self._options.queue,
             repeatable=True,
@@ -370,8 +392,12 @@ class Api:
             self._note_filter_version(response)
         return response
 
+    def _pop_headers(self) -> dict[str, str]:
+        """Name the known version of the filter, so that a broker ends a long poll when it changes."""
+        return {**_ACCEPT, _FILTER_VERSION: self.filter_version} if self.filter_version else _ACCEPT
+
     def _note_filter_version(self, response: Response) -> None:
-        version = response.headers.get("waggle-filter-version", "")
+        version = response.headers.get(_FILTER_VERSION, "")
         if version != self.filter_version:
             self.filter_version = version
             self.filter_changed.set()

@@ -25,7 +25,8 @@ _MAX_UNSENT_ACKS = 2 * MAX_ACKS_PER_REQUEST
 _ACK_LINGER = 0.02
 # Paces the long polls if a proxy or a stopping broker responds without waiting.
 _MIN_EMPTY_POLL = 0.1
-# How long a stopping worker that holds nothing waits for a silent pop. It covers a poll, and leaves time to exit.
+# How long a stopping worker that holds nothing waits for a silent pop. It covers a short poll, and leaves time to
+# exit within a second.
 _POP_GRACE = 0.75
 # How long a stop waits for its last requests after it has abandoned the handlers.
 _LAST_REQUESTS = 5.0
@@ -82,7 +83,7 @@ class Engine:
 
         self.slots.stopping = True
         if self._popping is not None:
-            self._popping.progress.is_last_attempt = True
+            self._popping.progress.stop.set()
         self._stop_timer = self._loop.call_later(self.options.stop_timeout, self.abort)
         self._shared.changed()
 
@@ -177,7 +178,7 @@ class Engine:
         self._shared.changed()
 
     def _finish_after_pop(self) -> None:
-        """Let a long poll end by itself, because its response could be on the way."""
+        """Wait for the broker to end a long poll, because its response could be on the way."""
         if self._popping is None:
             self._finished.set()
         elif self._grace_timer is None:
@@ -268,7 +269,7 @@ class Engine:
                 self.prepared = False
                 self._spawn(self._prepare())
         elif exchange.pop is not None:
-            self._hold(request, sent, exchange.pop)
+            self._hold(request, exchange.renewed_at or sent, exchange.pop)
         elif request.wait:
             self._pop_at = sent + _MIN_EMPTY_POLL
 

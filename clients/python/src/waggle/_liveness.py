@@ -1,0 +1,99 @@
+"""Notices within ten seconds that long polls wait at a frozen broker.
+
+All polls of a process that wait at one URL share one probe every five seconds. It runs on the event loop of the first
+poll that finds it due. Behind a load balancer, it may reach another broker. That one misses its frozen peer too, and
+says that all healthy brokers keep their polls short.
+"""
+
+import asyncio
+import enum
+import os
+import time
+from dataclasses import dataclass
+
+from ._broker import Broker, Exchange
+from ._promise import Promise
+from ._threads import unpatched
+from .errors import UnavailableError
+
+_INTERVAL = 5.0
+_PROBE_TIMEOUT = 3.0
+# Polls that return sooner cause no probe.
+_MIN_AGE = 1.0
+# After a doubtful probe, a healthy broker has this long to end its long polls.
+_DOUBT_DELAY = 1.5
+# The longest that a short poll takes, even with a slow database.
+_SHORT_POLL_AGE = 5.0
+# The delay before a probe is replaced whose client was closed.
+_REPLACE_AFTER = 0.1
+
+
+class _Verdict(enum.Enum):
+    LIVE = enum.auto()
+    # The probe failed, or the broker keeps its polls short.
+    DOUBTFUL = enum.auto()
+    SILENT = enum.auto()
+
+
+@dataclass(frozen=True, slots=True)
+class _Probe:
+    began: float
+    # It has an error if the probe's client was closed.
+    verdict: Promise[_Verdict]
+
+
+class _Target:
+    """The probes of one URL. It is safe in any thread."""
+
+    def __init__(self) -> None:
+        self._lock = unpatched("_thread", "allocate_lock")()  # guards _latest
+        self._latest: _Probe | None = None
+
+    def probe(self, broker: Broker) -> _Probe:
+        """Return the probe of the current interval, and start it if there is none."""
+        with self._lock:
+            latest = self._latest
+            if latest is not None and latest.verdict.error is None and time.monotonic() < latest.began + _INTERVAL:
+                return latest
+            probe = self._latest = _Probe(time.monotonic(), Promise())
+
+        broker.start(_ask(broker)).add_done_callback(lambda task: probe.verdict.fulfill(task.result))
+        return probe
+
+
+# By process ID and URL, so that a forked child waits for no lock or probe of its parent.
+_targets: dict[tuple[int, str], _Target] = {}
+
+
+async def until_frozen(broker: Broker) -> None:
+    """Return when a poll that begins now should be given up. The caller cancels this when the poll returns."""
+    began = time.monotonic()
+    await asyncio.sleep(_MIN_AGE)
+    target = _targets.setdefault((os.getpid(), broker.address), _Target())
+
+    while True:
+        probe = target.probe(broker)
+        await probe.verdict.wait()
+        if probe.verdict.error is not None:
+            await asyncio.sleep(_REPLACE_AFTER)
+        elif probe.began < began or probe.verdict.result() is _Verdict.LIVE:
+            await asyncio.sleep(probe.began + _INTERVAL - time.monotonic())
+        else:
+            break
+
+    if probe.verdict.result() is _Verdict.DOUBTFUL:
+        await asyncio.sleep(max(_DOUBT_DELAY, began + _SHORT_POLL_AGE - time.monotonic()))
+
+
+async def _ask(broker: Broker) -> _Verdict:
+    """Send a probe. A proxy that refuses the path responds for the broker."""
+    exchange = Exchange("GET", "/health/live", {}, is_probe=True)
+    try:
+        response = await broker.send(exchange, _PROBE_TIMEOUT, watch=False)
+    except UnavailableError:
+        timed_out = time.monotonic() >= exchange.began + _PROBE_TIMEOUT
+        return _Verdict.SILENT if timed_out else _Verdict.DOUBTFUL
+
+    if response.status >= 500 or "waggle-short-waits" in response.headers:
+        return _Verdict.DOUBTFUL
+    return _Verdict.LIVE
