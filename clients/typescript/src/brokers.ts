@@ -1,6 +1,7 @@
 // The brokers of a client, and the order in which a request tries them.
 import { lookup } from "node:dns";
 import { InvalidRequestError } from "./errors.js";
+import { PollLimit } from "./long-poll.js";
 import { murmur2 } from "./murmur2.js";
 
 /** How long requests prefer other brokers after one has failed. */
@@ -25,6 +26,8 @@ export class Broker {
   readonly isSecret: boolean;
   /** Names the broker in responses and errors. It is the address, unless that is secret. */
   readonly url: string;
+  /** How long pops may wait at this URL. */
+  readonly pollLimit = new PollLimit();
   /** The running liveness check, which all waiting requests share. */
   livenessCheck: Promise<boolean> | undefined;
   /** What the host name last resolved to; see `resolve`. */

@@ -13,6 +13,8 @@ import {
 } from "./errors.js";
 import { combineFailures, errorOfAttempt, isBrokerFailure, isClientSide } from "./failure.js";
 import { parseJson } from "./json.js";
+import { watchLiveness } from "./liveness.js";
+import { LongPoll, type Send } from "./long-poll.js";
 import { errorOfResponse, isUnreadableReason } from "./refusal.js";
 import { ResponseTimeout } from "./timeout.js";
 import { type Token, TokenSource } from "./token.js";
@@ -74,6 +76,11 @@ export interface TransportRequest {
   signal?: AbortSignal | undefined;
   /** Once this is aborted, the running attempt is the last. */
   lastAttempt?: AbortSignal | undefined;
+  /**
+   * Makes a waiting pop a long poll, which `lastAttempt` and `close` end. It is called for each attempt, with where
+   * another thread can end it. The function that it returns is called when the attempt waits no longer.
+   */
+  onLongPoll?: ((end: Target) => () => void) | undefined;
   /** Called when a response with the status 200 begins, before its body is read. */
   onContent?: (() => void) | undefined;
   /** The time limit of one attempt. The default is the client's. */
@@ -90,7 +97,7 @@ export interface TransportRequest {
   repeatable: boolean;
   /** Set for a push, pop, ack or lease extension, whose refusals can be told from a proxy's. */
   messageRoute?: boolean | undefined;
-  /** How often a silent broker must pass a liveness check, if there are others. The default is 3,000. */
+  /** How often a silent broker must pass a liveness check, if there are others. The default is 3,000; 0 is never. */
   livenessIntervalMs?: number | undefined;
 }
 
@@ -172,14 +179,15 @@ export class Transport {
   /** Returns where another thread can send the request, in order of preference. A closed client has no targets. */
   targets(request: TransportRequest): Target[] {
     const brokers = this.closed.aborted ? [] : rankBrokers(this.#brokers, request.affinity, undefined);
-    return brokers.map((broker) => ({
-      url: broker.address + request.path,
-      headers: this.#headers(broker, request, this.#token.current),
-      addresses: broker.addresses,
-    }));
+    return brokers.map((broker) => this.#target(broker, request, this.#token.current));
   }
 
-  /** Refuses further requests. Running ones continue. */
+  #target(broker: Broker, request: TransportRequest, token: string): Target {
+    const headers = this.#headers(broker, request, token);
+    return { url: broker.address + request.path, headers, addresses: broker.addresses };
+  }
+
+  /** Refuses further requests, and ends the long polls. Other running requests continue. */
   close(): void {
     this.#closed.abort(new ClosedError("the client is closed; create a new one"));
 
@@ -241,10 +249,19 @@ export class Transport {
   }
 
   /** A 401 means that nothing was applied, so any request may be repeated with a new token. */
-  async #attemptWithToken(broker: Broker, target: string, request: TransportRequest): Promise<TransportResponse> {
-    const token = this.#token.current || (await this.#token.replace("", request.signal));
+  async #attemptWithToken(
+    broker: Broker,
+    target: string,
+    request: TransportRequest,
+    firstToken = this.#token.current,
+  ): Promise<TransportResponse> {
+    const isLong = request.onLongPoll !== undefined;
+    const attempt = (token: string): Promise<TransportResponse> =>
+      isLong ? this.#longPoll(broker, target, request, token) : this.#attempt(broker, target, request, token);
+
+    const token = firstToken || (await this.#token.replace("", request.signal));
     try {
-      return await this.#attempt(broker, target, request, token);
+      return await attempt(token);
     } catch (error) {
       if (!(error instanceof WaggleError) || error.status !== 401) {
         throw error;
@@ -254,14 +271,66 @@ export class Transport {
       if (fresh === token) {
         throw error;
       }
-      return this.#attempt(broker, target, request, fresh);
+      return attempt(fresh);
     }
   }
 
-  async #attempt(broker: Broker, target: string, request: TransportRequest, token: string): Promise<TransportResponse> {
+  /** Makes an attempt that lasts until there are messages, the worker stops, or the broker freezes. */
+  async #longPoll(
+    broker: Broker,
+    target: string,
+    request: TransportRequest,
+    token: string,
+  ): Promise<TransportResponse> {
+    // A broker takes a refreshed token without a subject for another caller's, so the pop's own is tried first.
+    const send: Send = (other) => this.#attemptWithToken(broker, other.path, other, token);
+    const poll = new LongPoll(broker.pollLimit, send);
+    const releases = [
+      watchLiveness(this.#fetch ?? fetch, broker.address, poll),
+      onAbort(request.lastAttempt, () => void poll.end()),
+      onAbort(this.closed, () => void poll.end()),
+      request.onLongPoll?.(this.#target(broker, poll.endRequest, token)),
+    ];
+    if (request.lastAttempt?.aborted || this.closed.aborted) {
+      void poll.end();
+    }
+
+    const stopWaiting = (): void => {
+      poll.close();
+      for (const release of releases.splice(0)) {
+        release?.();
+      }
+    };
+    const pop: TransportRequest = {
+      ...request,
+      headers: { ...request.headers, ...poll.headers },
+      timeoutMs: (request.timeoutMs ?? this.#timeoutMs) + poll.waitMs,
+      livenessIntervalMs: 0,
+      onContent: () => {
+        stopWaiting();
+        request.onContent?.();
+      },
+    };
+
+    try {
+      return await this.#attempt(broker, target, pop, token, poll.attempt);
+    } catch (error) {
+      poll.noteFailure(error);
+      throw error;
+    } finally {
+      stopWaiting();
+    }
+  }
+
+  async #attempt(
+    broker: Broker,
+    target: string,
+    request: TransportRequest,
+    token: string,
+    attempt = new AbortController(),
+  ): Promise<TransportResponse> {
     request.signal?.throwIfAborted();
 
-    const attempt = new AbortController();
     const stopWatching = this.#watch(broker, request, attempt);
     let response: Response;
     let body: Uint8Array;
@@ -332,7 +401,7 @@ export class Transport {
       }
     };
     const intervalMs = request.livenessIntervalMs ?? LIVENESS_INTERVAL_MS;
-    const liveness = hasAlternative ? setInterval(checkLiveness, intervalMs) : undefined;
+    const liveness = hasAlternative && intervalMs > 0 ? setInterval(checkLiveness, intervalMs) : undefined;
 
     const stopListening = onAbort(request.signal, () => {
       attempt.abort(request.signal?.reason);

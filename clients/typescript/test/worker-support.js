@@ -53,12 +53,13 @@ export function leaseWholeKeys(request) {
 function describeRequest(url, init) {
   const { pathname, searchParams } = new URL(url);
   const body = init.body ? JSON.parse(init.body) : {};
-  const isPop = pathname.startsWith("/api/v1/pop/");
+  const isPop = pathname.startsWith("/api/v1/pop/queue/");
   return {
     url,
     init,
     acks: body.acknowledgments,
     pop: isPop ? Object.fromEntries(searchParams) : body.pop,
+    isEnd: pathname.startsWith("/api/v1/pop/waits/"),
     isRenewal: pathname.endsWith("/extend"),
     isSettings: pathname.startsWith("/api/v1/consumer-groups/"),
     forward: () => fetch(url, init),

@@ -1,26 +1,36 @@
 // The program of the standby thread; see src/worker/standby.ts. After a change, run `npm run embed`.
 const { parentPort, workerData } = require("node:worker_threads");
 
-/** @import { Order } from "../src/worker/standby.js" */
+/** @import { Order, PollOrder } from "../src/worker/standby.js" */
 /** @import { LookupFunction } from "node:net" */
 
 const TICK_MS = 100;
+/** For how long the event loop may be held before its long polls are ended. It is the length of a short poll. */
+const MAX_HELD_MS = 500;
+const END_INTERVAL_MS = 2000;
 /** Holds a response that lists every job of a lease as cancelled. */
 const MAX_RESPONSE_LENGTH = 128 * 1024;
 
 /** @typedef {{ order: Order, retryAt: number, failures: number, lastNotice?: string }} Entry */
 /** @type {Map<string, Entry>} */
 const entries = new Map();
+/** @type {Map<string, { order: PollOrder, retryAt: number }>} */
+const polls = new Map();
 
 /** Returns the time on the monotonic clock of the application's thread. */
 function now() {
   return Number(process.hrtime.bigint()) / 1e6 - workerData.clockOrigin;
 }
 
-/** @param {Order | string} message a new or changed order, or the ID of a lease that has ended */
+/** @param {Order | PollOrder | string} message a new or changed order, or the name of a lease or poll that has ended */
 function receive(message) {
   if (typeof message === "string") {
     entries.delete(message);
+    polls.delete(message);
+    return;
+  }
+  if ("end" in message) {
+    polls.set(message.end.url, { order: message, retryAt: 0 });
     return;
   }
 
@@ -38,6 +48,20 @@ function tick() {
   for (const entry of entries.values()) {
     if (isDue(entry)) {
       void renew(entry, entry.order.body);
+    }
+  }
+  endHeldPolls();
+}
+
+/** It repeats its requests, because only the event loop can see that a poll has returned. */
+function endHeldPolls() {
+  const time = now();
+  for (const poll of polls.values()) {
+    const { end, timeoutMs, expiresAt, turnedAt } = poll.order;
+    const isHeld = time - Number(Atomics.load(turnedAt, 0)) > MAX_HELD_MS;
+    if (isHeld && time >= poll.retryAt && time < expiresAt) {
+      poll.retryAt = time + END_INTERVAL_MS;
+      post({ targets: [end], body: "", timeoutMs }, 0).catch(() => {});
     }
   }
 }
@@ -97,7 +121,7 @@ function notify(entry, cancelled) {
 }
 
 /**
- * @param {Order} order
+ * @param {Pick<Order, "targets" | "body" | "timeoutMs">} order
  * @param {number} index selects the broker
  * @returns {Promise<{ success?: unknown, leaseId?: unknown, cancelled?: unknown } | undefined>}
  */

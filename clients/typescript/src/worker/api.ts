@@ -45,7 +45,7 @@ export interface PopLimits {
   readonly maxBytes: number;
   readonly partitions: number | undefined;
   readonly perKey: number | undefined;
-  /** How long the broker may wait for messages, or 0. */
+  /** How long the broker may wait for messages, or 0. A long poll may wait longer. */
   readonly waitMs: number;
 }
 
@@ -69,7 +69,9 @@ export interface Renewal {
 }
 
 /** How a request is ended early. */
-export type Cancellation = Pick<TransportRequest, "lastAttempt" | "onContent"> & { readonly signal: AbortSignal };
+export type Cancellation = Pick<TransportRequest, "lastAttempt" | "onContent" | "onLongPoll"> & {
+  readonly signal: AbortSignal;
+};
 
 /** The topics and the expression of a group or a worker. */
 export interface Filter {
@@ -134,12 +136,17 @@ export class GroupApi {
     return this.#transport.isDirect;
   }
 
+  /** Keeps the token and the addresses for another thread fresh. */
+  refreshTargets(): void {
+    this.#transport.refreshTargets();
+  }
+
   /** Sends acks, a pop, or both in one request. */
   async exchange(acks: readonly Ack[], pop: PopLimits | undefined, cancellation: Cancellation): Promise<Exchange> {
     this.#transport.refreshTargets();
     const response = await this.#transport.request({
       ...this.#exchangeRequest(acks, pop),
-      headers: { accept: ACCEPT },
+      headers: { accept: ACCEPT, ...(cancellation.onLongPoll && this.filterHint.headers) },
       affinity: this.#settings.queue,
       timeoutMs: ACK_TIMEOUT_MS + (pop?.waitMs ?? 0),
       repeatable: true,

@@ -1,14 +1,21 @@
 import { onAbort } from "../wait.js";
 
+const HEADER = "waggle-filter-version";
+
 /** Tells a worker, from the responses to its pops, that its group's filter may have changed. */
 export class FilterHint {
   /** The version of the filter in the last pop, or empty without a filter. */
   version = "";
   #wake: (() => void) | undefined;
 
+  /** The headers with which a long poll ends when the version changes. */
+  get headers(): Record<string, string> {
+    return this.version === "" ? {} : { [HEADER]: this.version };
+  }
+
   /** Takes in the headers of a response to a pop. */
   inspect(headers: Headers): void {
-    const version = headers.get("waggle-filter-version") ?? "";
+    const version = headers.get(HEADER) ?? "";
     if (version !== this.version) {
       this.version = version;
       this.#wake?.();

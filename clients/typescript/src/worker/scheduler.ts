@@ -7,7 +7,7 @@ import { Budget } from "./budget.js";
 import { ABANDON_AFTER_MS } from "./call.js";
 import { MESSAGE_OVERHEAD } from "./compact.js";
 import type { ActiveHandler } from "./job.js";
-import { Lease, type Sent, setTimeoutAt } from "./lease.js";
+import { Lease, type LeaseContext, type Sent, setTimeoutAt, startOfPolledLease } from "./lease.js";
 import { exponentialDelayMs, type Settings } from "./options.js";
 import type { Delivered } from "./reply.js";
 import { type Run, runsOf } from "./run.js";
@@ -17,10 +17,10 @@ import { Standby } from "./standby.js";
 
 const MAX_BATCH = 500;
 
-/** Short, because a stop waits for the poll: cancelling it could leave messages leased. */
+/** The length of a poll that cannot be ended; see long-poll.ts. A stop waits for it. */
 const POLL_MS = 500;
 
-/** How long a stopping worker that holds nothing waits for a silent pop. It covers a poll, and leaves time to exit. */
+/** How long a stopping worker that holds nothing waits for a silent pop. It covers a short poll and the exit. */
 const POP_GRACE_MS = 800;
 
 /** Paces the polls if a proxy or a stopping broker responds without waiting. */
@@ -59,6 +59,7 @@ export class Scheduler implements Source {
   readonly #runner: Runner<never>;
   readonly #slots: Slots;
   readonly #standby: Standby;
+  readonly #leaseContext: LeaseContext;
   /** Cancel the requests with and without acks when a stop has waited long enough. */
   readonly #ackRequests = new AbortController();
   readonly #popRequests = new AbortController();
@@ -70,8 +71,8 @@ export class Scheduler implements Source {
   /** Set if the last pop failed or returned less than it asked for. The next one is a long poll. */
   #isIdle = false;
   #isPopping = false;
-  /** Set if the messages of the running pop have begun to arrive. */
-  #isReceiving = false;
+  /** When the messages of the running pop began to arrive, if they have. */
+  #respondedAt: number | undefined;
   #grace: ResponseTimeout | undefined;
   #needsProbe: boolean;
   #averageSize = MESSAGE_OVERHEAD;
@@ -94,6 +95,7 @@ export class Scheduler implements Source {
     this.concurrency = settings.concurrency;
     this.#slots = slots;
     this.#standby = new Standby(api, settings);
+    this.#leaseContext = { api, settings, standby: this.#standby, throttle: slots.throttle };
     this.#api = api;
     this.#settings = settings;
     this.#stop = stop;
@@ -165,6 +167,7 @@ export class Scheduler implements Source {
 
   heartbeat(handlers: number): void {
     this.#standby.heartbeat(handlers);
+    this.#api.refreshTargets(); // a token can age during a long poll
   }
 
   proceed(): void {
@@ -203,7 +206,7 @@ export class Scheduler implements Source {
 
   /** A broker that later finds the connection closed takes the messages back. */
   #abandonSilentPop(): void {
-    if (!this.#isReceiving) {
+    if (this.#respondedAt === undefined) {
       this.#popRequests.abort();
     }
   }
@@ -268,7 +271,7 @@ export class Scheduler implements Source {
       return undefined;
     }
 
-    // A lease is trusted from when its pop was sent, so a poll must take only a small part of it.
+    // The lease of a short poll is trusted from when that was sent, so it must take only a small part of it.
     const waitMs = this.#isIdle ? Math.min(POLL_MS, leaseMs / 5) : 0;
     const fitting = Math.min(Math.max(Math.floor(maxBytes / this.#averageSize), 1), MAX_BATCH);
     if (delivery === "partition") {
@@ -296,9 +299,9 @@ export class Scheduler implements Source {
     }
 
     const acks = pending.map(({ ack }) => ack);
-    const cancellation = hasAcks ? { signal: this.#ackRequests.signal } : this.#cancellationOfPop();
+    const cancellation: Cancellation = hasAcks ? { signal: this.#ackRequests.signal } : this.#cancellationOfPop(pop);
     const sentAt = performance.now();
-    const sent = { at: sentAt, heldMs: this.#slots.throttle.heldMs(sentAt) };
+    let sent: Sent = { at: sentAt, heldMs: this.#slots.throttle.heldMs(sentAt) };
     let exchange: Exchange | undefined;
     let error: unknown;
     try {
@@ -315,6 +318,11 @@ export class Scheduler implements Source {
       this.#ackAt = again ? performance.now() + exponentialDelayMs(this.#ackFailures, 100, 1000) : 0;
     }
 
+    if (cancellation.onLongPoll !== undefined && exchange?.delivered !== undefined) {
+      const poll = { ...sent, respondedAt: this.#respondedAt ?? sentAt };
+      sent = await startOfPolledLease(this.#leaseContext, exchange.delivered.leaseId, poll, cancellation.signal);
+    }
+
     if (pop !== undefined) {
       this.#isPopping = false;
       this.requested = 0;
@@ -329,12 +337,19 @@ export class Scheduler implements Source {
     this.#slots.advance();
   }
 
-  #cancellationOfPop(): Cancellation {
-    this.#isReceiving = false;
+  #cancellationOfPop(pop: PopLimits | undefined): Cancellation {
+    this.#respondedAt = undefined;
     const onContent = (): void => {
-      this.#isReceiving = true;
+      this.#respondedAt = performance.now();
     };
-    return { signal: this.#popRequests.signal, lastAttempt: this.#stop.signal, onContent };
+    const cancellation = { signal: this.#popRequests.signal, lastAttempt: this.#stop.signal, onContent };
+
+    // A running handler may hold the event loop, and then only the standby thread can end the poll.
+    const canBeEnded = this.#standby.isOn || this.#slots.isEmpty();
+    if (!pop?.waitMs || !canBeEnded) {
+      return cancellation;
+    }
+    return { ...cancellation, onLongPoll: (end) => this.#standby.watchPoll(end) };
   }
 
   /** Checks for an old broker until one responds, and reports whether to pop. The pops report other failures. */
@@ -375,9 +390,7 @@ export class Scheduler implements Source {
     }
 
     const { leaseId, messages } = delivered;
-    const { throttle } = this.#slots;
-    const context = { api: this.#api, settings: this.#settings, standby: this.#standby, throttle };
-    const lease = new Lease(context, leaseId, messages.length, sent);
+    const lease = new Lease(this.#leaseContext, leaseId, messages.length, sent);
     if (lease.isLost()) {
       this.#settings.logger.warn("the pop took as long as its lease; handing its messages back", {});
     }

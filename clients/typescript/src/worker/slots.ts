@@ -93,6 +93,11 @@ export class Slots {
     return this.#limit(this.#concurrency) - this.#occupied();
   }
 
+  /** Reports whether no slot has a handler. */
+  isEmpty(): boolean {
+    return this.#occupied() === 0;
+  }
+
   /** Returns how much the source may pop now. */
   popSize(source: Source): number {
     if (this.#sources.length === 1) {

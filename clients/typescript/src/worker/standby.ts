@@ -4,8 +4,10 @@
 // renewal is overdue, as when a handler holds the event loop or a host name waits for libuv's thread pool. Both record
 // their renewals in shared memory. All workers of a process share the thread, which ends with the last of them.
 // It reports cancelled jobs through a port, which the worker can read without a turn of its event loop.
+// While the loop is held, it also ends the long polls, which would lease jobs that other workers could run.
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker as Thread } from "node:worker_threads";
 import { STANDBY_PROGRAM } from "../embedded.js";
+import { END_TIMEOUT_MS, LONG_POLL_MS } from "../long-poll.js";
 import type { Target } from "../transport.js";
 import type { GroupApi } from "./api.js";
 import { ABANDON_AFTER_MS } from "./call.js";
@@ -33,6 +35,17 @@ export interface Order {
   readonly renewedAt: BigInt64Array;
   /** When the process counts as hung, and the renewals end. */
   readonly hungAt: BigInt64Array;
+}
+
+/** Tells the thread how to end a long poll. */
+export interface PollOrder {
+  /** Its URL also names the poll. */
+  readonly end: Target;
+  readonly timeoutMs: number;
+  /** When the poll has ended by itself. */
+  readonly expiresAt: number;
+  /** When the event loop last turned. */
+  readonly turnedAt: BigInt64Array;
 }
 
 /** The thread's report of a lease's cancelled jobs. */
@@ -77,6 +90,7 @@ export class Standby {
   readonly #api: GroupApi;
   readonly #settings: Settings;
   readonly #hungAt = new SharedTime(Number.MAX_SAFE_INTEGER);
+  readonly #turnedAt = new SharedTime(performance.now());
 
   constructor(api: GroupApi, settings: Settings) {
     this.#api = api;
@@ -134,6 +148,18 @@ export class Standby {
     thread?.postMessage(order);
   }
 
+  /** Has the thread end a long poll if the event loop is held before the returned function is called. */
+  watchPoll(end: Target): () => void {
+    if (!this.isOn) {
+      return () => {};
+    }
+
+    const expiresAt = performance.now() + LONG_POLL_MS;
+    const order: PollOrder = { end, timeoutMs: END_TIMEOUT_MS, expiresAt, turnedAt: this.#turnedAt.cell };
+    thread?.postMessage(order);
+    return () => thread?.postMessage(end.url);
+  }
+
   /** Delivers the notices that wait for the event loop. */
   receive(): void {
     while (notices !== undefined) {
@@ -153,6 +179,8 @@ export class Standby {
 
   /** Notes that the event loop turns, with this many running handlers. */
   heartbeat(handlers: number): void {
+    this.#turnedAt.set(performance.now());
+
     const { handlerTimeoutMs } = this.#settings;
     if (handlerTimeoutMs !== undefined) {
       const allowedMs = handlerTimeoutMs * Math.min(handlers, MAX_HANDLERS_IN_A_ROW);

@@ -1,0 +1,201 @@
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { Client, ClosedError } from "waggle";
+import { Transport } from "../dist/transport.js";
+import { brokerUrls } from "./cluster.js";
+import { call, Fixture, gate, holdLoop, until } from "./worker-support.js";
+
+const pollsOf = (f) => f.requests.filter((request) => request.pop?.wait);
+
+/** Waits until the worker's latest poll has outlasted two short ones. New brokers keep polls short for a moment. */
+function longPoll(f) {
+  return until(async () => {
+    const poll = await until(() => pollsOf(f).at(-1));
+    await sleep(1100);
+    return poll === pollsOf(f).at(-1) && poll;
+  });
+}
+
+describe("a long poll", { concurrency: true, timeout: 20_000 }, () => {
+  for (const delivery of ["key", "message", "partition"]) {
+    test(`is an idle worker's only request, and ends through another broker, with ${delivery} delivery`, async (t) => {
+      const f = new Fixture(t);
+      let ends = 0;
+      f.intercept = ({ isEnd, url, init }) => {
+        if (isEnd) {
+          return ends++ === 0 ? new Response("", { status: 502 }) : fetch(url.replace(...brokerUrls()), init);
+        }
+      };
+      const worker = f.start(assert.fail, { delivery });
+      const poll = await longPoll(f);
+      assert.equal(
+        f.requests.findLast(({ url }) => !url.endsWith("/health/live")),
+        poll,
+      );
+
+      await worker.stop();
+      assert.equal(poll.init.signal.aborted, false, "the grace period has passed");
+      await f.pushNumbers(1);
+      assert.equal((await f.pop(delivery))[0].deliveryAttempt, 1);
+    });
+
+    test(`gets the jobs of a resumed group with ${delivery} delivery`, async (t) => {
+      const f = new Fixture(t);
+      await f.pushNumbers(1);
+      await call("PUT", f.groupPath, { delivery, paused: true, subscriptionMode: "all" });
+      const started = gate();
+      f.start(started.open, { delivery });
+      await longPoll(f);
+
+      await call("PUT", f.groupPath, { paused: false });
+      await started;
+    });
+  }
+
+  test("stays short at a broker that does not know it", async (t) => {
+    const f = new Fixture(t);
+    f.intercept = ({ isEnd, url, init }) =>
+      isEnd ? new Response("", { status: 404 }) : fetch(url, { ...init, headers: { accept: init.headers.accept } });
+    const worker = f.start(assert.fail, { leaseMs: 1000 });
+    await until(() => pollsOf(f).length >= 3);
+    await worker.stop();
+
+    assert.equal(pollsOf(f).at(-1).init.signal.aborted, false);
+    assert.deepEqual(f.logs, []);
+  });
+
+  for (const [name, leaseMs, renewals] of [
+    ["does not count against its lease", 8000, 0],
+    ["that outlasts a lease has it renewed before a job starts", 2000, 1],
+  ]) {
+    test(name, async (t) => {
+      const f = new Fixture(t);
+      const counted = gate();
+      const countRenewals = () => counted.open(f.requests.filter((request) => request.isRenewal).length);
+      f.start(() => (renewals > 0 ? countRenewals() : sleep(20).then(countRenewals)), { leaseMs });
+      await longPoll(f);
+      await sleep(1000);
+      await f.pushNumbers(1);
+
+      assert.equal(await counted, renewals);
+      assert.deepEqual(f.logs, []);
+    });
+  }
+
+  test("whose response is delayed beyond its lease starts no job", async (t) => {
+    const f = new Fixture(t);
+    f.intercept = async (request) => {
+      if (request === pollsOf(f)[0]) {
+        await f.pushNumbers(1);
+        return sleep(1200, await request.forward());
+      }
+    };
+    f.start(() => {}, { leaseMs: 1000 });
+    await until(() => f.acks.length > 0);
+
+    assert.equal(f.acks[0].status, "retry");
+  });
+
+  test("names the filter that the worker knows", async (t) => {
+    const f = new Fixture(t);
+    f.start(assert.fail, { topics: ["a"] });
+    assert.ok((await longPoll(f)).init.headers["waggle-filter-version"]);
+  });
+
+  test("ends when the client is closed", async (t) => {
+    const f = new Fixture(t);
+    const running = f.worker(assert.fail).run();
+    await longPoll(f);
+    await f.client.close();
+    await assert.rejects(running, ClosedError);
+  });
+});
+
+test("the standby thread ends a long poll while the event loop is held", async (t) => {
+  const f = new Fixture(t);
+  f.client = new Client({ urls: brokerUrls()[0] });
+  const { mock } = t.mock.method(globalThis, "fetch");
+  const polls = () => mock.calls.filter(({ arguments: [url] }) => url.includes("wait=true")).length;
+  f.start(assert.fail);
+  await until(polls);
+
+  await until(async () => {
+    holdLoop(800);
+    await sleep(100);
+    return polls() > 1;
+  });
+});
+
+describe("with a fake clock", () => {
+  /** Returns a network on which a request hangs unless `respond` returns something. */
+  function simulate(t, respond) {
+    let now = 0;
+    t.mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
+    t.mock.method(performance, "now", () => now);
+
+    const requests = [];
+    const fetch = async (url, { headers, signal }) => {
+      const path = new URL(url).pathname;
+      requests.push({ path, headers });
+      return respond(path) ?? new Promise((_, reject) => signal.addEventListener("abort", reject));
+    };
+    const pop = { method: "GET", path: "/pop", repeatable: true, onLongPoll: () => () => {} };
+
+    return {
+      sent: (pattern) => requests.filter(({ path }) => pattern.test(path)).map(({ headers }) => headers),
+      connect: (options) => new Transport({ urls: "127.0.0.1:1", fetch, ...options }),
+      poll: (transport, options) => transport.request({ ...pop, rounds: 1, ...options }).catch((error) => error),
+      async advance(ms) {
+        await nextTurn();
+        for (const end = now + ms; now < end; await nextTurn()) {
+          now += 50;
+          t.mock.timers.tick(50);
+        }
+      },
+      skip(ms) {
+        now += ms;
+      },
+    };
+  }
+
+  for (const [name, probe, probes, isGivenUp] of [
+    ["a healthy broker", () => new Response(), 2, false],
+    ["a proxy without the route", () => new Response("", { status: 404 }), 2, false],
+    ["a frozen broker", () => undefined, 1, true],
+    ["a frozen broker's peer", () => new Response("", { headers: { "waggle-short-waits": "true" } }), 1, true],
+  ]) {
+    test(`clients share their probes of ${name}`, async (t) => {
+      const network = simulate(t, (path) => (path === "/pop" ? undefined : probe()));
+      for (let client = 0; client < 3; client++) {
+        void network.poll(network.connect({ urls: "127.0.0.1:1,127.0.0.1:2" }));
+      }
+      await network.advance(10_000);
+
+      assert.equal(network.sent(/live/).length, probes);
+      assert.equal(network.sent(/pop/).length, isGivenUp ? 6 : 3);
+    });
+  }
+
+  const after4s = (settle) => new Promise((resolve) => setTimeout(resolve, 4000)).then(settle);
+  for (const [name, respond, waitMs] of [
+    ["a proxy's timeout", () => after4s(() => new Response("", { status: 504 })), "2000"],
+    ["the timeout of a fetch function", () => after4s(() => Promise.reject(new Error("timeout"))), "2000"],
+    ["a full pool of connections", () => undefined, "0"],
+  ]) {
+    test(`${name} shortens the polls for a while`, async (t) => {
+      const network = simulate(t, respond);
+      const transport = network.connect();
+      void network.poll(transport);
+      await network.advance(10_000);
+      void network.poll(transport);
+      await nextTurn();
+      network.skip(600_000);
+      void network.poll(transport);
+      await nextTurn();
+
+      const waits = network.sent(/pop/).map((headers) => headers["waggle-wait-timeout"]);
+      assert.deepEqual(waits, ["25000", waitMs, "25000"]);
+    });
+  }
+});
