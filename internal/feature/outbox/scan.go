@@ -15,6 +15,8 @@ const (
 	rescanEvery = 5 * time.Second
 	// proveEvery is the number of rows between two attempts to raise the bound.
 	proveEvery = 1000
+	// provePause separates those attempts while the relay keeps up. Each reads pg_locks.
+	provePause = 250 * time.Millisecond
 	// fewRows is the number of waiting rows that polls may keep passing, and of rows that make a relay busy.
 	fewRows = 32
 	// maxHeld bounds the keys and rows that are held back. Beyond it, locked rows delay their whole batch.
@@ -29,6 +31,11 @@ type scan struct {
 	unproven                int
 	since, rescanned        time.Time
 	history                 pg.History
+	// newest is the highest sequence that was read, and provedAt the time of the last attempt to raise the bound.
+	newest   int64
+	provedAt time.Time
+	// empty says that the last rescan found no row that a walk would have to pass.
+	empty bool
 	// recent counts the rows that were read since the last rescan, and earlier those of the period before.
 	recent, earlier int
 	// locked is reset together with from, so that no row passes a skipped one of its key.
@@ -57,8 +64,14 @@ func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error
 	}
 	if err != nil || len(rows) == 0 {
 		s.from = s.proven + 1
+	}
+	if err != nil {
 		return nil, err
 	}
+	if len(rows) == 0 {
+		return nil, s.catchUp(ctx, table)
+	}
+	s.newest = max(s.newest, rows[len(rows)-1].Sequence)
 	s.recent += len(rows)
 	s.from, s.since = min(rows[0].Sequence, s.proven+1), rows[0].ReadAt
 	if hasReplayed(rows) { // more are likely to follow, and would be read twice
@@ -77,7 +90,7 @@ func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error
 func (s *scan) poll(from int64, skip store.Skip) store.Poll {
 	poll := store.Poll{From: from, Since: s.since, Skip: skip}
 	switch {
-	case s.recent+s.earlier >= fewRows:
+	case s.empty, s.recent+s.earlier >= fewRows:
 		poll.SearchUpTo = 0
 	case from <= 1:
 		poll.SearchUpTo = math.MaxInt64
@@ -97,13 +110,23 @@ func (s *scan) rescan(ctx context.Context, table store.Table) error {
 	s.recent, s.earlier = 0, s.recent
 
 	last, err := table.Last(ctx)
+	s.empty = err == nil && last == 0
 	if err != nil || last-s.proven < fewRows {
 		return err
 	}
 	return s.prove(ctx, table, last)
 }
 
+// catchUp raises the bound after an empty poll, so that a quiet relay does not keep crossing its last rows.
+func (s *scan) catchUp(ctx context.Context, table store.Table) error {
+	if s.newest-s.proven < fewRows || time.Since(s.provedAt) < provePause {
+		return nil
+	}
+	return s.prove(ctx, table, max(s.newest, s.candidate))
+}
+
 func (s *scan) prove(ctx context.Context, table store.Table, seen int64) error {
+	s.provedAt = time.Now()
 	writers, err := table.Writers(ctx)
 	if err == nil && !slices.ContainsFunc(writers, func(w string) bool { return slices.Contains(s.writers, w) }) {
 		s.proven, s.candidate, s.writers = s.candidate, seen, writers
