@@ -114,7 +114,7 @@ test-trips: postgres ## Count the database round trips of each message path on t
 
 test-growth: postgres ## Count database pages at a usual size, at ten times that, and under a held snapshot. ONLY=Snapshot selects.
 	WAGGLE_TEST_GROWTH=1 WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(GO) test -C test -vet=off -count=1 -timeout 30m -v \
-		-run '$(ONLY)' ./growthtest $(ARGS)
+		-parallel 3 -run '$(ONLY)' ./growthtest $(ARGS)
 
 test-modules: postgres ## Vet and test the separate modules deploy/kubernetes and bench/peers.
 	$(GO) -C deploy/kubernetes vet .

@@ -50,6 +50,7 @@ type operation struct {
 
 // TestOperators runs commands, dashboard pages and administrative routes. Later operations use what earlier ones made.
 func TestOperators(t *testing.T) {
+	t.Parallel()
 	usual, large := startSites(t, 1, "WAGGLE_METRICS_FLUSH=1h")
 	operators := [2]*operator{newOperator(t, usual), newOperator(t, large)}
 
@@ -70,6 +71,7 @@ func TestOperators(t *testing.T) {
 }
 
 func TestDoctorPassesOverOldMetrics(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, usualScale)
 	s.start(t, 1)
 	o := &operator{site: s}

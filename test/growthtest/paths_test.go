@@ -68,6 +68,7 @@ func failSome(m client.Message) (last bool, err error) {
 var kafkaTransactions = workload.Path{Name: "kafka_transaction", Start: workload.Kafka{Transactional: true}.Start}
 
 func TestPathsAtTenTimesTheSize(t *testing.T) {
+	t.Parallel()
 	for _, path := range append(messagePaths, kafkaTransactions) {
 		t.Run(path.Name, func(t *testing.T) {
 			requireFlat(t, newSite(t, usualScale), newSite(t, largeScale), func(s *site) cost {
@@ -79,6 +80,7 @@ func TestPathsAtTenTimesTheSize(t *testing.T) {
 
 // The tables are small here, because the planner then sees no harm in a scan. The leader's jobs are counted too.
 func TestPathsUnderASnapshot(t *testing.T) {
+	t.Parallel()
 	for _, path := range messagePaths {
 		t.Run(path.Name, func(t *testing.T) {
 			queues := *heldQueues

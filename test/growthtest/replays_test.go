@@ -99,6 +99,7 @@ func inEachReplayMode(t *testing.T, test func(*testing.T, *site, client.Delivery
 }
 
 func TestReplaysCostTheSameHoweverManyArePending(t *testing.T) {
+	t.Parallel()
 	inEachReplayMode(t, func(t *testing.T, s *site, mode client.DeliveryMode) {
 		measure := func(pending int) (start, work cost) {
 			q := newReplayQueue(t, s, fmt.Sprint("pending-", pending), mode, pending)
@@ -135,6 +136,7 @@ func TestReplaysDoNotSlowOtherQueues(t *testing.T) {
 }
 
 func TestReplaysUnderASnapshot(t *testing.T) {
+	t.Parallel()
 	inEachReplayMode(t, func(t *testing.T, s *site, mode client.DeliveryMode) {
 		settled := 30_000
 		if mode == client.PerPartition { // a pop gets only one replay

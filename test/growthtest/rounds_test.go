@@ -140,6 +140,7 @@ func loopNames(t *testing.T) (names []string) {
 }
 
 func TestBackgroundRoundsAtSize(t *testing.T) {
+	t.Parallel()
 	usual, large := startLeader(t, usualScale), startLeader(t, largeScale)
 
 	var jobs []string
@@ -208,6 +209,7 @@ func TestBackgroundRoundsAtSize(t *testing.T) {
 }
 
 func TestBackgroundSweepsUnderASnapshot(t *testing.T) {
+	t.Parallel()
 	s := startLeader(t, usualScale)
 
 	// Without the rows of other queues, a run costs little besides its own work.

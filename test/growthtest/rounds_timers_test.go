@@ -51,6 +51,7 @@ func (s *site) timerCost(t *testing.T) cost {
 }
 
 func TestBackgroundTimersUnderASnapshot(t *testing.T) {
+	t.Parallel()
 	s := startLeader(t, usualScale)
 	s.timerCost(t)
 	before := s.timerCost(t)
@@ -67,6 +68,7 @@ func TestBackgroundTimersUnderASnapshot(t *testing.T) {
 }
 
 func TestBackgroundSchedulesUnderASnapshot(t *testing.T) {
+	t.Parallel()
 	s := startLeader(t, usualScale)
 	s.holdSnapshot(t)
 

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -60,8 +61,14 @@ func startServer(t *testing.T, folder string) *local.Server {
 	return server
 }
 
+// templateMu lets one test build a template while the others wait for it.
+var templateMu sync.Mutex
+
 // template returns the folder of a stopped server that holds an installation of that size.
 func template(t *testing.T, scale int) string {
+	templateMu.Lock()
+	defer templateMu.Unlock()
+
 	parent := cmp.Or(os.Getenv("WAGGLE_TEST_GROWTH_DIR"), runFolder)
 	version := sha256.Sum256(fmt.Append(nil, fillSQL, schema.Steps()))
 	folder := filepath.Join(parent, fmt.Sprintf("template-%x-%d", version[:4], scale))
