@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 )
 
@@ -24,6 +25,8 @@ const (
 	// and a request that must open a connection waits for many round trips.
 	busyRequests = 100
 	busyTrims    = 15
+	// busyShortRequests replaces busyRequests for short requests, whose connections cost more to open.
+	busyShortRequests = 20
 	// outsideTimeout bounds the retries of a connection outside the pools.
 	outsideTimeout = 2 * time.Second
 )
@@ -55,6 +58,9 @@ type Group struct {
 	watchdog *watchdog
 	stop     context.CancelFunc
 	running  sync.WaitGroup
+
+	stopKeepers context.CancelFunc
+	keepers     sync.WaitGroup
 }
 
 type refusal struct {
@@ -65,7 +71,8 @@ type refusal struct {
 // NewGroup creates the pools without connecting. The limit is zero for none, or else at least the number of pools.
 func NewGroup(ctx context.Context, limit int, configs ...PoolConfig) (*Group, error) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	g := &Group{limit: limit, stop: stop}
+	keeping, stopKeepers := context.WithCancel(context.WithoutCancel(ctx))
+	g := &Group{limit: limit, stop: stop, stopKeepers: stopKeepers}
 	g.watchdog = newWatchdog(poolProbes{g})
 	for _, config := range configs {
 		pool, err := newPool(ctx, g, config)
@@ -74,6 +81,11 @@ func NewGroup(ctx context.Context, limit int, configs ...PoolConfig) (*Group, er
 			return nil, err
 		}
 		g.pools = append(g.pools, pool)
+	}
+	for _, p := range g.pools {
+		if p.config.Short {
+			g.keepers.Go(func() { p.keep(keeping) })
+		}
 	}
 	g.running.Go(func() { g.watchdog.run(ctx) })
 	g.running.Go(func() {
@@ -89,6 +101,9 @@ func (g *Group) Pools() []*Pool { return g.pools }
 
 // Close waits until every connection has been released.
 func (g *Group) Close() {
+	g.stopKeepers()
+	g.keepers.Wait()
+
 	// The watchdog stops last: a pool may be waiting for a connection to a silent server.
 	for _, p := range slices.Backward(g.pools) {
 		p.Close()
@@ -111,7 +126,9 @@ func (g *Group) SilentSince() time.Time {
 func (g *Group) trim() {
 	for _, p := range g.pools {
 		stat := p.Stat()
-		busy := stat.AcquireCount()-p.requests >= busyRequests
+		requests := stat.AcquireCount() - p.requests
+		busy := requests >= busyRequests || p.config.Short && requests >= busyShortRequests
+		chans.Signal(p.keeper.review)
 		p.requests = stat.AcquireCount()
 		p.untrimmed++
 		if busy && p.untrimmed < busyTrims && !g.nearLimit() {
@@ -119,7 +136,7 @@ func (g *Group) trim() {
 		}
 
 		p.untrimmed = 0
-		needed := max(p.peak.Swap(stat.AcquiredConns()), p.config.Keep, 1)
+		needed := max(p.peak.Swap(stat.AcquiredConns()), p.config.Keep, p.readyConnections(), 1)
 		if surplus := stat.TotalConns() - needed; surplus > 0 {
 			p.closeIdle(int(surplus))
 		}
@@ -130,6 +147,15 @@ func (g *Group) trim() {
 func (g *Group) nearLimit() bool {
 	last := g.refusal.Load()
 	return last != nil && time.Since(last.at) < busyTrims*trimInterval
+}
+
+// isCapped reports whether the limit keeps the pools from opening all their connections.
+func (g *Group) isCapped() bool {
+	size := 0
+	for _, p := range g.pools {
+		size += int(p.config.Size)
+	}
+	return g.limit > 0 && g.limit < size
 }
 
 // overCap includes connections that are being opened, so concurrent attempts cannot share the last slot.

@@ -1,6 +1,7 @@
 package pgconnect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ type PoolConfig struct {
 	Configure    func(*pgx.ConnConfig)
 	AfterConnect func(context.Context, *pgx.Conn) error
 	Tracer       Tracer
+	// Short says that requests hold a connection for a few round trips; see ready.go.
+	Short bool
 	// Admit, if set, is asked before a request gets a connection. False closes the connection, and an error fails the
 	// request. With false alone, the request gets another connection.
 	Admit func(context.Context, *pgx.Conn) (keep bool, err error)
@@ -62,6 +65,8 @@ type Pool struct {
 	owes     atomic.Bool   // another pool needs the slot of the next connection released
 	peak     atomic.Int32  // most connections in use at once since the last trim
 
+	keeper keeper
+
 	// Only Group.trim uses these: the requests until its last call, and its calls since it trimmed this pool.
 	requests  int64
 	untrimmed int
@@ -77,6 +82,12 @@ func newPool(ctx context.Context, group *Group, config PoolConfig) (*Pool, error
 	settings.MaxConns, settings.MinConns, settings.MinIdleConns = config.Size, 0, 0
 	settings.HealthCheckPeriod = healthCheck
 	settings.BeforeConnect, settings.AfterConnect, settings.PrepareConn = p.beforeConnect, p.afterConnect, p.prepareConn
+	if config.Short {
+		p.keeper.grow, p.keeper.review = make(chan struct{}, 1), make(chan struct{}, 1)
+		settings.ShouldPing = needsPing
+		// Connections that were opened together must not expire together.
+		settings.MaxConnLifetimeJitter = cmp.Or(settings.MaxConnLifetimeJitter, settings.MaxConnLifetime/10)
+	}
 	if p.Pool, err = pgxpool.NewWithConfig(ctx, settings); err != nil {
 		return nil, fmt.Errorf("open pool: %w", err)
 	}
@@ -96,14 +107,22 @@ func (p *Pool) afterConnect(ctx context.Context, conn *pgx.Conn) error {
 			return err
 		}
 	}
+	p.keeper.hasCold.Store(true)
 	p.group.watchdog.established(socketOf(conn))
 	return nil
 }
 
-func (p *Pool) beforeConnect(_ context.Context, settings *pgx.ConnConfig) error {
+func (p *Pool) beforeConnect(ctx context.Context, settings *pgx.ConnConfig) error {
+	if connecting, ok := ctx.Value(connectingKey{}).(func()); ok {
+		connecting()
+	}
 	if err := p.group.admit(p); err != nil {
 		return err
 	}
+	if p.growsInBackground(ctx) {
+		return errGrowing
+	}
+
 	current, err := Parse(p.config.URL())
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)

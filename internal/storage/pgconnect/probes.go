@@ -117,7 +117,8 @@ func (p poolProbes) hangs(ctx context.Context, to address) bool {
 	// The URL may set a shorter timeout. An immediate error is never one, which also paces the trials.
 	timeout, isNetwork := errors.AsType[net.Error](err)
 	timedOut := trial.Err() != nil || errors.Is(err, context.DeadlineExceeded) || isNetwork && timeout.Timeout()
-	return err != nil && timedOut && time.Since(began) > watchdogTick
+	const immediate = 100 * time.Millisecond
+	return err != nil && timedOut && time.Since(began) > immediate
 }
 
 // dialOnly restricts dial to one address, and closes its connections when the trial ends.

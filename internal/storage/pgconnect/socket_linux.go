@@ -1,7 +1,9 @@
 package pgconnect
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"syscall"
 	"time"
 )
@@ -22,4 +24,22 @@ func SetUserTimeout(raw syscall.RawConn, limit time.Duration) error {
 		return fmt.Errorf("set tcp user timeout: %w", err)
 	}
 	return nil
+}
+
+// isOpenAndQuiet reports whether a connection has neither unread data, nor an error, nor been closed by its peer.
+func isOpenAndQuiet(conn net.Conn) bool {
+	system, ok := conn.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	raw, err := system.SyscallConn()
+	if err != nil {
+		return false
+	}
+
+	var failure error
+	err = raw.Control(func(fd uintptr) {
+		_, _, failure = syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+	})
+	return err == nil && errors.Is(failure, syscall.EAGAIN)
 }

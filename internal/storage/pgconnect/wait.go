@@ -29,6 +29,9 @@ var releaseRetry = retry.Policy{Initial: 100 * time.Microsecond, Max: 20 * time.
 
 // do runs a request that starts by acquiring a connection.
 func (p *Pool) do(ctx context.Context, request func(context.Context) error) error {
+	if p.config.Short {
+		ctx = context.WithValue(ctx, mayWaitKey{}, true)
+	}
 	if err := p.repeat(ctx, request); err != nil {
 		return maskConnectError(err, p.config.URL)
 	}
@@ -63,13 +66,16 @@ func (p *Pool) repeat(ctx context.Context, request func(context.Context) error) 
 		if !isLimit(err) {
 			return err
 		}
-		w.wait(waiting, errors.Is(err, errCapped))
+		w.wait(waiting, err)
 	}
 	return p.exhausted(ctx)
 }
 
 func (p *Pool) exhausted(ctx context.Context) error {
 	var cause error = errCapped
+	if p.group.limit == 0 {
+		cause = errGrowing
+	}
 	if last := p.group.refusal.Load(); last != nil && (p.group.limit == 0 || time.Since(last.at) < waitTimeout) {
 		cause = last.err
 	}
@@ -87,11 +93,12 @@ type waiter struct {
 }
 
 // wait returns when another attempt may succeed.
-func (w *waiter) wait(ctx context.Context, capped bool) {
+func (w *waiter) wait(ctx context.Context, refusal error) {
 	p := w.pool
 	delay := w.polls.Next()
+	capped := errors.Is(refusal, errCapped)
 	empty, overdue := !capped && p.open() == 0, time.Since(w.since) > takeoverDelay
-	if empty || overdue {
+	if (empty || overdue) && !errors.Is(refusal, errGrowing) {
 		if !p.starving.Swap(true) {
 			p.group.starving.Add(1)
 		}

@@ -11,16 +11,16 @@ import (
 
 // The watchdog counts ticks instead of reading the clock, so that a pause of this process is not blamed on the server.
 const (
-	watchdogTick = 100 * time.Millisecond
+	watchdogTick = 250 * time.Millisecond
 	// pingTicks is when an idle connection is pinged.
-	pingTicks = 10
+	pingTicks = 4
 	// handshakeTicks is when a new connection is tried. The idle one may be dead, or there may be none.
-	handshakeTicks = 15
+	handshakeTicks = 6
 	// silentTicks is when the server counts as silent. It leaves a push one of its five seconds to reach the spool.
-	silentTicks = 40
+	silentTicks = 16
 	// pauseTicks is how long all addresses are refused after the current one has fallen silent. The next address may
 	// lead to the same server, and a request that has already waited must get its error before it waits again.
-	pauseTicks = 5
+	pauseTicks = 2
 )
 
 // probes are the ways to ask a server for a sign of life.
