@@ -58,6 +58,8 @@ type announcer struct {
 	recent *interestSet // what was said to be interesting since the last review
 	gained bool         // set has more than current
 	lost   bool         // current has more than set
+	// declined has the hashes of the queues for which wakes have been declined in the current generation.
+	declined map[uint64]bool
 }
 
 func newAnnouncer(m *Mesh, interests Interests) *announcer {
@@ -66,6 +68,7 @@ func newAnnouncer(m *Mesh, interests Interests) *announcer {
 	}
 	a := &announcer{
 		m: m, interests: interests, news: make(chan struct{}, 1), set: newInterestSet(), recent: newInterestSet(),
+		declined: map[uint64]bool{},
 	}
 	a.current.Store(&announcement{generation: 1, bits: a.set.encoded()})
 	return a
@@ -81,7 +84,7 @@ func (m *Mesh) Interested(tenant uuid.UUID, queue string) {
 	hash := interestHash(tenant, queue)
 	a.mu.Lock()
 	a.recent.add(hash)
-	gained := a.set.add(hash)
+	gained := a.set.add(hash) || a.declined[hash]
 	a.gained = a.gained || gained
 	a.mu.Unlock()
 	if gained {
@@ -117,7 +120,8 @@ func (a *announcer) publish() (published, more bool) {
 	if !a.gained && !a.lost {
 		return false, false
 	}
-	more = a.gained
+	more = a.gained || len(a.declined) > 0 // peers withhold declined wakes until they have this summary
+	clear(a.declined)
 	a.gained, a.lost = false, false
 	a.current.Store(&announcement{generation: a.current.Load().generation + 1, bits: a.set.encoded()})
 	return true, more
@@ -205,7 +209,8 @@ type exchangedInterest struct {
 	// held is the generation of our summary that the peer says it has.
 	held atomic.Uint64
 	// theirs is the peer's summary, nil while there is none. The receiving loop replaces it.
-	theirs atomic.Pointer[peerInterest]
+	theirs   atomic.Pointer[peerInterest]
+	declined peerDeclines
 
 	// The rest belongs to the announcer: what was sent last, how often, and when to try again.
 	sent   uint64
@@ -252,6 +257,12 @@ func (e *exchangedInterest) deliver(s *sender, current *announcement, now time.T
 func (e *exchangedInterest) wants(hash uint64, now time.Time, beacon time.Duration) bool {
 	theirs := e.theirs.Load()
 	return theirs == nil || !theirs.holds(now, beacon) || interested(theirs.bits, hash)
+}
+
+// hasDeclined reports whether the peer has declined the wake for a summary that still holds.
+func (e *exchangedInterest) hasDeclined(w *Wake, now time.Time, beacon time.Duration) bool {
+	theirs := e.theirs.Load()
+	return theirs != nil && theirs.holds(now, beacon) && e.declined.has(w, theirs.generation)
 }
 
 // holds tells whether the summary is known to be what the peer would say now.
@@ -306,13 +317,17 @@ func (a *announcer) heard(f *Frame, s *sender, now time.Time) {
 		s.holds(e.summary(f.Generation, f.Interest, now))
 	default:
 		e.held.Store(f.Generation)
+		e.declined.add(f.declines)
 	}
 	offer(a.news, struct{}{})
 }
 
 // wanted returns those of the wakes that a peer is to be sent.
 func (a *announcer) wanted(s *sender, items []Wake, hashes []uint64, now time.Time, beacon time.Duration) []Wake {
-	wants := func(i int) bool { return !items[i].TenantKnown || s.interest.wants(hashes[i], now, beacon) }
+	wants := func(i int) bool {
+		interested := !items[i].TenantKnown || s.interest.wants(hashes[i], now, beacon)
+		return interested && !s.interest.hasDeclined(&items[i], now, beacon)
+	}
 	count := 0
 	for i := range items {
 		if wants(i) {

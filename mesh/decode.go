@@ -318,5 +318,11 @@ func (c *cursor) interest(f *Frame) error {
 			return err
 		}
 	}
+	if f.Interest == nil && fields > 2 {
+		if f.declines, err = c.declines(); err != nil {
+			return err
+		}
+		fields--
+	}
 	return c.skip(fields - 2)
 }

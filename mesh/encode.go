@@ -77,11 +77,23 @@ func (e *encoder) encodeV2(f *Frame) {
 			e.uint(f.Generation)
 		}
 	case KindInterest:
-		e.array(2)
-		e.uint(f.Generation)
-		e.bytes(f.Interest) // nil for none
+		e.interest(f)
 	default:
 		e.null()
+	}
+}
+
+func (e *encoder) interest(f *Frame) {
+	fields := 2
+	if len(f.declines.keys) > 0 {
+		fields++
+	}
+
+	e.array(fields)
+	e.uint(f.Generation)
+	e.bytes(f.Interest) // nil for none
+	if len(f.declines.keys) > 0 {
+		e.declines(f.declines)
 	}
 }
 

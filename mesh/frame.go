@@ -148,6 +148,8 @@ type Frame struct {
 	Generation uint64
 	// Interest is the summary itself, the bits of an interestSet.
 	Interest []byte
+
+	declines declines
 }
 
 // Number is the place of a frame in the stream from one origin to one destination.

@@ -59,8 +59,9 @@ type pending struct {
 	hint   bool
 	leave  bool
 
-	summary *announcement // of our interest
-	holds   *uint64       // the generation of the peer's that we have
+	summary  *announcement // of our interest
+	holds    *uint64       // the generation of the peer's that we have
+	declines declines      // sent with holds
 }
 
 func newPending(version uint8) *pending {
@@ -258,6 +259,7 @@ func (p *pending) nextSignal(f *Frame) bool {
 		f.Kind, f.Generation, f.Interest, p.summary = KindInterest, p.summary.generation, p.summary.bits, nil
 	case p.holds != nil:
 		f.Kind, f.Generation, p.holds = KindInterest, *p.holds, nil
+		f.declines, p.declines = p.declines, declines{}
 	case p.hint:
 		f.Kind, p.hint = KindLeaderHint, false
 	default:

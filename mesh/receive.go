@@ -22,6 +22,7 @@ const (
 
 // hint is something for the handler.
 type hint struct {
+	origin        uuid.UUID
 	wakes         []Wake
 	invalidations []Invalidation
 	leader        bool
@@ -151,7 +152,7 @@ func (r *receiver) items(f *Frame) {
 			r.m.meters.fanouts.Inc()
 		}
 	}
-	r.m.hand(hint{wakes: f.Wakes, invalidations: f.Invalidations})
+	r.m.hand(hint{origin: f.Origin, wakes: f.Wakes, invalidations: f.Invalidations})
 }
 
 // observe notes the number of a frame and asks for a repair where one is missing for good. It returns the reason to
@@ -252,6 +253,7 @@ func (m *Mesh) deliver(ctx context.Context) {
 func (m *Mesh) call(h hint) {
 	if len(h.wakes) > 0 {
 		m.cfg.Handler.Wake(h.wakes)
+		m.announcer.decline(h.origin, h.wakes)
 	}
 	if len(h.invalidations) > 0 {
 		m.cfg.Handler.Invalidate(h.invalidations)
