@@ -20,6 +20,8 @@ const (
 	maxSettling = 5 * time.Second
 	// maxStartup is the longest time that the workers get to start before the first job.
 	maxStartup = 2 * time.Second
+	// minSettlingJobs keeps the background work for the warm-up's backlog out of a measurement at one job per second.
+	minSettlingJobs = 20
 	// minJobs makes a measurement at one job per second cover a whole long poll.
 	minJobs = 26
 )
@@ -113,7 +115,7 @@ func (r *ordinaryRun) plan() schedule {
 	}
 
 	plan := schedule{start: time.Now().Add(min(r.duration, maxStartup)), interval: interval}
-	plan.settling = int(min(r.duration, maxSettling) / interval)
+	plan.settling = max(int(min(r.duration, maxSettling)/interval), minSettlingJobs)
 	plan.size = plan.settling + max(int(r.duration/interval), minJobs)
 	return plan
 }
