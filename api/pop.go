@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/longpoll"
 	"waggle/internal/domain/tally"
 )
 
@@ -68,6 +69,9 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 	}
 
 	x.mustRespond()
+	if answer != nil && answer.NothingWaits && longpoll.Ended(x.r.Context()) != nil {
+		x.w.Header().Set(longpoll.ShareAcksHeader, "true")
+	}
 	switch {
 	case err != nil:
 		x.failPop(err)

@@ -55,3 +55,8 @@ func (b *Broker) NoteCompacted(history pg.History, queue int64, segment pg.Place
 func (b *Broker) HandleTracedWake(tenant uuid.UUID, queue, partition string, push TracedPush) {
 	b.HandlePushWake(PushWake{Tenant: tenant, Queue: queue, Partition: partition, Trace: &push})
 }
+
+// NeedsWake reports whether the queue has recent pops or fetches here, other than those of the claimed groups.
+func (b *Broker) NeedsWake(tenant uuid.UUID, queue string, claimed []int64) bool {
+	return b.dispatcher.NeedsWake(tenant, queue, claimed)
+}

@@ -83,7 +83,9 @@ func TestAnOverlappingFlushGivesUpOnALockedGroup(t *testing.T) {
 	j.tap.Take()
 
 	j.sendVia(1, "p", "b")
-	require.NotEmpty(t, j.tap.Take().With("direct_timeout").With("commit"))
+	trips := j.tap.Take()
+	require.NotEmpty(t, trips.With("direct_lock").With("commit"))
+	require.Len(t, trips.With("flush_lock_wait"), 2, "with the claim, which times out, and without it")
 	release()
 	answer(2)
 }

@@ -45,6 +45,8 @@ type Ack struct {
 
 	// base is the URL of the broker that gave the lease, if known.
 	base string
+	// nothingWaits is that of its PopAnswer.
+	nothingWaits bool
 }
 
 // AckResult stands at the same index as its ack.
@@ -104,7 +106,7 @@ func (a *PopAnswer) CompletedPartitions() []Ack {
 // Ack is Message.Ack, addressed to the broker that responded.
 func (a *PopAnswer) Ack(m Message) Ack {
 	ack := m.Ack()
-	ack.base = a.base
+	ack.base, ack.nothingWaits = a.base, a.nothingWaits
 	return ack
 }
 
@@ -136,6 +138,13 @@ func (c *Client) AckBatch(ctx context.Context, group string, acks []Ack) ([]AckR
 	if len(acks) == 0 {
 		return nil, nil
 	}
+	if mayShare(acks) {
+		return c.ackShared(ctx, group, acks)
+	}
+	return c.ackAlone(ctx, group, acks)
+}
+
+func (c *Client) ackAlone(ctx context.Context, group string, acks []Ack) ([]AckResult, error) {
 	body := struct {
 		Acks  []Ack  `json:"acknowledgments"`
 		Group string `json:"consumerGroup,omitempty"`

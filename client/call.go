@@ -98,6 +98,8 @@ type answer struct {
 	takesCompactPush bool
 	// shortWaits is set if the broker says that it keeps the pops of workers short.
 	shortWaits bool
+	// nothingWaits is set if the broker lets the acks of these messages wait for others.
+	nothingWaits bool
 	// again says that an earlier try may have taken effect.
 	again bool
 }
@@ -293,10 +295,11 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		return &answer{
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
 			compact: mediaType == compact.MediaType || isV2, compactV2: isV2, compactV3: isV3,
-			shortWaits: resp.Header.Get(longpoll.ShortHeader) != "",
-			warnings:   resp.Header.Values("Waggle-Warning"),
-			instance:   resp.Header.Get(compact.BrokerHeader),
-			takesDelay: resp.Header.Get("Waggle-Delayed-Push") == "true", takesCompactPush: takesCompactPush,
+			shortWaits:   resp.Header.Get(longpoll.ShortHeader) != "",
+			nothingWaits: resp.Header.Get(longpoll.ShareAcksHeader) != "",
+			warnings:     resp.Header.Values("Waggle-Warning"),
+			instance:     resp.Header.Get(compact.BrokerHeader),
+			takesDelay:   resp.Header.Get("Waggle-Delayed-Push") == "true", takesCompactPush: takesCompactPush,
 		}, nil
 	}
 

@@ -71,6 +71,7 @@ type Client struct {
 	// finalizedAt is when a broker last reported that the database upgrade is finalized, or nil.
 	finalizedAt atomic.Pointer[time.Time]
 	pushes      pushNegotiation
+	sharedAcks  ackSender
 }
 
 // server is one broker's address and the moment until which it is passed over.

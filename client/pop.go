@@ -79,6 +79,8 @@ type PopAnswer struct {
 
 	// base is the URL of the broker that gave the answer: it remembers what it handed out.
 	base string
+	// nothingWaits says that no job waited behind the messages. Only the long polls of workers are told.
+	nothingWaits bool
 }
 
 // Message is one delivered message. Messages of one partition are adjacent and in order.
@@ -151,6 +153,7 @@ func (c *Client) popOverHTTP(ctx context.Context, r PopRequest) (*PopAnswer, err
 		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
 	}
 	got.base, got.Compact = from.from.base, from.compact
+	got.nothingWaits = from.nothingWaits
 	return got, nil
 }
 

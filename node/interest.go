@@ -11,3 +11,9 @@ func (i *interests) Each(yield func(tenant uuid.UUID, queue string)) { i.broker.
 
 // Announced implements mesh.Interests.
 func (i *interests) Announced() { i.broker.InterestAnnounced() }
+
+// Needs implements mesh.Decliner.
+func (i *interests) Needs(tenant uuid.UUID, queue string, claimed []int64) bool {
+	b := i.hinted.broker.Load()
+	return b == nil || b.NeedsWake(tenant, queue, claimed)
+}

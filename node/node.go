@@ -358,6 +358,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 		return &DatabaseError{err}
 	}
 	n.confirmServer(ctx)
+	n.db.KeepReady()
 	if err := n.openSpool(ctx); err != nil {
 		return err
 	}

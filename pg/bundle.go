@@ -92,6 +92,11 @@ const (
 	// bundleTimeout bounds a bundle from its first byte to its last.
 	bundleTimeout   = 10 * time.Second
 	rollbackTimeout = 2 * time.Second
+
+	// lockWaitMillis lets a bundle or a flush wait for a lock without keeping its connection for ever.
+	lockWaitMillis = 2000
+	// hastyLockWaitMillis is for a bundle's first attempt. Fewer connections serve the longer waits.
+	hastyLockWaitMillis = 200
 )
 
 // Bundle runs b once. A lock that was not granted in time is an error of class Contended. When the connection breaks in
@@ -196,12 +201,11 @@ func (b *Bundle) first(ctx context.Context, conn *pgx.Conn, knows Knows, gate *g
 }
 
 func (b *Bundle) queueGate(batch *pgx.Batch, knows Knows, gate *gated) {
-	batch.Queue(statement("flush_gate"), knows.System, knows.Record).QueryRow(gate.scan)
+	lockTimeout := lockWaitMillis
 	if b.Hasty {
-		batch.Queue(statement("haste"))
-	} else {
-		batch.Queue(statement("flush_patience"))
+		lockTimeout = hastyLockWaitMillis
 	}
+	batch.Queue(statement("flush_gate"), knows.System, knows.Record, lockTimeout).QueryRow(gate.scan)
 }
 
 // runInOneTrip runs a bundle without Decide as one implicit transaction.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -106,30 +108,48 @@ func prepareFlush(ctx context.Context, conn *pgx.Conn) error {
 		return fmt.Errorf("set flush timeout: %w", err)
 	}
 
-	pipeline := conn.PgConn().StartPipeline(ctx)
+	texts := map[statementName]string{}
 	for _, name := range flushStatements {
-		pipeline.SendPrepare(string(name), statement(name), nil)
+		texts[name] = statement(name)
 	}
-	if err := pipeline.Sync(); err != nil {
-		return errors.Join(err, pipeline.Close())
+	prepared, err := prepareAll(ctx, conn.PgConn(), texts, "")
+	conn.PgConn().CustomData()[preparedKey] = prepared
+	return err
+}
+
+// prepareAll prepares statements in one round trip, each under its name and the suffix. After an error, the connection
+// must be discarded, because some of the names may be taken.
+func prepareAll(
+	ctx context.Context, conn *pgconn.PgConn, texts map[statementName]string, suffix string,
+) (preparedSet, error) {
+	names := slices.Sorted(maps.Keys(texts))
+	if gate := slices.Index(names, "flush_gate"); gate > 0 {
+		names[0], names[gate] = names[gate], names[0] // preparing locks tables, and the gate comes first
 	}
 
-	prepared := make(preparedSet, len(flushStatements))
-	for _, name := range flushStatements {
+	pipeline := conn.StartPipeline(ctx)
+	for _, name := range names {
+		pipeline.SendPrepare(string(name)+suffix, texts[name], nil)
+	}
+	if err := pipeline.Sync(); err != nil {
+		return nil, errors.Join(err, pipeline.Close())
+	}
+
+	prepared := make(preparedSet, len(names))
+	for _, name := range names {
 		result, err := pipeline.GetResults()
 		description, described := result.(*pgconn.StatementDescription)
 		if err == nil && !described {
 			err = errShort
 		}
 		if err != nil {
-			_ = pipeline.Close() // the connection is discarded
-			return fmt.Errorf("prepare %s: %w", name, err)
+			_ = pipeline.Close() // the first error is the cause
+			return nil, fmt.Errorf("prepare %s: %w", name, err)
 		}
-		description.Name, description.SQL = string(name), statement(name)
+		description.Name, description.SQL = string(name)+suffix, texts[name]
 		prepared[name] = description
 	}
-	conn.PgConn().CustomData()[preparedKey] = prepared
-	return pipeline.Close()
+	return prepared, pipeline.Close()
 }
 
 // planLikeFlush gives a connection the planner of flushes.

@@ -214,7 +214,7 @@ type Flushed struct {
 }
 
 var flushStatements = []statementName{
-	"flush_gate", "flush_patience", "flush_lock", "flush_lock_wait", "flush_append", "flush_append_alone", "flush_ack",
+	"flush_gate", "flush_lock", "flush_lock_wait", "flush_append", "flush_append_alone", "flush_ack",
 	"flush_claim_recalled", "flush_claim_one", "flush_claim_each", "flush_claim", "flush_relax", "flush_refuse",
 	"flush_append_one",
 }
@@ -289,14 +289,18 @@ func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flu
 	send := func(name preparedName, params ...[]byte) {
 		// With its description at hand the server need not describe the statement again each time.
 		pipeline.SendQueryStatement(prepared[statementName(name)], params, binaryFormat, binaryFormat)
-		if name != "flush_relax" && name != "flush_patience" { // settings
+		if name != "flush_relax" { // a setting
 			sent.Add(1)
 		}
 	}
 	if f.BeforeCommit != nil {
 		pipeline.SendQueryParams("begin", nil, nil, nil, nil)
 	}
-	send("flush_gate", int4Param(knows.System), int4Param(knows.Record))
+	lockTimeout := 0
+	if f.Wait {
+		lockTimeout = lockWaitMillis
+	}
+	send("flush_gate", int4Param(knows.System), int4Param(knows.Record), int4Param(lockTimeout))
 	if f.BeforeCommit == nil {
 		pipeline.SendFlushRequest()
 	}
@@ -400,7 +404,6 @@ func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 	parts := f.parts()
 	ids := int8s(parts, func(p *appendPart) int64 { return p.Partition })
 	if f.Wait {
-		send("flush_patience")
 		send("flush_lock_wait", ids)
 	} else {
 		send("flush_lock", ids)
@@ -585,14 +588,8 @@ func (f *Flush) readAppendings(pipeline *pgconn.Pipeline, result *Flushed) error
 	if len(f.Appends) == 0 {
 		return nil
 	}
-	locks := 1
-	if f.Wait {
-		locks = 2 // with flush_patience
-	}
-	for range locks {
-		if err := read(pipeline, func(*row) {}); err != nil {
-			return err
-		}
+	if err := read(pipeline, func(*row) {}); err != nil { // the locks
+		return err
 	}
 	parts := f.parts()
 	result.Appendings = make([]Appending, len(parts))

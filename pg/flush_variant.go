@@ -70,16 +70,13 @@ func (v variant) prepared(ctx context.Context, conn *pgconn.PgConn) (preparedSet
 		return prepared, nil
 	}
 
-	prepared := maps.Clone(plain)
-	for name, text := range v.texts() {
-		description, err := conn.Prepare(ctx, fmt.Sprintf("%s_%d", name, len(variants)), text, nil)
-		if err != nil {
-			// Some of the names may be taken now, so a second attempt on this connection would fail for good.
-			_ = conn.Close(ctx)
-			return nil, fmt.Errorf("prepare %s: %w", name, err)
-		}
-		prepared[name] = description
+	replacements, err := prepareAll(ctx, conn, v.texts(), fmt.Sprintf("_%d", len(variants)))
+	if err != nil {
+		_ = conn.Close(ctx)
+		return nil, err
 	}
+	prepared := maps.Clone(plain)
+	maps.Copy(prepared, replacements)
 	variants[v] = prepared
 	return prepared, nil
 }

@@ -122,6 +122,8 @@ type DB struct {
 	away    atomic.Int64 // since when no connection can be had, in Unix nanoseconds; zero while one can
 	// impatient is set by ShortenOutageWaits.
 	impatient atomic.Bool
+	// keepsReady is set by KeepReady, and expectsJobs by ExpectJobs after that.
+	keepsReady, expectsJobs atomic.Bool
 }
 
 const (
@@ -164,8 +166,11 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 	generalConns, bundleConns := config.shares()
 	general := d.poolConfig(generalConns, planGenerally)
 	general.Keep = generalIdleConns
-	group, err := pgconnect.NewGroup(ctx, config.poolCap(), general, d.poolConfig(config.FlushConns, prepareFlush),
-		d.poolConfig(bundleConns, planLikeFlush), d.poolConfig(probeConns, planLikeFlush))
+	flushes := d.poolConfig(config.FlushConns, prepareFlush)
+	bundles := d.poolConfig(bundleConns, planLikeFlush)
+	probes := d.poolConfig(probeConns, planLikeFlush)
+	flushes.Short, bundles.Short, probes.Short = true, true, true
+	group, err := pgconnect.NewGroup(ctx, config.poolCap(), general, flushes, bundles, probes)
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +231,7 @@ func (d *DB) ConfirmServer(ctx context.Context) error {
 
 // passGate fails a transaction if this build is too old for the database.
 func (d *DB) passGate(ctx context.Context, tx pgx.Tx) error {
-	_, err := tx.Exec(ctx, statement("flush_gate"), pgx.QueryExecModeExec, d.knows.System, d.knows.Record)
+	_, err := tx.Exec(ctx, statement("flush_gate"), pgx.QueryExecModeExec, d.knows.System, d.knows.Record, 0)
 	return err
 }
 

@@ -29,7 +29,8 @@ func TestWhatALostCommitWroteIsSoughtAmongTheNewestOnly(t *testing.T) {
 	exec("begin")
 	var xid int64
 	var began time.Time
-	require.NoError(t, conn.QueryRow(t.Context(), statement("flush_gate"), 1, 1).Scan(&xid, &began, nil, nil, nil))
+	gate := conn.QueryRow(t.Context(), statement("flush_gate"), 1, 1, 0)
+	require.NoError(t, gate.Scan(&xid, &began, nil, nil, nil))
 	exec(fmt.Sprintf(insert, "clock_timestamp()") + "generate_series(1000, 1001) n")
 	exec("commit")
 	exec(fmt.Sprintf(insert, "clock_timestamp()") + "generate_series(1002, 1004) n")

@@ -83,7 +83,8 @@ func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool
 	var gate gated
 	done := false
 	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-		if err := gate.scan(tx.QueryRow(ctx, statement("flush_gate"), d.knows.System, d.knows.Record)); err != nil {
+		row := tx.QueryRow(ctx, statement("flush_gate"), d.knows.System, d.knows.Record, 0)
+		if err := gate.scan(row); err != nil {
 			return err
 		}
 		var err error

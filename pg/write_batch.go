@@ -24,7 +24,7 @@ func (d *DB) writeBatchOnce(ctx context.Context, queue func(*pgx.Batch), keep fu
 	var gate gated
 	batch := &pgx.Batch{}
 	batch.Queue("begin")
-	batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record).QueryRow(gate.scan)
+	batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record, 0).QueryRow(gate.scan)
 	queue(batch)
 
 	err = conn.SendBatch(ctx, batch).Close()
@@ -59,7 +59,7 @@ func (d *DB) WriteIdempotent(ctx context.Context, queue func(*pgx.Batch)) error 
 		defer conn.Release()
 
 		batch := &pgx.Batch{} // one implicit transaction
-		batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record)
+		batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record, 0)
 		queue(batch)
 		err = conn.SendBatch(ctx, batch).Close()
 		return conn.Conn().IsClosed(), err

@@ -340,7 +340,8 @@ func (svc *Service) ackSlowly(ctx context.Context, s *ackSet, group string, item
 		s.tracksMessages = true
 		return
 	case errors.Is(err, errTracksMessages):
-		svc.ackMessages(ctx, cursor.Group, group, []*ackSet{s}, items, results)
+		acks := svc.findAcks(ctx, cursor.Group, group, []*ackSet{s}, items, results)
+		svc.ackMessages(ctx, acks, items, results)
 		return
 	case errors.Is(err, ErrStaleLease):
 		s.refuse(results, errLease)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/catalog"
@@ -67,24 +68,49 @@ func (svc *Service) ackMessageSets(ctx context.Context, group string, sets []*ac
 	}
 
 	limited, cancel := context.WithTimeout(ctx, svc.timing.Database)
-	var tiered sync.WaitGroup
+	var groups []*groupAcks
 	for id, ofGroup := range byGroup {
-		if len(ofGroup) < len(sets) && ofGroup[0].queue.Options.EverTiered() {
-			tiered.Go(func() { svc.ackMessages(limited, id, group, ofGroup, items, results) })
-			continue
-		}
-		svc.ackMessages(limited, id, group, ofGroup, items, results)
+		groups = append(groups, svc.findAcks(limited, id, group, ofGroup, items, results))
 	}
+	svc.ackShared(limited, groups, results)
+
+	var tiered sync.WaitGroup
+	var others errgroup.Group
+	others.SetLimit(parallelGroups)
+	for _, g := range groups {
+		apply := func() { svc.ackMessages(limited, g, items, results) }
+		switch {
+		case len(g.sets) < len(sets) && g.sets[0].queue.Options.EverTiered():
+			tiered.Go(apply)
+		case len(groups) == 1 || len(g.pending) == 0:
+			apply()
+		default:
+			others.Go(func() error { apply(); return nil })
+		}
+	}
+	_ = others.Wait() // failures are in the results
 	return func() {
 		tiered.Wait()
 		cancel()
 	}
 }
 
-// ackMessages applies sets of the tenant's partitions to the group with the ID.
-func (svc *Service) ackMessages(ctx context.Context, id int64, name string, sets []*ackSet, items []AckItem,
+// parallelGroups bounds the rounds that one request waits for at a time, so that a locked group delays few others.
+const parallelGroups = 4
+
+// groupAcks are a request's sets for one group.
+type groupAcks struct {
+	// group may be nil if nothing is pending.
+	group *delivery.Group
+	sets  []*ackSet
+	// pending are the acks that have no result yet.
+	pending []messageAck
+}
+
+// findAcks matches sets of the tenant's partitions with the group that has the ID, and refuses those of another.
+func (svc *Service) findAcks(ctx context.Context, id int64, name string, sets []*ackSet, items []AckItem,
 	results []AckResult,
-) {
+) *groupAcks {
 	group, err := svc.delivery.Find(ctx, id)
 	count := 0
 	for _, s := range sets {
@@ -104,9 +130,45 @@ func (svc *Service) ackMessages(ctx context.Context, id int64, name string, sets
 			}
 		}
 	}
+	return &groupAcks{group: group, sets: sets, pending: pending}
+}
 
-	for len(pending) > 0 {
-		again, err := svc.ackRound(ctx, group, pending, items, results)
+// ackShared applies the simple acks of several groups in shared commits. The others stay pending.
+func (svc *Service) ackShared(ctx context.Context, groups []*groupAcks, results []AckResult) {
+	if len(groups) < 2 {
+		return
+	}
+
+	open := slices.DeleteFunc(slices.Clone(groups), func(g *groupAcks) bool { return len(g.pending) == 0 })
+	for some := range slices.Chunk(open, delivery.MaxSharedGroups) {
+		shared := make([]*delivery.GroupAcks, len(some))
+		for i, g := range some {
+			shared[i] = &delivery.GroupAcks{Group: g.group, Acks: deliveryAcks(g.pending)}
+		}
+		svc.delivery.AckShared(ctx, shared)
+
+		for i, g := range some {
+			for k, acked := range shared[i].Results {
+				m := &g.pending[k]
+				results[m.index] = svc.messageAckResult(m.set.queue, &m.ack, acked)
+			}
+			g.pending = g.pending[len(shared[i].Results):]
+		}
+	}
+}
+
+func deliveryAcks(pending []messageAck) []delivery.Ack {
+	acks := make([]delivery.Ack, len(pending))
+	for i := range pending {
+		acks[i] = pending[i].ack
+	}
+	return acks
+}
+
+// ackMessages applies the pending acks in the group's rounds, and counts all.
+func (svc *Service) ackMessages(ctx context.Context, g *groupAcks, items []AckItem, results []AckResult) {
+	for pending := g.pending; len(pending) > 0; {
+		again, err := svc.ackRound(ctx, g.group, pending, items, results)
 		if err == nil && len(again) > 0 {
 			pending = again
 			err = context.Cause(ctx)
@@ -118,7 +180,7 @@ func (svc *Service) ackMessages(ctx context.Context, id int64, name string, sets
 		pending = again
 	}
 
-	for _, s := range sets {
+	for _, s := range g.sets {
 		svc.tallyMessages(s, items, results)
 	}
 }
@@ -127,11 +189,7 @@ func (svc *Service) ackMessages(ctx context.Context, id int64, name string, sets
 func (svc *Service) ackRound(ctx context.Context, group *delivery.Group, pending []messageAck, items []AckItem,
 	results []AckResult,
 ) (again []messageAck, err error) {
-	acks := make([]delivery.Ack, len(pending))
-	for i := range pending {
-		acks[i] = pending[i].ack
-	}
-	outcomes, err := group.AckWith(acks, pending[0].set.submit)
+	outcomes, err := group.AckWith(deliveryAcks(pending), pending[0].set.submit)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 const (
 	// coolAtOnce bounds how many windows, and how many segments, are looked at in one go: pushes and pops wait
 	// meanwhile.
-	coolAtOnce = 1024
+	coolAtOnce = 8192
 )
 
 // EvictIdle runs one round of evicting unused segments and deduplication windows. It does so however much memory is
@@ -44,7 +44,8 @@ func (l *lane) cool(now time.Time) {
 	seen := 0
 	for p := range l.warm { // begins anywhere
 		state := stateOf(p)
-		if !state.aside && !state.fresh && l.svc.timing.evictable(state.window, now, l.epoch()) {
+		if !state.aside && !state.fresh && l.svc.timing.evictable(state.window, now, l.epoch()) &&
+			(len(l.warm) > l.svc.timing.KeptWindows || now.Sub(state.window.Used) > state.window.Kept) {
 			l.setWindow(p, nil)
 			l.cooled++
 		}

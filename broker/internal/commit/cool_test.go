@@ -13,7 +13,7 @@ import (
 
 func TestWhatStandsStillIsForgottenAndReadAgain(t *testing.T) {
 	t.Parallel()
-	tb := newWriters(t, 1, func(c *Config) { c.Lanes = 1 })
+	tb := newWriters(t, 1, func(c *Config) { c.Lanes, c.Timing.KeptWindows = 1, 0 })
 	b := tb.services[0]
 	first := tb.push(b, "q", "p", 0, 3)
 	l := b.lanes[0]
@@ -66,7 +66,7 @@ func TestOnlyWhatIsReadAgainInOnePageIsForgottenSoon(t *testing.T) {
 // What others have stored meanwhile would all be read, by the next push with ids, while it waits.
 func TestRecordsWithoutIDsKeepNoOldWindowAlive(t *testing.T) {
 	t.Parallel()
-	tb := newWriters(t, 2, func(c *Config) { c.Lanes = 1 })
+	tb := newWriters(t, 2, func(c *Config) { c.Lanes, c.Timing.KeptWindows = 1, 0 })
 	a, b := tb.services[0], tb.services[1]
 	plain := []PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}}
 	tb.push(b, "q", "p", 0, 1)
@@ -82,4 +82,18 @@ func TestRecordsWithoutIDsKeepNoOldWindowAlive(t *testing.T) {
 	require.Zero(t, l.bytes.Load())
 	require.Equal(t, Duplicate, b.Push(t.Context(), contract.DefaultTenant, "",
 		[]PushItem{item("q", "p", 0)})[0].Status)
+}
+
+func TestAFewIdleWindowsStayUntilTheirIDsExpire(t *testing.T) {
+	t.Parallel()
+	tb := newWriters(t, 1, func(c *Config) { c.Lanes, c.Timing.KeptWindows = 1, 2 })
+	for _, partition := range []string{"a", "b", "c"} {
+		tb.push(tb.services[0], "q", partition, 0, 1)
+	}
+	l := tb.services[0].lanes[0]
+
+	l.cool(time.Now().Add(2 * DefaultTiming().EvictAfter))
+	require.Len(t, l.warm, 2)
+	l.cool(time.Now().AddDate(0, 1, 0))
+	require.Empty(t, l.warm)
 }

@@ -13,7 +13,8 @@ import (
 // then start as soon as the push has committed.
 
 // maxRiders bounds those claims, and the partitions of a flush that has any. Pushes wait while the server runs them.
-const maxRiders = 4
+// With a low bound, a broker that falls behind would need a commit for each claim, and fall further behind.
+const maxRiders = 16
 
 // ridingClaim is a Rider and the part whose messages it claims.
 type ridingClaim struct {

@@ -28,6 +28,9 @@ type Timing struct {
 	EvictInterval time.Duration
 	// EvictAfter is how long an unused segment or window stays cached.
 	EvictAfter time.Duration
+	// KeptWindows is how many unused windows a lane keeps until their IDs expire. Each saves a quiet partition's next
+	// push a round trip.
+	KeptWindows int
 }
 
 // DefaultTiming returns the values for production.
@@ -41,7 +44,8 @@ func DefaultTiming() *Timing {
 		OverlapAbove:  3 * time.Millisecond,
 		OutageRetry:   50 * time.Millisecond,
 		FullQueueAge:  time.Second,
-		EvictInterval: 100 * time.Millisecond,
+		EvictInterval: time.Second,
 		EvictAfter:    time.Minute,
+		KeptWindows:   4096,
 	}
 }

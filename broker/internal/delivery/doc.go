@@ -63,6 +63,7 @@
 //	request*.go                   what callers ask of a round
 //	direct.go direct_plan.go      direct rounds
 //	rider.go                      claims within a push
+//	shared_acks.go                acks of several groups in one commit
 //	poll.go                       what other brokers have changed
 //	event.go                      what the broker learns from a transaction
 //	store/                        SQL

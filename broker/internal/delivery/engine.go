@@ -15,6 +15,7 @@ import (
 	"waggle/broker/internal/holdback"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -153,9 +154,16 @@ func (e *Engine) Group(ref GroupRef) *Group {
 		g = &Group{GroupRef: ref, engine: e}
 		g.view.Store(uncachedView(false))
 		e.groups[key] = g
+		e.expectJobs()
 	}
 	g.usedAt = time.Now()
 	return g
+}
+
+// expectJobs has connections prepared for direct rounds before the group's first message arrives.
+func (e *Engine) expectJobs() {
+	form := store.Form{Stamped: e.config.DB.HasStep(migration.Stamps)}
+	e.config.DB.ExpectJobs(store.DirectStatements(form))
 }
 
 // Find returns the group with the ID, or nil if there is none. It uses the cache if the context is bound to a history.

@@ -58,30 +58,34 @@ func (g *Group) AckWith(acks []Ack, submit func()) ([]Acked, error) {
 }
 
 func (g *Group) ackOnce(acks []Ack, submit func(), wait *download.Wait) (results []Acked, err error) {
+	pending := newAckRequest(acks, &results)
+	pending.join, pending.wait = submit, wait
+	if err := g.await(pending); err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+// newAckRequest returns a request that sets the results.
+func newAckRequest(acks []Ack, results *[]Acked) *request {
 	items := len(acks)
 	for i := range acks {
 		items += len(acks[i].Result) / bytesPerItem
 	}
 
-	err = g.await(&request{
+	return &request{
 		items: items,
-		join:  submit,
-		wait:  wait,
 		apply: func(r *rules) (err error) {
-			results, err = r.ack(acks)
+			*results, err = r.ack(acks)
 			return err
 		},
 		completes: func(r *rules) []*message { return r.completedByAcks(acks) },
 		completed: func(released func(uuid.UUID) bool) {
 			for i := range acks {
-				results = append(results, Acked{Outcome: Applied, LeaseReleased: released(acks[i].Lease)})
+				*results = append(*results, Acked{Outcome: Applied, LeaseReleased: released(acks[i].Lease)})
 			}
 		},
-	})
-	if err != nil {
-		return nil, err
 	}
-	return results, nil
 }
 
 // Extend renews the messages that a lease still holds, and records their progress.

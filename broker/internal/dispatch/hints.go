@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"context"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -119,4 +120,41 @@ const maxUnknown = 4
 func (d *Dispatcher) QueueChanged(key catalog.QueueKey, version int64) {
 	d.reconfigured(&key.Tenant, key.Name)
 	d.hints.Invalidate(key.Tenant, key.Name, version)
+}
+
+// EachInterest calls yield for each queue whose wakes this broker needs, because it has recent pops or fetches for it.
+func (d *Dispatcher) EachInterest(yield func(tenant uuid.UUID, queue string)) {
+	for _, key := range d.interests() {
+		yield(key.Tenant, key.Name)
+	}
+	for _, name := range d.logs.Queues() {
+		yield(name.Tenant, name.Queue)
+	}
+}
+
+// Interested says that wakes of the queue do something here from now on.
+func (d *Dispatcher) Interested(key catalog.QueueKey) {
+	if d.onInterest != nil {
+		d.onInterest(key.Tenant, key.Name)
+	}
+}
+
+// InterestAnnounced catches up once the peers know of a new interest. It polls for their earlier pushes, and checks the
+// leases that they may have released.
+func (d *Dispatcher) InterestAnnounced() {
+	d.logs.PollSoon()
+	d.announced()
+}
+
+// NeedsWake reports whether anything but the claimed groups is interested in the queue.
+func (d *Dispatcher) NeedsWake(tenant uuid.UUID, queue string, claimed []int64) bool {
+	if d.logs.Watches(queue) {
+		return true
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	queues := d.hinted(&tenant, queue)
+	isOther := func(s *ReadySet) bool { return !slices.Contains(claimed, s.key.group) }
+	return len(queues) != 1 || slices.ContainsFunc(d.byQueue[queues[0].ID], isOther)
 }

@@ -77,6 +77,13 @@ func (w *Watcher) Hint(tenant *uuid.UUID, queue, partition string) {
 // PollSoon makes up for hints that may have been lost.
 func (w *Watcher) PollSoon() { chans.Signal(w.soon) }
 
+// Watches reports whether a queue with the name is watched, for any tenant.
+func (w *Watcher) Watches(queue string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.queues[queue]) > 0
+}
+
 // Queues returns one name for each watched queue.
 func (w *Watcher) Queues() []pg.LogName {
 	w.mu.Lock()

@@ -33,6 +33,9 @@ func (svc *Service) answerMessages(ctx context.Context, job *dispatch.Claim) (*P
 	if job.Leased {
 		out.Lease = job.Lease()
 	}
+	_, calm := svc.delivery.Group(job.Set.GroupRef()).NextDue()
+	out.NothingWaits = calm && claimed.Drained
+
 	var size int64
 	for i, run := range runs {
 		if p := partitions[ids[i]]; p != nil {

@@ -24,6 +24,8 @@ type PopAnswer struct {
 	Autopilot *dispatch.Piloted
 	// Delivery is PerKey or PerMessage, and empty for partition delivery.
 	Delivery contract.Delivery
+	// NothingWaits says that no other message of such a group was known to wait, for a consumer, its key or a limit.
+	NothingWaits bool
 
 	handed *handedOut
 }

@@ -60,6 +60,6 @@ func New(config Config) *Service {
 
 // EvictIdle runs one round of evicting unused producer states.
 func (svc *Service) EvictIdle(now time.Time) {
-	const statesPerRound = 1024
+	const statesPerRound = 8192
 	svc.producers.Trim(now, statesPerRound)
 }

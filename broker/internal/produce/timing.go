@@ -24,6 +24,6 @@ func DefaultTiming() *Timing {
 		Database:      process.DatabaseTimeout,
 		StateLoad:     time.Minute,
 		CatchUpAfter:  10 * time.Second,
-		EvictInterval: 100 * time.Millisecond,
+		EvictInterval: time.Second,
 	}
 }

@@ -24,6 +24,9 @@ const (
 	// ShortHeader is set on /health/live while the broker keeps pops short, as it does when a peer is silent. A pop that
 	// still waits is then probably at that peer.
 	ShortHeader = "Waggle-Short-Waits"
+	// ShareAcksHeader is set on the response to a named pop if no job waits behind its messages. Their acks may then
+	// wait a moment for those of other queues.
+	ShareAcksHeader = "Waggle-Share-Acks"
 
 	// MaxIDBytes is the longest ID.
 	MaxIDBytes = 64

@@ -17,21 +17,21 @@ func TestATapGroupsStatementsByRoundTrip(t *testing.T) {
 	conn, err := pgx.Connect(t.Context(), tap.URL()+"&default_query_exec_mode=exec")
 	require.NoError(t, err)
 	defer func() { require.NoError(t, conn.Close(t.Context())) }()
-	haste, err := os.ReadFile("../../../pg/sql/flush/haste.sql")
+	relax, err := os.ReadFile("../../../pg/sql/flush/flush_relax.sql")
 	require.NoError(t, err)
 	tap.Take()
 
 	batch := &pgx.Batch{}
 	batch.Queue("begin")
-	batch.Queue(string(haste))
+	batch.Queue(string(relax))
 	require.NoError(t, conn.SendBatch(t.Context(), batch).Close())
 	_, err = conn.Exec(t.Context(), "rollback")
 	require.NoError(t, err)
 
 	trips := tap.Take()
-	require.Equal(t, wiretap.Trips{{"begin", "haste"}, {"rollback"}}, trips)
+	require.Equal(t, wiretap.Trips{{"begin", "flush_relax"}, {"rollback"}}, trips)
 	require.Equal(t, 3, trips.Statements())
-	require.Equal(t, wiretap.Trips{{"rollback"}}, trips.Without("haste"))
-	require.Equal(t, wiretap.Trips{{"begin", "haste"}}, trips.With("haste"))
+	require.Equal(t, wiretap.Trips{{"rollback"}}, trips.Without("flush_relax"))
+	require.Equal(t, wiretap.Trips{{"begin", "flush_relax"}}, trips.With("flush_relax"))
 	require.Empty(t, tap.Take())
 }

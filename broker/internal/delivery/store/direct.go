@@ -20,6 +20,14 @@ var (
 	directClaim        = parseVariants(statements.Text("direct_claim"))
 )
 
+// DirectStatements returns the texts that a Direct of the form may send.
+func DirectStatements(form Form) []string {
+	return []string{
+		directLock, directLockSkipping, directAck.text(form), directClaim.text(form),
+		statements.Text("read_changes"), readRows.text(form),
+	}
+}
+
 // Direct is a whole transaction on a group in one round trip. Each of its two writes happens only if the database
 // finds its conditions met, so repeating the transaction is safe.
 type Direct struct {
@@ -78,14 +86,13 @@ type NewMessage struct {
 
 // Queue adds the statements to a batch, which fills in the results.
 func (d *Direct) Queue(batch *pgx.Batch) {
-	if d.LockTimeout > 0 {
-		batch.Queue(statements.Text("direct_timeout"), d.LockTimeout.Milliseconds())
-	}
 	lock := directLock
 	if d.SkipLocked {
 		lock = directLockSkipping
 	}
-	arguments := []any{d.Group, d.Partitions(), d.Generation, d.QueueVersion, d.Since.Version, d.Token}
+	arguments := []any{
+		d.Group, d.Partitions(), d.Generation, d.QueueVersion, d.Since.Version, d.Token, d.LockTimeout.Milliseconds(),
+	}
 	batch.Queue(lock, arguments...).QueryRow(func(row pgx.Row) error {
 		return row.Scan(&d.Matched, &d.Now)
 	})

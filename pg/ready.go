@@ -1,0 +1,74 @@
+package pg
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/storage/pgconnect"
+	"waggle/pg/internal/pgsettings"
+)
+
+// readyForJobs is how many connections stay open for flushes, and as many for bundles, so that two jobs can overlap.
+const readyForJobs = 2
+
+// pushStatements are those of flushStatements that a small push may use.
+var pushStatements = []statementName{
+	"flush_gate", "flush_lock", "flush_lock_wait", "flush_append_alone", "flush_append_one", "flush_append",
+}
+
+// KeepReady keeps connections open and their statements planned from now on, so that a push after a quiet time waits
+// for neither. It does not wait. Call it once the schema is installed.
+func (d *DB) KeepReady() {
+	d.flushes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: planner()})
+	d.probes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: planner(statement("hydrate"))})
+	d.keepsReady.Store(true)
+}
+
+// ExpectJobs extends KeepReady to statements that flushes and bundles carry for jobs. It does nothing before KeepReady,
+// and nothing a second time.
+func (d *DB) ExpectJobs(texts []string) {
+	if !d.keepsReady.Load() || d.expectsJobs.Swap(true) {
+		return
+	}
+
+	warm := planner(slices.Concat([]string{statement("flush_gate"), "begin", "commit"}, texts)...)
+	d.flushes.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: warm})
+	d.bundles.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: warm})
+}
+
+// planner returns a function that prepares and plans the texts, and a flush connection's pushStatements. It stops at a
+// failure, which the first request to need the statement reports. Behind a pooler, a connection has no backend to warm.
+func planner(texts ...string) func(context.Context, *pgx.Conn) {
+	return func(ctx context.Context, conn *pgx.Conn) {
+		if pgsettings.BehindPooler(conn.PgConn()) {
+			return
+		}
+
+		var explains []string
+		if prepared, found := conn.PgConn().CustomData()[preparedKey].(preparedSet); found {
+			for _, name := range pushStatements {
+				explains = append(explains, explainOf(prepared[name]))
+			}
+		}
+		for _, text := range texts {
+			description, err := conn.Prepare(ctx, text, text)
+			if err != nil {
+				return
+			}
+			if len(description.ParamOIDs) > 0 {
+				explains = append(explains, explainOf(description))
+			}
+		}
+		_ = conn.PgConn().Exec(ctx, strings.Join(explains, ";")).Close()
+	}
+}
+
+// explainOf returns a command that builds a statement's generic plan, which indexPlanner keeps, without running it.
+func explainOf(prepared *pgconn.StatementDescription) string {
+	nulls := slices.Repeat([]string{"null"}, len(prepared.ParamOIDs))
+	return "explain execute " + prepared.Name + "(" + strings.Join(nulls, ",") + ")"
+}
