@@ -1,7 +1,8 @@
 // Notices within ten seconds that long polls wait at a frozen broker.
 //
 // All polls of a process that wait at one URL share one probe every five seconds. Behind a load balancer, the probe may
-// reach another broker. That one misses its frozen peer too, and says that all healthy brokers keep their polls short.
+// reach another broker. That one misses its frozen peer too, and stops allowing long polls. An old broker or a proxy
+// looks the same, so in doubt, a poll is asked to end, and is given up only if it stays silent.
 import { ResponseTimeout } from "./timeout.js";
 
 const INTERVAL_MS = 5000;
@@ -10,15 +11,17 @@ const PROBE_TIMEOUT_MS = 3000;
 const MIN_AGE_MS = 1000;
 /** How long a healthy broker has to end its long polls after a doubtful probe. */
 const DOUBT_DELAY_MS = 1500;
-/** The longest that a short poll takes, even with a slow database. */
-const SHORT_POLL_AGE_MS = 5000;
+/** Doubt spares younger polls, which may be short ones with a slow database. */
+const DOUBT_AGE_MS = 3500;
 
 /** A poll that waits for its response. */
 export interface WaitingPoll {
   /** A time of the monotonic clock. */
   readonly sentAt: number;
-  /** Resolves to false if the broker fails or keeps its polls short. It never rejects. */
+  /** Resolves to whether the broker says that it allows long polls. It never rejects. */
   probe(signal: AbortSignal): Promise<boolean>;
+  /** Asks for the poll's end until it returns. It never rejects. */
+  end(): Promise<void>;
   /** Cancels the poll. `isSilent` says that the probe got no response either. */
   giveUp(isSilent: boolean): void;
 }
@@ -88,18 +91,24 @@ class Monitor {
       return;
     }
 
-    const sentBy = performance.now() + DOUBT_DELAY_MS - SHORT_POLL_AGE_MS;
+    const sentBy = performance.now() - DOUBT_AGE_MS;
+    for (const doubted of this.#pollsSentBy(sentBy)) {
+      void doubted.end();
+    }
+
     this.#verdict.clear();
     this.#verdict = new ResponseTimeout(() => this.#giveUp(sentBy, false), DOUBT_DELAY_MS);
   }
 
   #giveUp(sentBy: number, isSilent: boolean): void {
     this.#endProbe();
-    for (const poll of this.#polls) {
-      if (poll.sentAt <= sentBy) {
-        poll.giveUp(isSilent);
-      }
+    for (const poll of this.#pollsSentBy(sentBy)) {
+      poll.giveUp(isSilent);
     }
+  }
+
+  #pollsSentBy(time: number): WaitingPoll[] {
+    return [...this.#polls].filter((poll) => poll.sentAt <= time);
   }
 
   #endProbe(): void {

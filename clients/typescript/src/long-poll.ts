@@ -19,6 +19,8 @@ const END_PAUSE_MS = 50;
 const SHORTEN_FOR_MS = 600_000;
 /** The age from which a failed poll may have met a timeout that a short poll would not. */
 const MIN_CUT_OFF_MS = 600;
+/** The share by which the ages of two polls may differ if the same timeout cut them off. */
+const CUT_OFF_TOLERANCE = 0.25;
 
 /** Sends one request to the URL of a poll, with the poll's credentials. */
 export type Send = (request: TransportRequest) => Promise<TransportResponse>;
@@ -27,10 +29,32 @@ export type Send = (request: TransportRequest) => Promise<TransportResponse>;
 export class PollLimit {
   #shortenedMs = LONG_POLL_MS;
   #shortenedUntil = 0;
+  /** The last suspected cut-off, with the greatest age of the polls that it hit. */
+  #suspected: { readonly at: number; ageMs: number } | undefined;
 
   /** How long the next poll may wait. With 0, it is a short one. */
   get waitMs(): number {
     return performance.now() < this.#shortenedUntil ? this.#shortenedMs : LONG_POLL_MS;
+  }
+
+  /** Notes a failed poll. A crash fails polls once, whereas a timeout also fails a later poll at the same age. */
+  suspectCutOff(sentAt: number): void {
+    const now = performance.now();
+    const ageMs = now - sentAt;
+    if (ageMs < MIN_CUT_OFF_MS) {
+      return;
+    }
+
+    const earlier = this.#suspected;
+    if (earlier !== undefined && sentAt < earlier.at) {
+      earlier.ageMs = Math.max(earlier.ageMs, ageMs);
+      return;
+    }
+
+    if (earlier !== undefined && Math.abs(ageMs - earlier.ageMs) <= earlier.ageMs * CUT_OFF_TOLERANCE) {
+      this.shorten(ageMs / 2);
+    }
+    this.#suspected = { at: now, ageMs };
   }
 
   /** Lowers the limit for a while. */
@@ -86,22 +110,27 @@ export class LongPoll implements WaitingPoll {
     this.#ending?.abort();
   }
 
-  /** Shortens the next polls if a timeout on the way may have caused the pop's failure. */
+  /** Returns the earliest time at which the lease of the pop's response can have begun. */
+  leasedAt(headers: Headers): number {
+    const waited = headers.get("waggle-waited") ?? "";
+    const waitedMs = /^\d{1,9}$/.test(waited) ? Number(waited) : 0;
+    return Math.min(this.sentAt + waitedMs, performance.now());
+  }
+
+  /** Tells the limit if a timeout on the way may have caused the pop's failure. */
   noteFailure(error: unknown): void {
-    const waitedMs = performance.now() - this.sentAt;
-    if (!this.attempt.signal.aborted && waitedMs >= MIN_CUT_OFF_MS && mayBeCutOff(error)) {
-      this.#limit.shorten(waitedMs / 2);
+    if (!this.attempt.signal.aborted && mayBeCutOff(error)) {
+      this.#limit.suspectCutOff(this.sentAt);
     }
   }
 
-  /** A proxy that does not know the path responds for the broker. */
   async probe(signal: AbortSignal): Promise<boolean> {
     try {
       const route = { method: "GET", path: "/health/live", timeoutMs: LONG_POLL_MS, livenessIntervalMs: 0 };
       const { headers } = await this.#send({ ...route, repeatable: true, signal });
-      return !headers.has("waggle-short-waits");
-    } catch (error) {
-      return error instanceof WaggleError && error.status !== undefined && error.status < 500;
+      return headers.get("waggle-long-waits") === "true";
+    } catch {
+      return false;
     }
   }
 

@@ -110,6 +110,8 @@ export interface TransportResponse {
   url: string;
   /** Whether an earlier attempt may have been applied. */
   repeated: boolean;
+  /** For a long poll, the earliest time of the monotonic clock at which its lease can have begun. */
+  leasedAt?: number;
 }
 
 /** What another thread needs to send a request to one broker. */
@@ -249,17 +251,12 @@ export class Transport {
   }
 
   /** A 401 means that nothing was applied, so any request may be repeated with a new token. */
-  async #attemptWithToken(
-    broker: Broker,
-    target: string,
-    request: TransportRequest,
-    firstToken = this.#token.current,
-  ): Promise<TransportResponse> {
+  async #attemptWithToken(broker: Broker, target: string, request: TransportRequest): Promise<TransportResponse> {
     const isLong = request.onLongPoll !== undefined;
     const attempt = (token: string): Promise<TransportResponse> =>
       isLong ? this.#longPoll(broker, target, request, token) : this.#attempt(broker, target, request, token);
 
-    const token = firstToken || (await this.#token.replace("", request.signal));
+    const token = this.#token.current || (await this.#token.replace("", request.signal));
     try {
       return await attempt(token);
     } catch (error) {
@@ -282,8 +279,8 @@ export class Transport {
     request: TransportRequest,
     token: string,
   ): Promise<TransportResponse> {
-    // A broker takes a refreshed token without a subject for another caller's, so the pop's own is tried first.
-    const send: Send = (other) => this.#attemptWithToken(broker, other.path, other, token);
+    // A broker ties the poll to its token, and ends it before that expires.
+    const send: Send = (other) => this.#attempt(broker, other.path, other, token);
     const poll = new LongPoll(broker.pollLimit, send);
     const releases = [
       watchLiveness(this.#fetch ?? fetch, broker.address, poll),
@@ -313,7 +310,8 @@ export class Transport {
     };
 
     try {
-      return await this.#attempt(broker, target, pop, token, poll.attempt);
+      const response = await this.#attempt(broker, target, pop, token, poll.attempt);
+      return { ...response, leasedAt: poll.leasedAt(response.headers) };
     } catch (error) {
       poll.noteFailure(error);
       throw error;

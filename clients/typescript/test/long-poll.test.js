@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { Client, ClosedError } from "waggle";
+import { LongPoll, PollLimit } from "../dist/long-poll.js";
 import { Transport } from "../dist/transport.js";
 import { brokerUrls } from "./cluster.js";
 import { call, Fixture, gate, holdLoop, until } from "./worker-support.js";
@@ -65,15 +66,21 @@ describe("a long poll", { concurrency: true, timeout: 20_000 }, () => {
     assert.deepEqual(f.logs, []);
   });
 
-  for (const [name, leaseMs, renewals] of [
-    ["does not count against its lease", 8000, 0],
-    ["that outlasts a lease has it renewed before a job starts", 2000, 1],
+  for (const [name, renewals] of [
+    ["does not count against its lease", 0],
+    ["that reports no wait has its lease renewed before a job starts", 1],
   ]) {
     test(name, async (t) => {
       const f = new Fixture(t);
+      f.intercept = async (request) => {
+        if (renewals > 0 && request.pop?.wait) {
+          const { body, status, headers } = await request.forward();
+          return new Response(body, { status, headers: [...headers].filter(([name]) => name !== "waggle-waited") });
+        }
+      };
       const counted = gate();
       const countRenewals = () => counted.open(f.requests.filter((request) => request.isRenewal).length);
-      f.start(() => (renewals > 0 ? countRenewals() : sleep(20).then(countRenewals)), { leaseMs });
+      f.start(() => (renewals > 0 ? countRenewals() : sleep(20).then(countRenewals)), { leaseMs: 3000 });
       await longPoll(f);
       await sleep(1000);
       await f.pushNumbers(1);
@@ -159,11 +166,12 @@ describe("with a fake clock", () => {
     };
   }
 
-  for (const [name, probe, probes, isGivenUp] of [
-    ["a healthy broker", () => new Response(), 2, false],
-    ["a proxy without the route", () => new Response("", { status: 404 }), 2, false],
-    ["a frozen broker", () => undefined, 1, true],
-    ["a frozen broker's peer", () => new Response("", { headers: { "waggle-short-waits": "true" } }), 1, true],
+  for (const [name, probe, probes, isEnded, isGivenUp] of [
+    ["a healthy broker", () => new Response("", { headers: { "waggle-long-waits": "true" } }), 2, false, false],
+    ["a proxy without the route", () => new Response("", { status: 404 }), 1, true, true],
+    ["a refused connection", () => Promise.reject(new Error("refused")), 1, true, true],
+    ["a frozen broker", () => undefined, 1, false, true],
+    ["a frozen broker's peer", () => new Response(), 1, true, true],
   ]) {
     test(`clients share their probes of ${name}`, async (t) => {
       const network = simulate(t, (path) => (path === "/pop" ? undefined : probe()));
@@ -173,21 +181,68 @@ describe("with a fake clock", () => {
       await network.advance(10_000);
 
       assert.equal(network.sent(/live/).length, probes);
-      assert.equal(network.sent(/pop/).length, isGivenUp ? 6 : 3);
+      assert.equal(network.sent(/end$/).length > 0, isEnded);
+      assert.equal(network.sent(/pop$/).length, isGivenUp ? 6 : 3);
+    });
+  }
+
+  test("doubt ends only an old poll, with its own token, and waits for its response", async (t) => {
+    const response = gate();
+    const network = simulate(t, (path) => (path === "/pop" ? response : new Response("", { status: 401 })));
+    let tokens = 0;
+    const old = network.poll(network.connect({ token: () => `old${tokens++}` }));
+    await network.advance(2000);
+    void network.poll(network.connect({ token: "young" }));
+    await network.advance(4000);
+    response.open(new Response(null, { status: 204 }));
+
+    assert.equal((await old).status, 204);
+    assert.deepEqual(new Set(network.sent(/end$/).map((headers) => headers.authorization)), new Set(["Bearer old0"]));
+  });
+
+  test("a lease counts from the reported wait, but not from the future", (t) => {
+    const network = simulate(t, assert.fail);
+    network.skip(100);
+    const poll = new LongPoll(new PollLimit(), assert.fail);
+    network.skip(900);
+
+    const leasedAt = (waited) => poll.leasedAt(new Headers({ "waggle-waited": waited }));
+    assert.deepEqual(["300", "5000", "", "-5", "1e2", "1, 2"].map(leasedAt), [400, 1000, 100, 100, 100, 100]);
+  });
+
+  for (const [ageMs, waitMs] of [
+    [4000, 25_000],
+    [9000, 4500],
+    [13_000, 25_000],
+  ]) {
+    test(`after failures at ages up to 10 s, a later one at ${ageMs} ms leaves polls of ${waitMs} ms`, (t) => {
+      const network = simulate(t, assert.fail);
+      const limit = new PollLimit();
+      network.skip(10_000);
+      for (const sentAt of [6000, 0, 0, 6000]) {
+        limit.suspectCutOff(sentAt);
+      }
+      assert.equal(limit.waitMs, 25_000);
+
+      network.skip(ageMs);
+      limit.suspectCutOff(10_000);
+      assert.equal(limit.waitMs, waitMs);
     });
   }
 
   const after4s = (settle) => new Promise((resolve) => setTimeout(resolve, 4000)).then(settle);
-  for (const [name, respond, waitMs] of [
-    ["a proxy's timeout", () => after4s(() => new Response("", { status: 504 })), "2000"],
-    ["the timeout of a fetch function", () => after4s(() => Promise.reject(new Error("timeout"))), "2000"],
-    ["a full pool of connections", () => undefined, "0"],
+  for (const [name, respond, failures, waitMs] of [
+    ["a proxy's timeout", () => after4s(() => new Response("", { status: 504 })), 2, "2000"],
+    ["the timeout of a fetch function", () => after4s(() => Promise.reject(new Error("timeout"))), 2, "2000"],
+    ["a full pool of connections", () => undefined, 1, "0"],
   ]) {
     test(`${name} shortens the polls for a while`, async (t) => {
       const network = simulate(t, respond);
       const transport = network.connect();
-      void network.poll(transport);
-      await network.advance(10_000);
+      for (let failure = 0; failure < failures; failure++) {
+        void network.poll(transport);
+        await network.advance(10_000);
+      }
       void network.poll(transport);
       await nextTurn();
       network.skip(600_000);
@@ -195,7 +250,7 @@ describe("with a fake clock", () => {
       await nextTurn();
 
       const waits = network.sent(/pop/).map((headers) => headers["waggle-wait-timeout"]);
-      assert.deepEqual(waits, ["25000", waitMs, "25000"]);
+      assert.deepEqual(waits, [...Array(failures).fill("25000"), waitMs, "25000"]);
     });
   }
 });

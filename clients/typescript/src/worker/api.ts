@@ -55,6 +55,8 @@ export interface Exchange {
   readonly results: readonly AckResult[];
   /** Undefined if the pop had no messages or failed. */
   readonly delivered: Delivered | undefined;
+  /** Set for a long poll; see TransportResponse. */
+  readonly leasedAt: number | undefined;
   /** Why the pop failed after the acks were applied. */
   readonly popError: WaggleError | undefined;
 }
@@ -161,7 +163,8 @@ export class GroupApi {
     const reply = this.#read(response, () => readReply(response, acks.length));
     const popError = await this.#checkPop(reply, response.url, cancellation.signal);
     const isUsable = pop !== undefined && popError === undefined;
-    return { results: reply.results, delivered: isUsable ? reply.delivered : undefined, popError };
+    const delivered = isUsable ? reply.delivered : undefined;
+    return { results: reply.results, delivered, leasedAt: response.leasedAt, popError };
   }
 
   #exchangeRequest(

@@ -4,7 +4,7 @@ import type { GroupApi } from "./api.js";
 import type { Settings } from "./options.js";
 import { PendingProgress, type Place, placeKey } from "./progress.js";
 import { SharedTime, type Standby, type Watched } from "./standby.js";
-import { type Throttle, TICK_MS } from "./throttle.js";
+import type { Throttle } from "./throttle.js";
 
 /** The share of its duration for which a lease is trusted, counted from when the request for it was sent. */
 const TRUSTED_SHARE = 0.9;
@@ -68,7 +68,7 @@ export class Lease {
   #renewalTimer: NodeJS.Timeout | undefined;
   #renewal: AbortController | undefined;
 
-  /** The lease counts from when the pop was sent, or from startOfPolledLease, because a response can be read late. */
+  /** The lease counts from when the pop was sent, plus a long poll's wait, because a response can be read late. */
   constructor(context: LeaseContext, id: string, messages: number, pop: Sent) {
     this.id = id;
     this.#api = context.api;
@@ -254,25 +254,27 @@ export class Lease {
 }
 
 /**
- * Returns from when the lease of a long poll counts. It began shortly before its response, which may then have waited
- * for a held event loop. A response can also be delayed on its way, so after a poll that outlasted a lease, only a
- * renewal shows that the lease holds. If that fails, the lease counts from the poll's request, and is lost.
+ * Returns from when the lease of a long poll counts. If most of it may have passed since `start`, as after a delayed or
+ * replayed response, it is renewed first. A refusal makes it count as expired.
  */
-export async function startOfPolledLease(
+export async function confirmIfLate(
   { api, settings, throttle }: LeaseContext,
   leaseId: string,
-  poll: Sent & { readonly respondedAt: number },
+  start: Sent,
   signal: AbortSignal,
 ): Promise<Sent> {
   const now = performance.now();
-  const heldMs = throttle.heldMs(now);
-  if (now - poll.at < settings.leaseMs * TRUSTED_SHARE) {
-    const unreadMs = heldMs - poll.heldMs + TICK_MS;
-    return { at: Math.max(poll.respondedAt - unreadMs, poll.at), heldMs: poll.heldMs };
+  if (now - start.at <= settings.leaseMs / 2) {
+    return start;
   }
 
-  const renewal = await api.extend(leaseId, [], signal).catch(() => undefined);
-  return renewal?.success ? { at: now, heldMs } : poll;
+  const heldMs = throttle.heldMs(now);
+  try {
+    const { success } = await api.extend(leaseId, [], signal);
+    return success ? { at: now, heldMs } : { ...start, at: Math.min(start.at, now - settings.leaseMs) };
+  } catch {
+    return start;
+  }
 }
 
 /** Calls back at a time of the monotonic clock. */

@@ -7,7 +7,7 @@ import { Budget } from "./budget.js";
 import { ABANDON_AFTER_MS } from "./call.js";
 import { MESSAGE_OVERHEAD } from "./compact.js";
 import type { ActiveHandler } from "./job.js";
-import { Lease, type LeaseContext, type Sent, setTimeoutAt, startOfPolledLease } from "./lease.js";
+import { confirmIfLate, Lease, type LeaseContext, type Sent, setTimeoutAt } from "./lease.js";
 import { exponentialDelayMs, type Settings } from "./options.js";
 import type { Delivered } from "./reply.js";
 import { type Run, runsOf } from "./run.js";
@@ -71,8 +71,8 @@ export class Scheduler implements Source {
   /** Set if the last pop failed or returned less than it asked for. The next one is a long poll. */
   #isIdle = false;
   #isPopping = false;
-  /** When the messages of the running pop began to arrive, if they have. */
-  #respondedAt: number | undefined;
+  /** Set if the messages of the running pop have begun to arrive. */
+  #isReceiving = false;
   #grace: ResponseTimeout | undefined;
   #needsProbe: boolean;
   #averageSize = MESSAGE_OVERHEAD;
@@ -167,7 +167,7 @@ export class Scheduler implements Source {
 
   heartbeat(handlers: number): void {
     this.#standby.heartbeat(handlers);
-    this.#api.refreshTargets(); // a token can age during a long poll
+    this.#api.refreshTargets(); // the standby thread needs a fresh token for the lease that ends a long poll
   }
 
   proceed(): void {
@@ -206,7 +206,7 @@ export class Scheduler implements Source {
 
   /** A broker that later finds the connection closed takes the messages back. */
   #abandonSilentPop(): void {
-    if (this.#respondedAt === undefined) {
+    if (!this.#isReceiving) {
       this.#popRequests.abort();
     }
   }
@@ -318,9 +318,9 @@ export class Scheduler implements Source {
       this.#ackAt = again ? performance.now() + exponentialDelayMs(this.#ackFailures, 100, 1000) : 0;
     }
 
-    if (cancellation.onLongPoll !== undefined && exchange?.delivered !== undefined) {
-      const poll = { ...sent, respondedAt: this.#respondedAt ?? sentAt };
-      sent = await startOfPolledLease(this.#leaseContext, exchange.delivered.leaseId, poll, cancellation.signal);
+    if (exchange?.delivered !== undefined && exchange.leasedAt !== undefined) {
+      const start = { ...sent, at: exchange.leasedAt };
+      sent = await confirmIfLate(this.#leaseContext, exchange.delivered.leaseId, start, cancellation.signal);
     }
 
     if (pop !== undefined) {
@@ -338,9 +338,9 @@ export class Scheduler implements Source {
   }
 
   #cancellationOfPop(pop: PopLimits | undefined): Cancellation {
-    this.#respondedAt = undefined;
+    this.#isReceiving = false;
     const onContent = (): void => {
-      this.#respondedAt = performance.now();
+      this.#isReceiving = true;
     };
     const cancellation = { signal: this.#popRequests.signal, lastAttempt: this.#stop.signal, onContent };
 
