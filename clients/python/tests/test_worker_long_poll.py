@@ -26,8 +26,16 @@ def no_grace(monkeypatch):
 @pytest.fixture
 def quick_probes(monkeypatch):
     monkeypatch.setattr(_liveness, "_targets", {})
-    for name in ("_INTERVAL", "_MIN_AGE", "_DOUBT_DELAY", "_SHORT_POLL_AGE", "_REPLACE_AFTER"):
+    for name in ("_INTERVAL", "_MIN_AGE", "_DOUBT_DELAY", "_DOUBT_AGE", "_REPLACE_AFTER"):
         monkeypatch.setattr(_liveness, name, getattr(_liveness, name) / 100)
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    """The time by which polls age, which the test sets."""
+    clock = SimpleNamespace(now=0, monotonic=lambda: clock.now)
+    monkeypatch.setattr(_long_poll, "time", clock)
+    return clock
 
 
 @pytest.fixture
@@ -80,7 +88,10 @@ async def long_poll_waits(rig):
     pytest.fail("the polls stay short")
 
 
-async def test_an_idle_worker_sends_nothing_and_may_wait_longer_than_its_lease(rig, caplog):
+@pytest.mark.parametrize("reports_wait", [True, False])
+async def test_an_idle_worker_sends_nothing_and_may_wait_longer_than_its_lease(rig, caplog, monkeypatch, reports_wait):
+    if not reports_wait:
+        monkeypatch.setattr("worker_support._RETURNED", ["waggle-long-waits"])
     async with rig.working(succeed, lease=1):
         await long_poll_waits(rig)
         rig.requests.clear()
@@ -91,7 +102,15 @@ async def test_an_idle_worker_sends_nothing_and_may_wait_longer_than_its_lease(r
         await until(rig.acks)
 
     assert [ack["status"] for ack in rig.acks()] == ["completed"]
+    before_ack = itertools.takewhile(lambda request: not request.acks, rig.requests)
+    assert any(request.is_extension for request in before_ack) != reports_wait
     assert caplog.text == ""
+
+
+@pytest.mark.parametrize(("waited", "start"), [("3000", 4), ("60000", 10), ("", 1), ("-5", 1), ("nan", 1), ("1, 2", 1)])
+def test_a_lease_counts_from_the_reported_wait_but_not_from_the_future(clock, waited, start):
+    clock.now = 10
+    assert _long_poll._leased_at(1, waited) == start
 
 
 async def test_another_broker_ends_the_poll_of_a_blocking_worker(rig, urls, no_grace):
@@ -151,7 +170,7 @@ async def test_each_poll_has_its_own_id_and_the_last_filter_version(server):
     assert [poll.headers.get("waggle-filter-version") for poll in server.polls] == [None, "v1"]
 
 
-async def test_the_end_request_is_repeated_and_replaces_an_expired_token(server, no_grace):
+async def test_the_end_request_is_repeated_with_the_token_of_the_pop(server, no_grace):
     numbers = itertools.count()
     async with working(f"{server.url}/prefix/", token=lambda: f"token{next(numbers)}") as worker:
         poll = await nth(server.polls, 0)
@@ -162,7 +181,14 @@ async def test_the_end_request_is_repeated_and_replaces_an_expired_token(server,
 
     assert {end.target for end in server.ends} == {f"/prefix/api/v1/pop/waits/{poll.headers['waggle-wait-id']}/end"}
     assert server.ends[0].headers["host"] == poll.headers["host"]
-    assert [end.headers["authorization"] for end in server.ends[:2]] == ["Bearer token0", "Bearer token1"]
+    assert [end.headers["authorization"] for end in server.ends[:2]] == ["Bearer token0", "Bearer token0"]
+
+
+async def test_the_limit_of_an_end_request_covers_connecting(server, monkeypatch):
+    broker = Broker(server.url, None)
+    monkeypatch.setattr(broker._network, "open_streams", lambda url, tls: asyncio.Event().wait())
+    await asyncio.wait_for(broker.notify("/end", {}, 0.01), WAIT)
+    await broker.close()
 
 
 @pytest.mark.parametrize(
@@ -174,25 +200,40 @@ async def test_the_end_request_is_repeated_and_replaces_an_expired_token(server,
         (lambda poll: poll.reply(503, {"reason": "draining"}), False),
     ],
 )
-async def test_polls_are_shorter_for_a_while_after_a_proxy_cuts_one_off(server, monkeypatch, fail, shortens):
-    ahead = 10
-    monkeypatch.setattr(_long_poll, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + ahead))
+async def test_polls_are_shorter_for_a_while_after_a_proxy_cuts_two_off(server, clock, fail, shortens):
     async with working(server.url):
-        fail(await nth(server.polls, 0))
-        second = await nth(server.polls, 1)
-        ahead += 600
-        second.reply(204, b"")
-        third = await nth(server.polls, 2)
+        for index in range(2):
+            poll = await nth(server.polls, index)
+            clock.now += 10
+            fail(poll)
 
-    assert (5000 <= int(second.headers["waggle-wait-timeout"]) < 10_000) == shortens
-    assert third.headers["waggle-wait-timeout"] == "25000"
+        poll = await nth(server.polls, 2)
+        clock.now += 600
+        poll.reply(204, b"")
+        await nth(server.polls, 3)
+
+    waits = [poll.headers["waggle-wait-timeout"] for poll in server.polls]
+    assert waits == ["25000", "25000", "5000" if shortens else "25000", "25000"]
+
+
+@pytest.mark.parametrize(("age", "wait"), [(4, 25), (9, 4.5), (13, 25)])
+def test_only_a_later_failure_at_a_similar_age_shortens_polls(clock, age, wait):
+    limit = _long_poll.PollLimit()
+    clock.now = 10
+    for began in (6, 0, 0, 6):
+        limit.suspect_cut_off(began)
+    assert limit.wait == 25
+
+    clock.now += age
+    limit.suspect_cut_off(10)
+    assert limit.wait == wait
 
 
 async def test_clients_share_their_probes(server, quick_probes):
     began = time.monotonic()
     async with working(server.url), working(server.url), working(server.url):
-        for index, status in enumerate([200, 404] * 3):
-            (await nth(server.probes, index)).reply(status)
+        for index in range(6):
+            (await nth(server.probes, index)).reply(200, headers={"Waggle-Long-Waits": "true"})
         await nth(server.polls, 2)
 
     assert len(server.probes) <= 1 + (time.monotonic() - began) / _liveness._INTERVAL
@@ -205,21 +246,40 @@ async def test_all_polls_at_a_frozen_broker_are_given_up(server, quick_probes, m
         await until(lambda: {poll.headers["x-queen-tenant"] for poll in server.polls[2:]} == {"a", "b"})
 
     assert "liveness" in caplog.text
+    assert server.polls[-1].headers["waggle-wait-timeout"] == "0"
 
 
-@pytest.mark.parametrize(("status", "headers"), [(200, {"Waggle-Short-Waits": "true"}), (502, {})])
-async def test_a_poll_that_outlasts_a_doubtful_probe_is_given_up(server, quick_probes, monkeypatch, status, headers):
+@pytest.mark.parametrize("status", [200, 404, 502])
+@pytest.mark.parametrize("responds", [True, False])
+async def test_doubt_ends_a_poll_and_gives_up_a_silent_one(server, quick_probes, monkeypatch, caplog, status, responds):
     monkeypatch.setattr(_liveness, "_INTERVAL", 2 * WAIT)
+    monkeypatch.setattr(_liveness, "_DOUBT_AGE", 0)
+    monkeypatch.setattr(_liveness, "_DOUBT_DELAY", WAIT if responds else 0.01)
     async with working(server.url):
-        (await nth(server.probes, 0)).reply(status, headers=headers)
-        await nth(server.polls, 1)
+        poll = await nth(server.polls, 0)
+        (await nth(server.probes, 0)).reply(status)
+        if responds:
+            await nth(server.ends, 0)
+            poll.reply(204, b"")
+        second = await nth(server.polls, 1)
+
+    assert second.headers["waggle-wait-timeout"] == "25000"
+    assert not responds or caplog.text == ""
+
+
+async def test_doubt_spares_a_young_poll(server, quick_probes, monkeypatch):
+    monkeypatch.setattr(_liveness, "_DOUBT_AGE", WAIT)
+    async with working(server.url):
+        for index in range(3):
+            (await nth(server.probes, index)).reply(200)
+        assert (len(server.polls), server.ends) == (1, [])
 
 
 @pytest.mark.parametrize("event", ["close", "fork"])
 async def test_a_probe_that_cannot_finish_is_replaced(server, quick_probes, monkeypatch, event):
     monkeypatch.setattr(_liveness, "_INTERVAL", 2 * WAIT)
     other = Broker(server.url, None)
-    watching = asyncio.create_task(_liveness.until_frozen(other))
+    watching = asyncio.create_task(_liveness.until_frozen(other, pytest.fail, pytest.fail))
     await nth(server.probes, 0)
     watching.cancel()
 

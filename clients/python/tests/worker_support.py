@@ -7,7 +7,7 @@ import http.server
 import json
 import threading
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
@@ -18,6 +18,7 @@ from waggle._worker.pace import Pace
 
 DEADLINE = 30
 _FORWARDED = ("accept", "waggle-wait-id", "waggle-wait-timeout")
+_RETURNED = ("waggle-long-waits", "waggle-waited")
 
 
 @dataclass
@@ -26,6 +27,7 @@ class Request:
     path: str
     headers: dict
     body: bytes
+    response_headers: dict = field(default_factory=dict, compare=False)
 
     @property
     def acks(self):
@@ -67,6 +69,7 @@ class Rig:
         with contextlib.closing(http.client.HTTPConnection(broker or self.broker, timeout=DEADLINE)) as connection:
             connection.request(request.method, request.path, request.body or None, request.headers)
             response = connection.getresponse()
+            request.response_headers = {name: response.headers[name] for name in _RETURNED if name in response.headers}
             return response.status, response.getheader("content-type", ""), response.read()
 
     def call(self, method, path, body=None):
@@ -138,6 +141,8 @@ class _Proxy(http.server.BaseHTTPRequestHandler):
         self.send_response(status)
         self.send_header("content-type", content_type)
         self.send_header("content-length", str(len(content)))
+        for name, value in request.response_headers.items():
+            self.send_header(name, value)
         self.end_headers()
         self.wfile.write(content)
 

@@ -83,6 +83,8 @@ class Progress:
     """Set by the caller, so that a long poll ends and no further broker is tried."""
     has_content: bool = False
     """Set when a response with the status 200 begins."""
+    leased_at: float = 0.0
+    """Set when a long poll returns, to the earliest time at which its lease can have begun."""
 
 
 @dataclass
@@ -194,8 +196,8 @@ class Broker:
             raise ClosedError("the client is closed", outcome_unknown=exchange.sent)
         return task.result()
 
-    async def notify(self, path: str, headers: dict[str, str], limit: float) -> int | None:
-        """Post no body on a new connection. Return the status, or None if none comes within `limit` seconds of sending.
+    async def notify(self, path: str, headers: dict[str, str], limit: float) -> None:
+        """Post no body on a new connection, and ignore the outcome. `limit` includes the time to connect.
 
         This bypasses httpx, which takes too much CPU time when hundreds of workers stop at once. The path and the
         headers must be printable ASCII.
@@ -203,21 +205,13 @@ class Broker:
         prefix = self._parsed.raw_path.decode().rstrip("/")
         fields = {"host": self._parsed.netloc.decode(), **headers, "content-length": "0", "connection": "close"}
         lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
-        try:
-            reader, writer = await self._network.open_streams(self._parsed, self._tls)
-        except OSError:
-            return None
 
-        timer = asyncio.get_running_loop().call_later(limit, writer.transport.abort)
+        # Before Python 3.12, wait_for can swallow the caller's cancellation.
+        task = self.start(self._send_raw(f"POST {prefix}{path} HTTP/1.1\r\n{lines}\r\n".encode()))
         try:
-            writer.write(f"POST {prefix}{path} HTTP/1.1\r\n{lines}\r\n".encode())
-            status_line = await reader.readline()
-            return int(status_line.split()[1])
-        except (OSError, IndexError, ValueError):
-            return None
+            await asyncio.wait([task], timeout=limit)
         finally:
-            timer.cancel()
-            writer.transport.abort()
+            task.cancel()
 
     def check(self) -> asyncio.Task[bool]:
         """Start or join a liveness check, which passes the broker over if it fails."""
@@ -285,6 +279,15 @@ class Broker:
                 detail = f"at an address that may be part of a password; {_ESCAPING}"
             message = f"{type(failure).__name__} {detail}".strip()
             raise UnavailableError(message, outcome_unknown=exchange.sent) from None
+
+    async def _send_raw(self, request: bytes) -> None:
+        with contextlib.suppress(OSError):
+            reader, writer = await self._network.open_streams(self._parsed, self._tls)
+            try:
+                writer.write(request)
+                await reader.read(1)
+            finally:
+                writer.transport.abort()
 
     async def _use_connection(self, exchange: Exchange) -> Response:
         request = httpx.Request(

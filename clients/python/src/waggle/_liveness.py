@@ -2,13 +2,15 @@
 
 All polls of a process that wait at one URL share one probe every five seconds. It runs on the event loop of the first
 poll that finds it due. Behind a load balancer, it may reach another broker. That one misses its frozen peer too, and
-says that all healthy brokers keep their polls short.
+stops allowing long polls. An old broker or a proxy looks the same, so in doubt, a poll is asked to end, and is given up
+only if it stays silent.
 """
 
 import asyncio
 import enum
 import os
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._broker import Broker, Exchange
@@ -22,15 +24,15 @@ _PROBE_TIMEOUT = 3.0
 _MIN_AGE = 1.0
 # After a doubtful probe, a healthy broker has this long to end its long polls.
 _DOUBT_DELAY = 1.5
-# The longest that a short poll takes, even with a slow database.
-_SHORT_POLL_AGE = 5.0
+# Doubt spares younger polls, which may be short ones with a slow database.
+_DOUBT_AGE = 3.5
 # The delay before a probe is replaced whose client was closed.
 _REPLACE_AFTER = 0.1
 
 
 class _Verdict(enum.Enum):
     LIVE = enum.auto()
-    # The probe failed, or the broker keeps its polls short.
+    # The probe failed quickly, or its response does not allow long polls.
     DOUBTFUL = enum.auto()
     SILENT = enum.auto()
 
@@ -65,8 +67,11 @@ class _Target:
 _targets: dict[tuple[int, str], _Target] = {}
 
 
-async def until_frozen(broker: Broker) -> None:
-    """Return when a poll that begins now should be given up. The caller cancels this when the poll returns."""
+async def until_frozen(broker: Broker, on_doubt: Callable[[], None], on_silence: Callable[[], None]) -> None:
+    """Return when a poll that begins now should be given up. The caller cancels this when the poll returns.
+
+    `on_doubt` must start to ask for the poll's end. `on_silence` is called if a probe gets no response.
+    """
     began = time.monotonic()
     await asyncio.sleep(_MIN_AGE)
     target = _targets.setdefault((os.getpid(), broker.address), _Target())
@@ -76,17 +81,21 @@ async def until_frozen(broker: Broker) -> None:
         await probe.verdict.wait()
         if probe.verdict.error is not None:
             await asyncio.sleep(_REPLACE_AFTER)
-        elif probe.began < began or probe.verdict.result() is _Verdict.LIVE:
-            await asyncio.sleep(probe.began + _INTERVAL - time.monotonic())
-        else:
-            break
+            continue
 
-    if probe.verdict.result() is _Verdict.DOUBTFUL:
-        await asyncio.sleep(max(_DOUBT_DELAY, began + _SHORT_POLL_AGE - time.monotonic()))
+        verdict = probe.verdict.result()
+        if verdict is _Verdict.SILENT and probe.began >= began:
+            on_silence()
+            return
+        if verdict is _Verdict.DOUBTFUL and time.monotonic() - began >= _DOUBT_AGE:
+            on_doubt()
+            await asyncio.sleep(_DOUBT_DELAY)
+            return
+
+        await asyncio.sleep(probe.began + _INTERVAL - time.monotonic())
 
 
 async def _ask(broker: Broker) -> _Verdict:
-    """Send a probe. A proxy that refuses the path responds for the broker."""
     exchange = Exchange("GET", "/health/live", {}, is_probe=True)
     try:
         response = await broker.send(exchange, _PROBE_TIMEOUT, watch=False)
@@ -94,6 +103,4 @@ async def _ask(broker: Broker) -> _Verdict:
         timed_out = time.monotonic() >= exchange.began + _PROBE_TIMEOUT
         return _Verdict.SILENT if timed_out else _Verdict.DOUBTFUL
 
-    if response.status >= 500 or "waggle-short-waits" in response.headers:
-        return _Verdict.DOUBTFUL
-    return _Verdict.LIVE
+    return _Verdict.LIVE if response.headers.get("waggle-long-waits") == "true" else _Verdict.DOUBTFUL

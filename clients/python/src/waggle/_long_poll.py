@@ -8,21 +8,23 @@ The pop's timeout parameter stays short, and the long one is in a header. Older 
 """
 
 import asyncio
-import contextlib
+import math
+import re
 import secrets
 import time
 
-from ._broker import Broker, Exchange, Response
+from ._broker import Broker, Exchange, Progress, Response
 from ._liveness import until_frozen
 from ._refusal import error_of_response
-from ._token import TokenSource
-from .errors import UnavailableError, WaggleError
+from .errors import UnavailableError
 
 # Below the 29 or 30 s that many proxies allow.
 _TIMEOUT = 25.0
 # The age from which a failed poll may have met a proxy's timeout, and how long polls then stay shorter.
 _MIN_CUT_OFF = 0.9
 _SHORTEN_FOR = 600.0
+# The share by which the ages of two polls may differ if the same timeout cut them off.
+_CUT_OFF_TOLERANCE = 0.25
 
 # The pause between end requests grows with their number and duration, so that they do not saturate the process.
 _FIRST_END_PAUSE = 0.05
@@ -31,64 +33,103 @@ _MAX_END_PAUSE = 0.2
 _END_TIMEOUT = 0.3
 
 
-class LongPolls:
-    """Sends a client's long polls to one URL, and keeps them within the timeout of a proxy."""
+class PollLimit:
+    """Keeps the polls to one URL within the limits of a proxy."""
 
-    def __init__(self, broker: Broker, token: TokenSource) -> None:
-        self._broker = broker
-        self._token = token
+    def __init__(self) -> None:
         self._shortened = _TIMEOUT
         self._shortened_until = 0.0
+        # The last suspected cut-off, and the greatest age of the polls that it hit.
+        self._suspected_at = -math.inf
+        self._suspected_age = 0.0
 
-    async def send(self, exchange: Exchange, limit: float, watch: bool, stop: asyncio.Event) -> Response:
-        """Make one attempt as Broker.send does, with the wait added to `limit`. `stop` has the broker end the wait."""
-        wait_id = secrets.token_hex(16)
-        wait = self._shortened if time.monotonic() < self._shortened_until else _TIMEOUT
-        ending = asyncio.create_task(self._end_after(stop, wait_id, dict(exchange.headers)))
-        frozen = asyncio.create_task(until_frozen(self._broker))
+    @property
+    def wait(self) -> float:
+        """How long the next poll may wait. With 0, it is a short one."""
+        return self._shortened if time.monotonic() < self._shortened_until else _TIMEOUT
 
-        exchange.headers["waggle-wait-id"] = wait_id
+    def suspect_cut_off(self, began: float) -> None:
+        """Note a failed poll. A crash fails polls once, whereas a timeout also fails a later poll at the same age."""
+        now = time.monotonic()
+        age = now - began
+        if age < _MIN_CUT_OFF:
+            return
+        if began < self._suspected_at:
+            self._suspected_age = max(self._suspected_age, age)
+            return
+
+        if abs(age - self._suspected_age) <= self._suspected_age * _CUT_OFF_TOLERANCE:
+            self.shorten(age / 2)
+        self._suspected_at = now
+        self._suspected_age = age
+
+    def shorten(self, wait: float) -> None:
+        """Lower the limit for a while."""
+        self._shortened = min(wait, self.wait)
+        self._shortened_until = time.monotonic() + _SHORTEN_FOR
+
+
+class LongPolls:
+    """Sends a client's long polls to one URL."""
+
+    def __init__(self, broker: Broker) -> None:
+        self._broker = broker
+        self._limit = PollLimit()
+
+    async def send(self, exchange: Exchange, limit: float, watch: bool, progress: Progress) -> Response:
+        """Make one attempt as Broker.send does, with the wait added to `limit`."""
+        began = time.monotonic()
+        wait = self._limit.wait
+        exchange.headers["waggle-wait-id"] = secrets.token_hex(16)
         exchange.headers["waggle-wait-timeout"] = str(round(wait * 1000))
+
+        should_end = asyncio.Event()
+        ending = asyncio.create_task(self._end_after(should_end, exchange))
+        stopping = asyncio.create_task(_relay(progress.stop, should_end))
+        frozen = asyncio.create_task(until_frozen(self._broker, should_end.set, lambda: self._limit.shorten(0)))
         try:
             response = await self._broker.send(exchange, limit + wait, watch, frozen)
         except UnavailableError:
             if exchange.sent and not frozen.done():
-                self._shorten(exchange)
+                self._limit.suspect_cut_off(began)
             raise
         finally:
-            ending.cancel()
-            frozen.cancel()
+            for task in (ending, stopping, frozen):
+                task.cancel()
 
         if _may_be_cut_off(response):
-            self._shorten(exchange)
+            self._limit.suspect_cut_off(began)
+        progress.leased_at = _leased_at(began, response.headers.get("waggle-waited", ""))
         return response
 
-    async def _end_after(self, stop: asyncio.Event, wait_id: str, headers: dict[str, str]) -> None:
-        """Repeat the end request until cancelled, because only the pop's response shows success."""
-        await stop.wait()
+    async def _end_after(self, should_end: asyncio.Event, pop: Exchange) -> None:
+        """Repeat the end request until the pop's response shows success.
 
+        It has the pop's token. A broker ties the poll to that, and ends the poll before it expires.
+        """
+        await should_end.wait()
+
+        path = f"/api/v1/pop/waits/{pop.headers['waggle-wait-id']}/end"
+        headers = {name: value for name, value in pop.headers.items() if not name.startswith("waggle-wait-")}
         pause = _FIRST_END_PAUSE
-        while True:
+        while not pop.responding:
             began = time.monotonic()
-            with contextlib.suppress(WaggleError):
-                await self._request_end(wait_id, headers)
+            await self._broker.notify(path, headers, _END_TIMEOUT)
 
             took = time.monotonic() - began
             await asyncio.sleep(min(pause + took, _MAX_END_PAUSE))
             pause *= 2
 
-    async def _request_end(self, wait_id: str, headers: dict[str, str]) -> None:
-        """Use the pop's credentials, to which a broker ties the ID. Replace a rejected token in `headers`."""
-        status = await self._broker.notify(f"/api/v1/pop/waits/{wait_id}/end", headers, _END_TIMEOUT)
-        if status == 401 and self._token.function is not None:
-            token = await self._token.replace(headers["authorization"].removeprefix("Bearer "))
-            headers["authorization"] = f"Bearer {token}"
 
-    def _shorten(self, failed: Exchange) -> None:
-        waited = time.monotonic() - failed.began
-        if waited >= _MIN_CUT_OFF:
-            self._shortened = min(waited / 2, _TIMEOUT)
-            self._shortened_until = time.monotonic() + _SHORTEN_FOR
+async def _relay(source: asyncio.Event, target: asyncio.Event) -> None:
+    await source.wait()
+    target.set()
+
+
+def _leased_at(began: float, waited: str) -> float:
+    """Return the earliest time at which a poll's lease can have begun, given its Waggle-Waited header."""
+    milliseconds = int(waited) if re.fullmatch("[0-9]{1,9}", waited) else 0
+    return min(began + milliseconds / 1000, time.monotonic())
 
 
 def _may_be_cut_off(response: Response) -> bool:

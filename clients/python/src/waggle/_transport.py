@@ -68,7 +68,7 @@ class Transport:
     ) -> None:
         self.timeout = timeout
         self._brokers = brokers_of(list(urls), tls)
-        self._long_polls = {broker: LongPolls(broker, token) for broker in self._brokers}
+        self._long_polls = {broker: LongPolls(broker) for broker in self._brokers}
         self._token = token
         self._headers = {"user-agent": "waggle-python", "accept": "application/json"}
         self._host = quote(socket.gethostname(), errors="replace")
@@ -333,7 +333,7 @@ class Transport:
         has_alternative = len(self._brokers) > 1
         try:
             if exchange.progress is not None and exchange.progress.is_long_poll:
-                return await self._long_polls[broker].send(exchange, limit, has_alternative, exchange.progress.stop)
+                return await self._long_polls[broker].send(exchange, limit, has_alternative, exchange.progress)
             return await broker.send(exchange, limit, watch=has_alternative)
         except UnavailableError as failure:
             return failure

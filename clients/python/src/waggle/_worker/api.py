@@ -91,8 +91,8 @@ class Exchange:
     # None if there were no messages.
     pop: compact.Pop | None = None
     pop_error: Exception | None = None
-    # When the renewal was sent that has confirmed the pop's lease, if there was one.
-    renewed_at: float | None = None
+    # From when the lease of a long poll counts.
+    leased_at: float | None = None
 
     @staticmethod
     def failed(error: Exception, acks: int, pop: PopRequest | None) -> "Exchange":
@@ -224,20 +224,27 @@ class Api:
             return self._ack_failures(response, response.json(), len(acks))
 
     async def _long_poll(self, pop: PopRequest) -> Exchange:
-        """Wait for messages, and renew their lease first if they come late.
-
-        A lease is counted from its request, because a long wait cannot be told from a delayed response.
-        """
-        sent = time.monotonic()
         pop.progress.is_long_poll = True
         exchange = await self._pop(pop)
-
-        received = time.monotonic()
-        if exchange.pop is not None and received - sent > self._options.lease / 2:
-            with contextlib.suppress(WaggleError):  # the lease then counts from the pop
-                if await self.extend(exchange.pop.lease_id, ()):
-                    exchange.renewed_at = received
+        if exchange.pop is not None:
+            exchange.leased_at = await self._confirm_if_late(exchange.pop.lease_id, pop.progress.leased_at)
         return exchange
+
+    async def _confirm_if_late(self, lease_id: str, start: float) -> float:
+        """Return from when the lease of a long poll counts.
+
+        If most of it may have passed since `start`, as after a delayed or replayed response, it is renewed first. A
+        refusal makes it count as expired.
+        """
+        now = time.monotonic()
+        if now - start <= self._options.lease / 2:
+            return start
+
+        try:
+            renewed = await self.extend(lease_id, ())
+        except WaggleError:
+            return start
+        return now if renewed else now - self._options.lease
 
     async def _pop(self, pop: PopRequest) -> Exchange:
         timeout = self._timeout + self._poll

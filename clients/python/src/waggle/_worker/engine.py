@@ -269,7 +269,7 @@ class Engine:
                 self.prepared = False
                 self._spawn(self._prepare())
         elif exchange.pop is not None:
-            self._hold(request, exchange.renewed_at or sent, exchange.pop)
+            self._hold(request, exchange.leased_at or sent, exchange.pop)
         elif request.wait:
             self._pop_at = sent + _MIN_EMPTY_POLL
 
