@@ -1,5 +1,13 @@
 package pgconnect
 
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
 const (
 	BusyRequests = busyRequests
 	BusyTrims    = busyTrims
@@ -11,3 +19,11 @@ func (g *Group) ManualTrim() func() {
 	g.running.Wait()
 	return g.trim
 }
+
+// NeedsPing asks about a connection that has been idle for long.
+func NeedsPing(conn *pgx.Conn) bool {
+	return needsPing(context.Background(), pgxpool.ShouldPingParams{Conn: conn, IdleDuration: time.Hour})
+}
+
+// ShareForEver keeps requests from opening a second connection.
+func (p *Pool) ShareForEver() { p.keeper.maxSharing = time.Hour }

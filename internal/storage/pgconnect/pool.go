@@ -84,6 +84,7 @@ func newPool(ctx context.Context, group *Group, config PoolConfig) (*Pool, error
 	settings.BeforeConnect, settings.AfterConnect, settings.PrepareConn = p.beforeConnect, p.afterConnect, p.prepareConn
 	if config.Short {
 		p.keeper.grow, p.keeper.review = make(chan struct{}, 1), make(chan struct{}, 1)
+		p.keeper.maxSharing = maxSharing
 		settings.ShouldPing = needsPing
 		// Connections that were opened together must not expire together.
 		settings.MaxConnLifetimeJitter = cmp.Or(settings.MaxConnLifetimeJitter, settings.MaxConnLifetime/10)
@@ -119,8 +120,8 @@ func (p *Pool) beforeConnect(ctx context.Context, settings *pgx.ConnConfig) erro
 	if err := p.group.admit(p); err != nil {
 		return err
 	}
-	if p.growsInBackground(ctx) {
-		return errGrowing
+	if ctx.Value(mayWaitKey{}) != nil && !p.starving.Load() && p.open() > 0 {
+		return errInUse
 	}
 
 	current, err := Parse(p.config.URL())

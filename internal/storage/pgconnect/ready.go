@@ -2,12 +2,12 @@ package pgconnect
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"waggle/internal/lib/chans"
@@ -17,6 +17,14 @@ import (
 // PoolConfig.Short therefore does both in the background, while its requests share the connections that it has.
 
 const (
+	// maxSharing is how long a request waits for an open connection before it opens another, as all may be blocked.
+	maxSharing = 100 * time.Millisecond
+	// sharingRetry covers a release that a waiting request has missed.
+	sharingRetry = 10 * time.Millisecond
+	// growAfter is how long requests must keep waiting before a pool grows. A short burst is over sooner without the
+	// work of connecting, for the server too. fullGrowth is the least time in which a pool then reaches its size.
+	growAfter  = time.Second
+	fullGrowth = 2 * time.Second
 	// backgroundTimeout bounds opening or warming one connection.
 	backgroundTimeout = 10 * time.Second
 	// maxHidden bounds how long idle connections are taken out of a pool to make it open another.
@@ -27,8 +35,8 @@ const (
 	warmedKey = "warmed"
 )
 
-// errGrowing makes a request wait as at a connection limit.
-var errGrowing = &pgconn.PgError{Severity: "ERROR", Code: tooManyConnections, Message: "all open connections are in use"}
+// errInUse keeps a request from opening a connection. It does not leave shareOpen.
+var errInUse = errors.New("all open connections are in use")
 
 // Readiness is what a pool keeps ready for requests.
 type Readiness struct {
@@ -43,14 +51,18 @@ type keeper struct {
 	readiness atomic.Pointer[Readiness]
 	// grow asks for another connection, and review for what readiness describes.
 	grow, review chan struct{}
-	// failedAt is when a connection could last not be opened.
-	failedAt atomic.Pointer[time.Time]
+	// maxSharing is the constant, except in tests.
+	maxSharing time.Duration
 	// hasCold says that a connection may need warming.
 	hasCold atomic.Bool
+
+	mu sync.Mutex // guards the rest
+	// waitedAt is when a request last had to wait, and growAt is from when another wait makes the pool grow.
+	waitedAt, growAt time.Time
 }
 
 type (
-	// mayWaitKey marks the context of a request that is repeated after errGrowing.
+	// mayWaitKey marks the context of a request that is repeated after errInUse.
 	mayWaitKey struct{}
 	// connectingKey is the context key of a function to call when a request begins to open a connection.
 	connectingKey struct{}
@@ -75,16 +87,43 @@ func (p *Pool) readyConnections() int32 {
 	return min(readiness.Connections, p.config.Size)
 }
 
-// growsInBackground reports whether a request should wait instead of connecting. After a failure, requests connect by
-// themselves for a while, and so learn its cause.
-func (p *Pool) growsInBackground(ctx context.Context) bool {
-	failedAt := p.keeper.failedAt.Load()
-	failed := failedAt != nil && time.Since(*failedAt) < refusalPause
-	if failed || ctx.Value(mayWaitKey{}) == nil || p.starving.Load() || p.open() == 0 {
-		return false
+// shareOpen runs a request. In a short pool it first waits for one of the open connections, if there are any.
+func (p *Pool) shareOpen(ctx context.Context, request func(context.Context) error) error {
+	if !p.config.Short {
+		return p.repeat(ctx, request)
 	}
-	chans.Signal(p.keeper.grow)
-	return true
+
+	sharing := context.WithValue(ctx, mayWaitKey{}, true)
+	delay := sharingRetry
+	for began := time.Now(); time.Since(began) < p.keeper.maxSharing; {
+		if err := p.repeat(sharing, request); !errors.Is(err, errInUse) {
+			return err
+		}
+		p.keeper.noteWait(time.Now(), p.config.Size)
+
+		select {
+		case <-p.released:
+			delay = releaseRetry.Initial
+		case <-time.After(delay):
+			delay = sharingRetry
+		}
+	}
+	return p.repeat(ctx, request)
+}
+
+// noteWait asks for another connection if requests keep waiting.
+func (k *keeper) noteWait(now time.Time, size int32) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	if now.Sub(k.waitedAt) > growAfter {
+		k.growAt = now.Add(growAfter)
+	}
+	k.waitedAt = now
+	if now.After(k.growAt) {
+		k.growAt = now.Add(fullGrowth / time.Duration(size))
+		chans.Signal(k.grow)
+	}
 }
 
 // keep does the pool's background work until ctx ends.
@@ -113,8 +152,7 @@ func (p *Pool) connect(ctx context.Context, connecting func()) {
 
 	conn, err := p.Pool.Acquire(context.WithValue(ctx, connectingKey{}, connecting))
 	if err != nil {
-		p.keeper.failedAt.Store(new(time.Now()))
-		return
+		return // a request that needs the connection reports the cause
 	}
 	p.warm(ctx, conn)
 }

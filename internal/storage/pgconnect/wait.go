@@ -29,10 +29,7 @@ var releaseRetry = retry.Policy{Initial: 100 * time.Microsecond, Max: 20 * time.
 
 // do runs a request that starts by acquiring a connection.
 func (p *Pool) do(ctx context.Context, request func(context.Context) error) error {
-	if p.config.Short {
-		ctx = context.WithValue(ctx, mayWaitKey{}, true)
-	}
-	if err := p.repeat(ctx, request); err != nil {
+	if err := p.shareOpen(ctx, request); err != nil {
 		return maskConnectError(err, p.config.URL)
 	}
 	return nil
@@ -66,16 +63,13 @@ func (p *Pool) repeat(ctx context.Context, request func(context.Context) error) 
 		if !isLimit(err) {
 			return err
 		}
-		w.wait(waiting, err)
+		w.wait(waiting, errors.Is(err, errCapped))
 	}
 	return p.exhausted(ctx)
 }
 
 func (p *Pool) exhausted(ctx context.Context) error {
 	var cause error = errCapped
-	if p.group.limit == 0 {
-		cause = errGrowing
-	}
 	if last := p.group.refusal.Load(); last != nil && (p.group.limit == 0 || time.Since(last.at) < waitTimeout) {
 		cause = last.err
 	}
@@ -93,12 +87,11 @@ type waiter struct {
 }
 
 // wait returns when another attempt may succeed.
-func (w *waiter) wait(ctx context.Context, refusal error) {
+func (w *waiter) wait(ctx context.Context, capped bool) {
 	p := w.pool
 	delay := w.polls.Next()
-	capped := errors.Is(refusal, errCapped)
 	empty, overdue := !capped && p.open() == 0, time.Since(w.since) > takeoverDelay
-	if (empty || overdue) && !errors.Is(refusal, errGrowing) {
+	if empty || overdue {
 		if !p.starving.Swap(true) {
 			p.group.starving.Add(1)
 		}
