@@ -89,6 +89,9 @@ end $$;
 
 -- Earlier builds rewrote a queue in an older record format without correcting its counted size. That raised the queue's version.
 -- Counters with another log start are ignored by exact counts, and the statistics job counts them again.
-update waggle.partition_stat s set start = -1
-from waggle.queue q
-where q.id = s.queue_id and q.version > 1 and q.write_format < 5 and s.start >= 0 and s.segments > s.gone_segments;
+-- A queue with a size limit is left out, because it would seem smaller meanwhile.
+update waggle.partition_stat set start = -1
+where partition_id in (
+  select s.partition_id from waggle.partition_stat s join waggle.queue q on q.id = s.queue_id
+  where q.version > 1 and q.write_format < 5 and not q.options ? 'maxBytes' and s.start >= 0 and s.segments > s.gone_segments
+  order by s.partition_id for update of s);
