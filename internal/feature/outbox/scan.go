@@ -31,7 +31,7 @@ type scan struct {
 	unproven                int
 	since, rescanned        time.Time
 	history                 pg.History
-	// newest is the highest sequence that was read, and provedAt the time of the last attempt to raise the bound.
+	// newest is the last sequence that was read, and provedAt the time of the last attempt to raise the bound.
 	newest   int64
 	provedAt time.Time
 	// empty says that the last rescan found no row that a walk would have to pass.
@@ -71,7 +71,7 @@ func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error
 	if len(rows) == 0 {
 		return nil, s.catchUp(ctx, table)
 	}
-	s.newest = max(s.newest, rows[len(rows)-1].Sequence)
+	s.newest = rows[len(rows)-1].Sequence
 	s.recent += len(rows)
 	s.from, s.since = min(rows[0].Sequence, s.proven+1), rows[0].ReadAt
 	if hasReplayed(rows) { // more are likely to follow, and would be read twice
@@ -122,7 +122,7 @@ func (s *scan) catchUp(ctx context.Context, table store.Table) error {
 	if s.newest-s.proven < fewRows || time.Since(s.provedAt) < provePause {
 		return nil
 	}
-	return s.prove(ctx, table, max(s.newest, s.candidate))
+	return s.prove(ctx, table, s.newest)
 }
 
 func (s *scan) prove(ctx context.Context, table store.Table, seen int64) error {
