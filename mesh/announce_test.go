@@ -22,6 +22,8 @@ type interests struct {
 	queues    map[string]bool
 	announced []time.Time
 	look      func()
+	// groups are those that wait at each of the queues.
+	groups []int64
 }
 
 func (i *interests) Each(yield func(uuid.UUID, string)) {

@@ -47,7 +47,7 @@
 //	    leader hint   body = nil
 //	    leave         body = nil
 //	    beacon        body = [round, echo, generation?]
-//	    interest      body = [generation, bits|nil, declines?]                     nil bits: acknowledges the generation
+//	    interest      body = [generation, bits|nil, declines?]           nil bits: acknowledges the generation
 //	                  declines = [own generation, key, ...], only with nil bits; see decline.go
 //
 // Origin is the sender's start id (16 bytes), and destination is the last 8 bytes of the receiver's. Number is the
