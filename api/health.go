@@ -45,8 +45,8 @@ var alive = []byte(`{"live":true}`)
 
 // live is GET /health/live: the process runs and answers.
 func (s *Server) live(x *exchange) {
-	if s.parts.Waits != nil && !s.parts.Waits.AllowsLong() {
-		x.w.Header().Set(longpoll.ShortHeader, "true")
+	if s.parts.Waits != nil && s.parts.Waits.AllowsLong() {
+		x.w.Header().Set(longpoll.LongHeader, "true")
 	}
 	x.json(http.StatusOK, alive)
 }

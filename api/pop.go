@@ -9,7 +9,6 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/domain/longpoll"
 	"waggle/internal/domain/tally"
 )
 
@@ -69,9 +68,7 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 	}
 
 	x.mustRespond()
-	if answer != nil && answer.NothingWaits && longpoll.Ended(x.r.Context()) != nil {
-		x.w.Header().Set(longpoll.ShareAcksHeader, "true")
-	}
+	x.describeWait(answer)
 	switch {
 	case err != nil:
 		x.failPop(err)

@@ -35,9 +35,32 @@ func (x *exchange) registerWait(request *broker.PopRequest) (release func()) {
 	x.r = x.r.WithContext(ctx)
 	if wait.Long {
 		longer := min(time.Duration(millis)*time.Millisecond, longpoll.MaxTimeout)
-		request.Timeout = max(request.Timeout, longer)
+		request.Timeout = max(request.Timeout, x.withinToken(longer))
 	}
 	return wait.Close
+}
+
+// withinToken shortens a wait so that the caller's token can still end it.
+func (x *exchange) withinToken(wait time.Duration) time.Duration {
+	if x.identity == nil {
+		return wait
+	}
+	left := x.server.parts.Auth.RenewWithin(x.identity)
+	if left == 0 {
+		return wait
+	}
+	return min(wait, left-time.Second)
+}
+
+// describeWait sets the response headers of a named pop.
+func (x *exchange) describeWait(answer *broker.PopAnswer) {
+	if answer == nil || longpoll.Ended(x.r.Context()) == nil {
+		return
+	}
+	x.w.Header().Set(longpoll.WaitedHeader, strconv.FormatInt(answer.Waited.Milliseconds(), 10))
+	if answer.NothingWaits {
+		x.w.Header().Set(longpoll.ShareAcksHeader, "true")
+	}
 }
 
 // filterNews returns a function that reports whether the group's filter is another than the caller knows. It may be

@@ -88,3 +88,6 @@ func (b *Broker) Consumers(
 ) (parked int, popped bool, err error) {
 	return b.dispatcher.Consumers(ctx, tenant, queue, group)
 }
+
+// PollsFail reports whether the last poll of the database for waiting pops has failed.
+func (b *Broker) PollsFail() bool { return b.dispatcher.PollsFail() }

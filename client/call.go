@@ -63,6 +63,8 @@ type call struct {
 	// waits is set for a pop that waits and carries no acks. poll is set while a worker can end it.
 	waits bool
 	poll  *longPoll
+	// token, if set, replaces the client's current one.
+	token string
 	// once forbids a repeat after the request may have taken effect.
 	once bool
 	// timeout bounds one attempt; zero means the configured one.
@@ -96,8 +98,8 @@ type answer struct {
 	takesDelay bool
 	// takesCompactPush is set if the broker says that it reads compact push requests.
 	takesCompactPush bool
-	// shortWaits is set if the broker says that it keeps the pops of workers short.
-	shortWaits bool
+	// longWaits is set if the broker says that it allows long polls.
+	longWaits bool
 	// nothingWaits is set if the broker lets the acks of these messages wait for others.
 	nothingWaits bool
 	// again says that an earlier try may have taken effect.
@@ -254,15 +256,18 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		// Known to the transport, never sent: lets it replay the request when a kept-alive connection was closed.
 		req.Header["X-Idempotency-Key"] = nil
 	}
-	if token := c.token.get(); token != "" {
+	token := cmp.Or(k.token, c.token.get())
+	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	if c.config.Tenant != "" {
 		req.Header.Set(TenantHeader, c.config.Tenant)
 	}
 	if k.poll != nil {
+		k.poll.token.Store(&token)
 		k.poll.setHeaders(ctx, req.Header)
 	}
+	sent := time.Now()
 	resp, err := c.http.Do(req)
 	if err != nil {
 		if errors.Is(context.Cause(ctx), errFrozen) {
@@ -276,6 +281,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	defer resp.Body.Close()
 	if k.pops && resp.StatusCode == http.StatusOK {
 		winddown.Delivering(ctx)
+		winddown.NoteWaited(ctx, sent, resp.Header.Get(longpoll.WaitedHeader))
 		if k.poll != nil {
 			k.poll.responded()
 		}
@@ -295,7 +301,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		return &answer{
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
 			compact: mediaType == compact.MediaType || isV2, compactV2: isV2, compactV3: isV3,
-			shortWaits:   resp.Header.Get(longpoll.ShortHeader) != "",
+			longWaits:    resp.Header.Get(longpoll.LongHeader) != "",
 			nothingWaits: resp.Header.Get(longpoll.ShareAcksHeader) != "",
 			warnings:     resp.Header.Values("Waggle-Warning"),
 			instance:     resp.Header.Get(compact.BrokerHeader),

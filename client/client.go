@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/client/internal/liveness"
 	"waggle/internal/lib/secreturl"
 )
 
@@ -84,7 +85,7 @@ type server struct {
 	downUntil atomic.Int64
 	// doubted says that somebody asks it whether it lives.
 	doubted   atomic.Bool
-	pollLimit pollLimit
+	pollLimit liveness.Limit
 }
 
 // New checks the configuration; it does not connect.

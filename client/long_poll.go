@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,13 +18,6 @@ import (
 )
 
 const (
-	// longPollTimeout is below the 29 or 30 s that many proxies allow.
-	longPollTimeout = 25 * time.Second
-	// shortenFor is how long polls stay shorter after one was cut off.
-	shortenFor = 10 * time.Minute
-	// minCutOff is the age from which a failed poll may have met a proxy's timeout.
-	minCutOff = 900 * time.Millisecond
-
 	// endPause separates the requests that end a poll. endTimeout leaves time for another if one meets a frozen broker.
 	endPause   = 50 * time.Millisecond
 	endTimeout = 300 * time.Millisecond
@@ -38,6 +32,8 @@ type longPoll struct {
 	timeout time.Duration
 	// responded is called when a response with messages begins.
 	responded func()
+	// token is the one that the poll was last sent with.
+	token atomic.Pointer[string]
 }
 
 func (p *longPoll) setHeaders(ctx context.Context, header http.Header) {
@@ -48,7 +44,7 @@ func (p *longPoll) setHeaders(ctx context.Context, header http.Header) {
 	}
 }
 
-// attempt sends a request to one broker. The waiting pop of a worker lasts until the worker stops or the broker freezes.
+// attempt sends a request to one broker. A worker's waiting pop ends if the worker stops or the broker freezes.
 func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error) {
 	stop := winddown.StopOf(ctx)
 	if !k.waits || stop == nil {
@@ -57,17 +53,31 @@ func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	probe := func(ctx context.Context) bool { return c.allowsLongPolls(ctx, s) }
-	target := liveness.Target{URL: s.base, HTTP: c.config.HTTP}
-	release := waitingPolls.Watch(target, probe, func() { cancel(errFrozen) })
+	poll := &longPoll{id: rand.Text(), timeout: c.pollTimeout(s)}
+	end := sync.OnceFunc(func() { go c.endPoll(ctx, s, poll) })
+	detach := context.AfterFunc(stop, end)
+	defer detach()
+
+	release := waitingPolls.Watch(liveness.Target{URL: s.base, HTTP: c.config.HTTP}, &liveness.Poll{
+		Probe: func(ctx context.Context) bool { return c.allowsLongPolls(ctx, s) },
+		End:   end,
+		GiveUp: func(silent bool) {
+			if silent {
+				s.pollLimit.Silent()
+			}
+			cancel(errFrozen)
+		},
+	})
 	defer release()
 
-	poll := &longPoll{id: rand.Text(), timeout: s.pollLimit.timeout(), responded: release}
-	if c.http.Timeout > 0 {
-		poll.timeout = min(poll.timeout, c.http.Timeout/2)
+	// The body has as much time as a short poll.
+	bodyTimeout := k.timeout
+	stalled := time.AfterFunc(bodyTimeout+liveness.MaxTimeout, func() { cancel(errFrozen) })
+	defer stalled.Stop()
+	poll.responded = func() {
+		release()
+		stalled.Reset(bodyTimeout)
 	}
-	detach := context.AfterFunc(stop, func() { c.endPoll(ctx, s, poll.id) })
-	defer detach()
 
 	k.poll = poll
 	k.timeout += poll.timeout
@@ -75,27 +85,37 @@ func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error
 	began := time.Now()
 	got, err := c.tryWithToken(ctx, s, k)
 	if err != nil && ctx.Err() == nil && mayBeCutOff(err) {
-		s.pollLimit.cutOffAfter(time.Since(began))
+		s.pollLimit.CutOff(began)
 	}
 	return got, err
 }
 
+// pollTimeout respects the limits of an application's own HTTP client.
+func (c *Client) pollTimeout(s *server) time.Duration {
+	if transport, ok := c.http.Transport.(*http.Transport); ok && transport.MaxConnsPerHost > 0 {
+		return 0
+	}
+	if c.http.Timeout > 0 {
+		return min(s.pollLimit.Timeout(), c.http.Timeout/2)
+	}
+	return s.pollLimit.Timeout()
+}
+
 // endPoll asks for the end of a poll until ctx ends with it.
-func (c *Client) endPoll(ctx context.Context, s *server, id string) {
+func (c *Client) endPoll(ctx context.Context, s *server, poll *longPoll) {
+	end := call{method: http.MethodPost, path: longpoll.EndPath(poll.id), timeout: endTimeout}
 	for ctx.Err() == nil {
-		end := call{method: http.MethodPost, path: longpoll.EndPath(id), timeout: endTimeout, wrote: &atomic.Int32{}}
-		_, _ = c.tryWithToken(ctx, s, end) // only the poll's response shows success
+		if token := poll.token.Load(); token != nil {
+			end.token = *token
+			_, _ = c.try(ctx, s, end) // only the poll's response shows success
+		}
 		_ = retry.Sleep(ctx, endPause)
 	}
 }
 
-// allowsLongPolls is a liveness.Probe. A proxy that does not know the path responds for the broker.
 func (c *Client) allowsLongPolls(ctx context.Context, s *server) bool {
-	got, err := c.try(ctx, s, call{method: http.MethodGet, path: "/health/live", timeout: longPollTimeout})
-	if refused, ok := errors.AsType[*Error](err); ok {
-		return refused.Status < http.StatusInternalServerError
-	}
-	return err == nil && !got.shortWaits
+	got, err := c.try(ctx, s, call{method: http.MethodGet, path: "/health/live", timeout: liveness.MaxTimeout})
+	return err == nil && got.longWaits
 }
 
 // mayBeCutOff reports whether a failure is one with which proxies end a request that takes too long.
@@ -106,26 +126,4 @@ func mayBeCutOff(err error) bool {
 	}
 	fromGateway := refused.Status >= http.StatusBadGateway && refused.Reason == ""
 	return fromGateway || refused.Status == http.StatusRequestTimeout
-}
-
-// pollLimit keeps the polls to one URL within the timeout of a proxy. The zero value knows of none.
-type pollLimit struct{ last atomic.Pointer[cutOff] }
-
-type cutOff struct {
-	at    time.Time
-	after time.Duration
-}
-
-func (l *pollLimit) cutOffAfter(waited time.Duration) {
-	if waited >= minCutOff {
-		l.last.Store(&cutOff{at: time.Now(), after: waited})
-	}
-}
-
-func (l *pollLimit) timeout() time.Duration {
-	last := l.last.Load()
-	if last == nil || time.Since(last.at) > shortenFor {
-		return longPollTimeout
-	}
-	return min(last.after/2, longPollTimeout)
 }

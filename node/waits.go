@@ -20,8 +20,11 @@ const (
 // waitPeers connects the registry of waiting pops to the mesh.
 type waitPeers Node
 
-// AllForward implements longpoll.Peers. The mesh shows a new broker first, and the registry one that it cannot reach.
-func (p *waitPeers) AllForward() bool {
+// AllowsLong implements longpoll.Peers. A broker that has lost its database must let its workers fail over.
+func (p *waitPeers) AllowsLong() bool { return !p.broker.PollsFail() && p.allForward() }
+
+// allForward asks both the mesh, which shows a new broker first, and the registry, which shows an unreachable one.
+func (p *waitPeers) allForward() bool {
 	view := &mesh.View{}
 	if p.mesh != nil {
 		view = p.mesh.View()
@@ -62,7 +65,8 @@ func (p *waitPeers) Forward(key longpoll.Key) {
 	if p.mesh == nil {
 		return
 	}
-	p.mesh.SendInvalidation(mesh.Invalidation{TenantKnown: true, Queue: endWaitPrefix + string(key), CursorsMoved: true})
+	name := endWaitPrefix + string(key)
+	p.mesh.SendInvalidation(mesh.Invalidation{TenantKnown: true, Queue: name, CursorsMoved: true})
 }
 
 // endForwardedWait reports whether the invalidation was from Forward.

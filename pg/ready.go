@@ -23,37 +23,34 @@ var pushStatements = []statementName{
 // KeepReady keeps connections open and their statements planned from now on, so that a push after a quiet time waits
 // for neither. It does not wait. Call it once the schema is installed.
 func (d *DB) KeepReady() {
-	d.flushes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: planner()})
-	d.probes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: planner(statement("hydrate"))})
+	d.flushes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: d.planner()})
+	d.probes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: d.planner(statement("hydrate"))})
 	d.keepsReady.Store(true)
 }
 
-// ExpectJobs extends KeepReady to statements that flushes and bundles carry for jobs. It does nothing before KeepReady,
-// and nothing a second time.
-func (d *DB) ExpectJobs(texts []string) {
+// ExpectJobs extends KeepReady to statements for jobs: those that both flushes and bundles carry, and those that only
+// bundles do. It does nothing before KeepReady, and nothing a second time.
+func (d *DB) ExpectJobs(both, bundles []string) {
 	if !d.keepsReady.Load() || d.expectsJobs.Swap(true) {
 		return
 	}
 
-	warm := planner(slices.Concat([]string{statement("flush_gate"), "begin", "commit"}, texts)...)
-	d.flushes.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: warm})
-	d.bundles.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: warm})
+	both = slices.Concat([]string{statement("flush_gate"), "begin", "commit"}, both)
+	d.flushes.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: d.planner(both...)})
+	bundles = slices.Concat(both, bundles)
+	d.bundles.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: d.planner(bundles...)})
 }
 
 // planner returns a function that prepares and plans the texts, and a flush connection's pushStatements. It stops at a
 // failure, which the first request to need the statement reports. Behind a pooler, a connection has no backend to warm.
-func planner(texts ...string) func(context.Context, *pgx.Conn) {
+func (d *DB) planner(texts ...string) func(context.Context, *pgx.Conn) {
 	return func(ctx context.Context, conn *pgx.Conn) {
 		if pgsettings.BehindPooler(conn.PgConn()) {
 			return
 		}
 
-		var explains []string
-		if prepared, found := conn.PgConn().CustomData()[preparedKey].(preparedSet); found {
-			for _, name := range pushStatements {
-				explains = append(explains, explainOf(prepared[name]))
-			}
-		}
+		explains := []string{"set local lock_timeout = '100ms'"} // they form one transaction
+		explains = append(explains, d.explainPushes(ctx, conn.PgConn())...)
 		for _, text := range texts {
 			description, err := conn.Prepare(ctx, text, text)
 			if err != nil {
@@ -65,6 +62,24 @@ func planner(texts ...string) func(context.Context, *pgx.Conn) {
 		}
 		_ = conn.PgConn().Exec(ctx, strings.Join(explains, ";")).Close()
 	}
+}
+
+// explainPushes covers records with and without timestamps. It returns nil unless the connection is for flushes.
+func (d *DB) explainPushes(ctx context.Context, conn *pgconn.PgConn) (explains []string) {
+	if conn.CustomData()[preparedKey] == nil {
+		return nil
+	}
+
+	for _, v := range []variant{{}, d.variantOf(&Flush{Appends: []Append{{MaxTimestamp: 1}}})} {
+		prepared, err := v.prepared(ctx, conn)
+		if err != nil {
+			return nil
+		}
+		for _, name := range pushStatements {
+			explains = append(explains, explainOf(prepared[name]))
+		}
+	}
+	return explains
 }
 
 // explainOf returns a command that builds a statement's generic plan, which indexPlanner keeps, without running it.

@@ -74,7 +74,17 @@ func (w *worker) pop(stop, work context.Context, request client.PopRequest) (*cl
 	if request.Queue == w.Queue { // the retry queue has no filter
 		ctx = w.filterHint.Attach(ctx)
 	}
-	return w.client.Pop(ctx, request)
+	answer, err := w.client.Pop(ctx, request)
+	if err != nil || answer == nil || len(answer.Messages) == 0 || winddown.LeaseAge(ctx) < w.Lease*3/4 {
+		return answer, err
+	}
+
+	// The response was held up, as in a paused process. The first renewal would be too late.
+	renewal, err := w.client.Extend(ctx, answer.LeaseID, w.Lease)
+	if err != nil || !renewal.Success {
+		return nil, err
+	}
+	return answer, nil
 }
 
 // start charges a response to the budget and the slots, and processes it in the background.

@@ -139,13 +139,18 @@ func (svc *Service) ackShared(ctx context.Context, groups []*groupAcks, results 
 		return
 	}
 
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database/4) // leaves time for the rounds
+	defer cancel()
+
 	open := slices.DeleteFunc(slices.Clone(groups), func(g *groupAcks) bool { return len(g.pending) == 0 })
 	for some := range slices.Chunk(open, delivery.MaxSharedGroups) {
 		shared := make([]*delivery.GroupAcks, len(some))
 		for i, g := range some {
 			shared[i] = &delivery.GroupAcks{Group: g.group, Acks: deliveryAcks(g.pending)}
 		}
-		svc.delivery.AckShared(ctx, shared)
+		if svc.delivery.AckShared(ctx, shared) != nil {
+			return // each group's round reports its own failure
+		}
 
 		for i, g := range some {
 			for k, acked := range shared[i].Results {

@@ -160,10 +160,10 @@ func (e *Engine) Group(ref GroupRef) *Group {
 	return g
 }
 
-// expectJobs has connections prepared for direct rounds before the group's first message arrives.
+// expectJobs has connections prepared for rounds before the group's first message arrives.
 func (e *Engine) expectJobs() {
 	form := store.Form{Stamped: e.config.DB.HasStep(migration.Stamps)}
-	e.config.DB.ExpectJobs(store.DirectStatements(form))
+	e.config.DB.ExpectJobs(store.DirectStatements(form), store.RoundStatements(form))
 }
 
 // Find returns the group with the ID, or nil if there is none. It uses the cache if the context is bound to a history.

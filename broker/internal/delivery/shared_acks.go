@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"errors"
 
 	"github.com/jackc/pgx/v5"
 
@@ -23,7 +24,7 @@ type GroupAcks struct {
 
 // AckShared runs the direct rounds of several groups in one transaction, beside their own rounds. It skips a group that
 // is locked, so it needs no lock order, and no group delays another. After a failure, Group.Ack finds out what is left.
-func (e *Engine) AckShared(ctx context.Context, all []*GroupAcks) {
+func (e *Engine) AckShared(ctx context.Context, all []*GroupAcks) error {
 	var rounds []*directRound
 	for _, acks := range all {
 		if d := acks.plan(); d != nil {
@@ -31,7 +32,7 @@ func (e *Engine) AckShared(ctx context.Context, all []*GroupAcks) {
 		}
 	}
 	if len(rounds) < 2 {
-		return
+		return nil
 	}
 
 	queue := func(batch *pgx.Batch) {
@@ -40,12 +41,18 @@ func (e *Engine) AckShared(ctx context.Context, all []*GroupAcks) {
 		}
 	}
 	ctx = pg.InHistory(ctx, all[0].Group.History)
-	if e.config.Run(ctx, &pg.Bundle{Locks: queue, Relaxed: true}, false) != nil {
-		return
+	err := e.config.Run(ctx, &pg.Bundle{Locks: queue, Relaxed: true}, false)
+	if errors.Is(err, pg.ErrUnknownOutcome) { // as in directRound.commit
+		err = e.config.Run(ctx, &pg.Bundle{Locks: queue}, false)
 	}
+	if err != nil {
+		return err
+	}
+
 	for _, d := range rounds {
 		e.config.Notify(d.end())
 	}
+	return nil
 }
 
 // plan returns nil if the acks need a round of their group.

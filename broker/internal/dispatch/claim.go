@@ -19,6 +19,8 @@ import (
 type Claim struct {
 	// Call is the pop.
 	Call *Call
+	// Waited is the age of the pop when the claim was made.
+	Waited time.Duration
 	// Set is the ready set from which the partitions were taken.
 	Set *ReadySet
 	// Queue is the version that the claim checks.

@@ -218,7 +218,7 @@ func (d *Dispatcher) job(s *ReadySet, c *Call, entries []*readyEntry, runs []rec
 	}
 	j := &Claim{
 		Call: c, Set: s, Queue: s.queue, NewestOnly: s.group.Conflation, Piloted: c.piloted, entries: entries,
-		recalled:   runs,
+		recalled: runs, Waited: time.Since(c.arrived),
 		generation: s.group.Generation, Batch: c.batch(), Skips: s.skipsRecords(),
 		claims: make([]pg.Claim, 0, len(entries)),
 	}

@@ -303,7 +303,7 @@ func (d *Dispatcher) messageJob(s *ReadySet, c *Call, pinned *catalog.Partition)
 		m.reservations.partitions = nil
 		m.claims++
 	}
-	return &Claim{Call: c, Set: s, Queue: s.queue, Leased: !c.req.AutoAck, messages: job}
+	return &Claim{Call: c, Set: s, Queue: s.queue, Leased: !c.req.AutoAck, messages: job, Waited: time.Since(c.arrived)}
 }
 
 // sendMessageClaim is never called with mu held.

@@ -81,3 +81,10 @@ func (d *Dispatcher) Notified(s *ReadySet, partition string) bool {
 	defer d.mu.Unlock()
 	return s.messages != nil && s.messages.lists[partition].news != 0
 }
+
+// PollsFail reports whether the last poll of the database has failed.
+func (d *Dispatcher) PollsFail() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failing
+}

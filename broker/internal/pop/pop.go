@@ -210,6 +210,7 @@ func (svc *Service) Deliver(ctx context.Context, outcome dispatch.Outcome) (*Pop
 	if answer == nil {
 		return nil, contract.ErrRetry
 	}
+	answer.Waited = outcome.Claim.Waited
 	linkPushes(svc.spans, svc.spans.Of(ctx), outcome, answer)
 	return answer, nil
 }

@@ -1,6 +1,8 @@
 package pop
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/contract"
@@ -26,6 +28,8 @@ type PopAnswer struct {
 	Delivery contract.Delivery
 	// NothingWaits says that no other message of such a group was known to wait, for a consumer, its key or a limit.
 	NothingWaits bool
+	// Waited is a lower bound for the time from the pop's arrival to the start of its lease.
+	Waited time.Duration
 
 	handed *handedOut
 }

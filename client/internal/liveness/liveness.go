@@ -1,7 +1,8 @@
 // Package liveness notices within ten seconds that long polls wait at a frozen broker.
 //
 // All polls of a process that wait at one URL share one probe every five seconds. Behind a load balancer, the probe may
-// reach another broker. That one misses its frozen peer too, and says that all healthy brokers keep their polls short.
+// reach another broker. That one misses its frozen peer too, and so does not confirm long polls. Each poll is then
+// asked to end, which shows whether its own broker responds.
 package liveness
 
 import (
@@ -16,14 +17,22 @@ const (
 	probeTimeout = 3 * time.Second
 	// minAge spares the probe while polls return often.
 	minAge = time.Second
-	// After a doubtful probe, a healthy broker has doubtDelay to end its long polls. A short one takes at most
-	// shortPollAge, even with a slow database.
-	doubtDelay   = 1500 * time.Millisecond
-	shortPollAge = 5 * time.Second
+	// After a doubtful probe, the polls of at least doubtAge have doubtDelay to end.
+	doubtAge   = 3500 * time.Millisecond
+	doubtDelay = 1500 * time.Millisecond
 )
 
-// Probe asks a broker whether it lives. It reports false if that fails, or if the broker keeps its polls short.
-type Probe func(context.Context) bool
+// Poll is a long poll that is being watched.
+type Poll struct {
+	// Probe reports whether the target confirms that it allows long polls.
+	Probe func(context.Context) bool
+	// End asks the broker to end the poll. It must not block.
+	End func()
+	// GiveUp cancels the poll. silent says that the probe had no response either. It must not block.
+	GiveUp func(silent bool)
+
+	began time.Time
+}
 
 // Target is where polls wait.
 type Target struct {
@@ -37,29 +46,23 @@ type Target struct {
 type Monitor struct {
 	mu sync.Mutex // guards polls
 	// polls has an entry for each target whose next check is scheduled.
-	polls map[Target]map[*poll]struct{}
+	polls map[Target]map[*Poll]struct{}
 }
 
-type poll struct {
-	began  time.Time
-	probe  Probe
-	giveUp func()
-}
-
-// Watch calls giveUp, which must not block, if the broker at the target freezes before release is called.
-func (m *Monitor) Watch(target Target, probe Probe, giveUp func()) (release func()) {
+// Watch gives the poll up if the broker at the target freezes before release is called.
+func (m *Monitor) Watch(target Target, p *Poll) (release func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	if m.polls == nil {
-		m.polls = map[Target]map[*poll]struct{}{}
+		m.polls = map[Target]map[*Poll]struct{}{}
 	}
 	if m.polls[target] == nil {
-		m.polls[target] = map[*poll]struct{}{}
+		m.polls[target] = map[*Poll]struct{}{}
 		time.AfterFunc(interval, func() { m.check(target) })
 	}
 
-	p := &poll{began: time.Now(), probe: probe, giveUp: giveUp}
+	p.began = time.Now()
 	m.polls[target][p] = struct{}{}
 	return func() {
 		m.mu.Lock()
@@ -80,14 +83,16 @@ func (m *Monitor) check(target Target) {
 	switch {
 	case probe(ctx):
 	case ctx.Err() != nil:
-		m.giveUp(target, began)
+		m.each(target, began, func(p *Poll) { p.GiveUp(true) })
 	default:
-		time.AfterFunc(doubtDelay, func() { m.giveUp(target, time.Now().Add(-shortPollAge)) })
+		since := time.Now().Add(-doubtAge)
+		m.each(target, since, func(p *Poll) { p.End() })
+		time.AfterFunc(doubtDelay, func() { m.each(target, since, func(p *Poll) { p.GiveUp(false) }) })
 	}
 }
 
 // nextProbe schedules the next check while there are polls. It returns nil if none of them is old enough for a probe.
-func (m *Monitor) nextProbe(target Target) Probe {
+func (m *Monitor) nextProbe(target Target) func(context.Context) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -99,20 +104,20 @@ func (m *Monitor) nextProbe(target Target) Probe {
 
 	for p := range m.polls[target] {
 		if time.Since(p.began) >= minAge {
-			return p.probe
+			return p.Probe
 		}
 	}
 	return nil
 }
 
-// giveUp ends the polls that have waited since the time.
-func (m *Monitor) giveUp(target Target, since time.Time) {
+// each visits the polls that have waited since the time.
+func (m *Monitor) each(target Target, since time.Time, visit func(*Poll)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	for p := range m.polls[target] {
 		if !p.began.After(since) {
-			p.giveUp()
+			visit(p)
 		}
 	}
 }

@@ -8,6 +8,7 @@ package winddown
 
 import (
 	"context"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,8 @@ type key struct{}
 type pop struct {
 	stop       context.Context
 	delivering atomic.Bool
+	// leasedAt is the earliest time at which the lease began, or zero.
+	leasedAt time.Time
 }
 
 // Begin returns the context for one pop. It ends with work, or Grace after stop unless messages are arriving by then.
@@ -69,4 +72,22 @@ func StopOf(ctx context.Context) context.Context {
 		return p.stop
 	}
 	return nil
+}
+
+// NoteWaited takes the milliseconds that a request which was sent at the time has waited before its lease began.
+func NoteWaited(ctx context.Context, sent time.Time, millis string) {
+	p, ok := ctx.Value(key{}).(*pop)
+	if ok {
+		waited, _ := strconv.ParseUint(millis, 10, 31) // a broker that does not say it has a short poll
+		p.leasedAt = sent.Add(time.Duration(waited) * time.Millisecond)
+	}
+}
+
+// LeaseAge returns at most how long ago the lease of a pop that has returned began, or 0 if that is not known.
+func LeaseAge(ctx context.Context) time.Duration {
+	p, ok := ctx.Value(key{}).(*pop)
+	if !ok || p.leasedAt.IsZero() {
+		return 0
+	}
+	return time.Since(p.leasedAt)
 }

@@ -39,7 +39,7 @@ func (w *Watch) IsFiltered() bool {
 	return w.version != ""
 }
 
-// Known returns the last version of the context's watch, or "". A long poll sends it in Header, and ends when it changes.
+// Known returns the last version of the context's watch, or "". A long poll sends it, and ends when it changes.
 func Known(ctx context.Context) string {
 	w, _ := ctx.Value(contextKey{}).(*Watch)
 	if w == nil {

@@ -1,8 +1,8 @@
 // Package longpoll lets a pop wait for long, although its worker must be able to stop within a second.
 //
 // A worker cannot just close the connection: messages may be on their way, and would stay leased. So it names each pop
-// in [IDHeader], and to stop, it posts to [EndPath] until the pop has returned. A load balancer may give that request to
-// another broker, which passes it on over the mesh. The repetition covers lost frames, and a pop that has yet to arrive.
+// in [IDHeader], and to stop, it posts to [EndPath] until the pop has returned. A load balancer may give that to
+// another broker, which passes it on over the mesh. The repetition covers lost frames, and a pop that arrives late.
 //
 // The pop's timeout parameter stays short. A broker uses the longer one in [TimeoutHeader] only while every broker can
 // pass the request on. Older brokers ignore both headers.
@@ -21,9 +21,11 @@ const (
 	IDHeader = "Waggle-Wait-Id"
 	// TimeoutHeader has the milliseconds for which that pop may wait if it can be ended.
 	TimeoutHeader = "Waggle-Wait-Timeout"
-	// ShortHeader is set on /health/live while the broker keeps pops short, as it does when a peer is silent. A pop that
-	// still waits is then probably at that peer.
-	ShortHeader = "Waggle-Short-Waits"
+	// LongHeader is set on /health/live while the broker allows long waits. It does not when a peer is silent, so its
+	// absence warns a worker behind a load balancer that its pop may be at a frozen broker.
+	LongHeader = "Waggle-Long-Waits"
+	// WaitedHeader has the milliseconds from a named pop's arrival until its lease began, at least.
+	WaitedHeader = "Waggle-Waited"
 	// ShareAcksHeader is set on the response to a named pop if no job waits behind its messages. Their acks may then
 	// wait a moment for those of other queues.
 	ShareAcksHeader = "Waggle-Share-Acks"

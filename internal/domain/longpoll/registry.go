@@ -20,8 +20,9 @@ const (
 
 // Peers are the other brokers. The methods must neither block nor use the database.
 type Peers interface {
-	// AllForward reports whether each of them would pass the end of a pop on to this broker.
-	AllForward() bool
+	// AllowsLong reports whether each of them would pass the end of a pop on to this broker, and no pop should
+	// move to one of them.
+	AllowsLong() bool
 	// Forward asks them to call EndHere.
 	Forward(Key)
 }
@@ -56,7 +57,7 @@ func NewRegistry(peers Peers) *Registry {
 }
 
 // AllowsLong reports whether a new pop may use its longer timeout.
-func (r *Registry) AllowsLong() bool { return r.peers.AllForward() }
+func (r *Registry) AllowsLong() bool { return r.peers.AllowsLong() }
 
 // Begin registers a pop until Close, and returns its context. A long wait also ends once hasNews reports that an empty
 // response would tell its worker something. An earlier pop with the key is ended, because its client has repeated it.

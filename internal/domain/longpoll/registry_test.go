@@ -16,7 +16,7 @@ type fakePeers struct {
 	forwarded []Key
 }
 
-func (p *fakePeers) AllForward() bool { return !p.silent.Load() }
+func (p *fakePeers) AllowsLong() bool { return !p.silent.Load() }
 
 func (p *fakePeers) Forward(key Key) { p.forwarded = append(p.forwarded, key) }
 

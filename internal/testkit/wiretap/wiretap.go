@@ -34,6 +34,8 @@ type Tap struct {
 	trips []*Trip
 	// current is the latest trip of each connection.
 	current map[string]*Trip
+	// links has the connection of each of trips.
+	links []string
 }
 
 // New starts a tap in front of the server of a connection URL, and ends it with the test.
@@ -51,6 +53,7 @@ func (t *Tap) record(sent pgtest.Sent) {
 	if sent.SQL == "" || t.current[sent.Link] == nil {
 		t.current[sent.Link] = &Trip{}
 		t.trips = append(t.trips, t.current[sent.Link])
+		t.links = append(t.links, sent.Link)
 	}
 	if sent.SQL != "" {
 		trip := t.current[sent.Link]
@@ -76,8 +79,27 @@ func (t *Tap) Take() Trips {
 	for i, trip := range t.trips {
 		taken[i] = slices.Clone(*trip)
 	}
-	t.trips = nil
+	t.trips, t.links = nil, nil
 	return taken
+}
+
+// OnLinksWith returns, since the last Take, all trips of the connections that have sent the statement.
+func (t *Tap) OnLinksWith(name string) (trips Trips) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	selected := map[string]bool{}
+	for i, trip := range t.trips {
+		if slices.Contains(*trip, name) {
+			selected[t.links[i]] = true
+		}
+	}
+	for i, trip := range t.trips {
+		if selected[t.links[i]] {
+			trips = append(trips, slices.Clone(*trip))
+		}
+	}
+	return trips
 }
 
 // Count returns how many trips since the last Take have the statement. Unlike Take, it cannot cut a trip in two.

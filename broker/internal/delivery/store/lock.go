@@ -143,3 +143,12 @@ func WriteRate(ctx context.Context, tx pg.Tx, group int64, tokens float64, at ti
 func QueueRate(tx *pg.BundleTx, group int64, tokens float64, at time.Time) {
 	tx.Queue(statements.Text("write_rate"), group, tokens, at)
 }
+
+// RoundStatements returns the texts that nearly every ordinary round of the form sends, besides DirectStatements.
+func RoundStatements(form Form) []string {
+	texts := []string{statements.Text("lock_group"), readGroup, readPositions.text(form), insertRows.text(form)}
+	for _, name := range []string{"read_bodies", "write_change", "lock_cursors", "write_cursors"} {
+		texts = append(texts, statements.Text(name))
+	}
+	return texts
+}

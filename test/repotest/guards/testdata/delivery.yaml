@@ -81,3 +81,17 @@
   new: "{Locks: d.write.Queue, Relaxed: true}"
   package: broker
   test: TestDirectWritesSurviveALostConnection
+
+- name: another tenant ends a waiting pop
+  file: api/pop_wait.go
+  old: "x.tenant.String()"
+  new: '""'
+  package: api
+  test: TestOnlyItsTenantAndCredentialNameAWait
+
+- name: another credential ends a waiting pop
+  file: api/pop_wait.go
+  old: ", x.identity.Subject)"
+  new: ")"
+  package: api
+  test: TestOnlyItsTenantAndCredentialNameAWait

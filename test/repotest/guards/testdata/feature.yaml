@@ -63,8 +63,8 @@
 
 - name: a heartbeat skips the version gate
   file: pg/write_batch.go
-  old: "d.knows.System, d.knows.Record)\n"
-  new: "1<<20, d.knows.Record)\n"
+  old: "d.knows.System, d.knows.Record, 0)\n"
+  new: "1<<20, d.knows.Record, 0)\n"
   package: internal/frontend/kafka/group
   test: TestWritesStopAtTheGate
 

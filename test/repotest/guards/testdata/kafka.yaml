@@ -63,8 +63,8 @@
 
 - name: a commit skips the version gate
   file: pg/write_batch.go
-  old: "d.knows.System, d.knows.Record).QueryRow"
-  new: "1<<20, d.knows.Record).QueryRow"
+  old: "d.knows.System, d.knows.Record, 0).QueryRow"
+  new: "1<<20, d.knows.Record, 0).QueryRow"
   package: internal/frontend/kafka/group
   test: TestWritesStopAtTheGate
 
