@@ -54,7 +54,9 @@ func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	poll := &longPoll{id: rand.Text(), timeout: c.pollTimeout(s)}
-	end := sync.OnceFunc(func() { go c.endPoll(ctx, s, poll) })
+	waiting, stopWaiting := context.WithCancel(ctx)
+	defer stopWaiting()
+	end := sync.OnceFunc(func() { go c.endPoll(waiting, s, poll) })
 	detach := context.AfterFunc(stop, end)
 	defer detach()
 
@@ -76,6 +78,7 @@ func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error
 	defer stalled.Stop()
 	poll.responded = func() {
 		release()
+		stopWaiting()
 		stalled.Reset(bodyTimeout)
 	}
 
