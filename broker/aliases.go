@@ -380,6 +380,10 @@ type AckResult = ack.AckResult
 //	                               // are told.
 //	Autopilot *Piloted             // Autopilot is set where the autopilot has chosen.
 //	Delivery Delivery              // Delivery is PerKey or PerMessage, and empty for partition delivery.
+//	NothingWaits bool              // NothingWaits says that no other message of such a group was known to wait, for a
+//	                               // consumer, its key or a limit.
+//	Waited time.Duration           // Waited is a lower bound for the time from the pop's arrival to the start of its
+//	                               // lease.
 //	Release()                      // Release frees the memory that is reserved for the response. It may be called
 //	                               // more than once.
 type PopAnswer = pop.PopAnswer

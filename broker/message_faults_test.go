@@ -105,9 +105,11 @@ func TestHintsWakeMessageGroupsOfPeers(t *testing.T) {
 func TestMessageDeliveryOfEncryptedQueues(t *testing.T) {
 	j := newJobs(t, PerKey, 1, withKeys(t, firstKey))
 	j.add(withKeys(t), quiet)
+	j.take(1, 10)
 	j.sendTo("clear", "-")
 	j.encrypt(j.brokers[0], "jobs", true)
 	j.send("aa")
+	j.stopPeriodicPolls(j.brokers[1]) // its next claim knows of both partitions
 
 	j.take(1, 10, 0)
 	_, err := j.brokers[1].Pop(t.Context(), j.request(10))

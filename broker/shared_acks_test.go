@@ -28,7 +28,9 @@ func TestTheAcksOfSeveralGroupsShareACommit(t *testing.T) {
 
 	require.Equal(t, slices.Repeat([]AckResult{{Success: true, LeaseReleased: true}}, 3), j.submit(0, acks...))
 	require.Len(t, j.trips(), 1)
-	require.Equal(t, slices.Repeat([]AckResult{{Success: true, Noop: true}}, 3), j.submit(0, acks...))
+	var open int
+	require.NoError(t, j.connect().QueryRow(t.Context(), "select count(*) from waggle.open_message").Scan(&open))
+	require.Zero(t, open)
 }
 
 func TestALockedGroupDelaysNoOtherAckOfItsRequest(t *testing.T) {

@@ -154,13 +154,12 @@ func (e *Engine) Group(ref GroupRef) *Group {
 		g = &Group{GroupRef: ref, engine: e}
 		g.view.Store(uncachedView(false))
 		e.groups[key] = g
-		e.expectJobs()
 	}
 	g.usedAt = time.Now()
 	return g
 }
 
-// expectJobs has connections prepared for rounds before the group's first message arrives.
+// expectJobs has connections prepared for rounds, usually before the first message arrives.
 func (e *Engine) expectJobs() {
 	form := store.Form{Stamped: e.config.DB.HasStep(migration.Stamps)}
 	e.config.DB.ExpectJobs(store.DirectStatements(form), store.RoundStatements(form))

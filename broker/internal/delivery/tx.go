@@ -89,6 +89,7 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 	}
 
 	if !t.catchUp() {
+		g.engine.expectJobs()
 		if err := t.load(ctx, tx); err != nil {
 			return err
 		}
