@@ -20,9 +20,9 @@ func TestANeedlessWakeIsDeclinedUntilThereIsNewInterest(t *testing.T) {
 		c := newCluster(t)
 		b := c.startChoosy(3, true)
 		join := func(at *choosy, group int64) {
-			at.interests.mu.Lock()
+			at.mu.Lock()
 			at.groups = append(at.groups, group)
-			at.interests.mu.Unlock()
+			at.mu.Unlock()
 			at.wants("orders")
 			c.woken()
 		}

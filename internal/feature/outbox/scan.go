@@ -23,8 +23,9 @@ const (
 	maxHeld = 2000
 )
 
-// scan keeps a lower bound for polls, so that they do not cross the dead rows that an old snapshot keeps. A transaction that can still
-// commit a sequence below one already seen was a writer when that was seen. Once those writers have ended, the sequence is proven.
+// scan keeps a lower bound for polls, so that they do not cross the dead rows that an old snapshot keeps. A transaction
+// that can still commit a sequence below one already seen was a writer when that was seen. Once those writers have
+// ended, the sequence is proven.
 type scan struct {
 	from, proven, candidate int64
 	writers                 []string
@@ -138,7 +139,8 @@ func (s *scan) prove(ctx context.Context, table store.Table, seen int64) error {
 func (s *scan) holdBack(rows []*store.Row, free []int64) {
 	slices.Sort(free)
 	for _, row := range rows {
-		if _, isFree := slices.BinarySearch(free, row.Sequence); isFree || len(s.locked.Keys)+len(s.locked.Sequences) >= maxHeld {
+		_, isFree := slices.BinarySearch(free, row.Sequence)
+		if isFree || len(s.locked.Keys)+len(s.locked.Sequences) >= maxHeld {
 			continue
 		}
 		if row.Key == "" {
