@@ -6,6 +6,8 @@ cd "$(dirname "$0")/../.."
 
 libraries="httpx psycopg psycopg-pool pytest pytest-asyncio"
 tools="mypy ruff==0.16.9 griffelib==2.0.0 hatchling pip"
+# What waggle.tasks uses if it is installed. "oldest" runs without them.
+optional="django>=6 pydantic opentelemetry-sdk"
 
 install_npm_packages() (
 	cd clients/typescript
@@ -42,5 +44,5 @@ install_python() {
 }
 
 install_npm_packages
-install_python current 3.14 "$libraries $tools"
+install_python current 3.14 "$libraries $optional $tools"
 install_python oldest 3.10 "$libraries"

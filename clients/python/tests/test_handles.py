@@ -186,7 +186,7 @@ async def test_a_wait_outlasts_what_can_pass():
     [(NO_GROUP, "no worker of the group 'g'"), ((200, {"state": "ready"}), "state is 'ready'"), ((503,), "HTTP 503")],
 )
 async def test_a_timeout_says_what_was_awaited(monkeypatch, response, text):
-    monkeypatch.setattr(wait, "_GRACE", WAIT)
+    monkeypatch.setattr(wait, "GRACE", WAIT)
     async with serving(response, COMPLETED) as server, AsyncClient(server.url) as client:
         with pytest.raises(WaitTimeoutError, match=text) as caught:
             await client.job(STORED).wait(0)
@@ -195,7 +195,7 @@ async def test_a_timeout_says_what_was_awaited(monkeypatch, response, text):
 
 
 async def test_a_silent_broker_does_not_extend_the_timeout(monkeypatch):
-    monkeypatch.setattr(wait, "_GRACE", 0.02)
+    monkeypatch.setattr(wait, "GRACE", 0.02)
     async with Server() as server, AsyncClient(server.url, timeout=5) as client:
         with pytest.raises(TimeoutError, match="no broker has responded"):
             await client.job(STORED).wait(0)

@@ -20,7 +20,7 @@ _DAY = 24 * 60 * 60
 _TIMER_MARGIN = 15
 
 
-def _original_id(job: Ackable) -> str:
+def original_id(job: Ackable) -> str:
     """Return the transaction ID that a job shares with its replayed copies.
 
     The header counts only on a copy, because a handler may pass its headers on to other jobs.
@@ -118,7 +118,7 @@ class AsyncBatch:
 
     def _step(self, job: Ackable, error: str | None, ttl: float, is_last: bool) -> AsyncTransaction:
         step = self._client.transaction()._add_ack(job, error)
-        step.kv_put_if_absent(_NAMESPACE, f"{self.name}/job/{_original_id(job)}", True, ttl=ttl, required=True)
+        step.kv_put_if_absent(_NAMESPACE, f"{self.name}/job/{original_id(job)}", True, ttl=ttl, required=True)
 
         if is_last:
             step.kv_increment(_NAMESPACE, self._counter, -1, ttl=ttl, min=0, max=0, required=True)

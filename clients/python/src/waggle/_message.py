@@ -101,9 +101,12 @@ class Item:
             self.placed = True
 
 
-def encode_item(queue: str, message: Message[Any]) -> Item:
-    """Encode a message as an item of a push. Raises InvalidRequestError."""
-    transaction_id = transaction_id_of(message)
+def encode_item(queue: str, message: Message[Any], generated_id: str | None = None) -> Item:
+    """Encode a message as an item of a push. Raises InvalidRequestError.
+
+    `generated_id` replaces the random transaction ID. Unlike the message's own, it does not select the partition.
+    """
+    transaction_id = generated_id or transaction_id_of(message)
     timing = timing_fields(message)
     if timing.get("delayMs") == 0:
         timing = {}

@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .._duration import milliseconds
@@ -52,16 +53,21 @@ def may_be_in_spool(ref: JobRef, error: WaggleError) -> bool:
     return ref.spooled and error.code == "message_not_found"
 
 
-async def _request_after_replay(transport: Transport, ref: JobRef, method: str, route: str, **options: Any) -> Response:
+async def after_replay(ref: JobRef, request: Callable[[], Awaitable[Response]]) -> Response:
+    """Repeat a request while its job may still be in a spool."""
     deadline = time.monotonic() + SPOOL_WAIT
     while True:
         try:
-            return await _request(transport, ref, method, route, limited=True, **options)
+            return await request()
         except WaggleError as error:
             if not may_be_in_spool(ref, error) or time.monotonic() >= deadline:
                 raise
 
         await asyncio.sleep(POLL_INTERVAL)
+
+
+async def _request_after_replay(transport: Transport, ref: JobRef, method: str, route: str, **options: Any) -> Response:
+    return await after_replay(ref, lambda: _request(transport, ref, method, route, limited=True, **options))
 
 
 async def _request(transport: Transport, ref: JobRef, method: str, route: str, **options: Any) -> Response:

@@ -13,9 +13,9 @@ from .slots import WaitSlots
 from .status import JobStatus
 
 # Shorter than the idle timeouts of common proxies.
-_LONGEST_POLL = 20.0
+LONGEST_POLL = 20.0
 # How long after the deadline the last response may arrive.
-_GRACE = 1.0
+GRACE = 1.0
 
 
 class WaitTimeoutError(WaggleError, TimeoutError):
@@ -69,7 +69,7 @@ class Wait:
 
     async def _poll_in_time(self, transport: Transport, slots: WaitSlots) -> JobStatus | WaggleError | None:
         """Return None if the deadline passes. Before Python 3.12, asyncio.wait_for can lose a cancellation."""
-        limit = None if math.isinf(self._deadline) else self._remaining() + _GRACE
+        limit = None if math.isinf(self._deadline) else self._remaining() + GRACE
         task = asyncio.create_task(self._poll(transport, slots))
         try:
             await asyncio.wait([task], timeout=limit)
@@ -79,7 +79,7 @@ class Wait:
 
     async def _poll(self, transport: Transport, slots: WaitSlots) -> JobStatus | WaggleError:
         is_short = self._follows_progress or slots.long.locked()
-        wait = 0 if is_short else min(self._remaining(), _LONGEST_POLL)
+        wait = 0 if is_short else min(self._remaining(), LONGEST_POLL)
         try:
             async with slots.short if is_short else slots.long:
                 return await api.poll(transport, self._ref, wait)

@@ -100,7 +100,7 @@ class _Delivery:
             raise InvalidRequestError("attempt must be an integer from 1")
 
         self._options = Options(queue, handler, group=group)
-        self._message = _as_popped(queue, Message(data, **send_options), attempt)
+        self._message = as_popped(queue, Message(data, **send_options), attempt)
 
         job = make_job(self._options, str(uuid.uuid4()), self._options.group, self._message)
         if isinstance(job, Rejection):
@@ -133,7 +133,8 @@ class _Delivery:
         return HandlerOutcome(rejection.status, delay, error, None, progress)
 
 
-def _as_popped(queue: str, message: Message[Any], attempt: int) -> compact.Message:
+def as_popped(queue: str, message: Message[Any], attempt: int) -> compact.Message:
+    """Return a message as a worker would receive it."""
     sent = read_item(loads(encode_item(queue, message).json))
     return compact.Message(
         partition=sent.partition or "0",

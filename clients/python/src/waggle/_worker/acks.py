@@ -78,6 +78,8 @@ class Acks:
         ack["delayMs"] = round(rejection.delay * 1000)
         if rejection.is_default_delay:
             ack["preferQueueBackoff"] = True
+        if rejection.retry_limit is not None:
+            ack["retryLimit"] = rejection.retry_limit
         if rejection.error:
             ack["error"] = rejection.error
         if not rejection.is_attempt or self._options.delivery == "partition":

@@ -47,6 +47,7 @@ class Ack(TypedDict, total=False):
     status: str
     delayMs: int
     preferQueueBackoff: bool
+    retryLimit: int
     error: str
     sequential: bool
     # JSON text.

@@ -3,7 +3,8 @@
 import logging
 import math
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal
 
@@ -16,6 +17,15 @@ Backoff = Callable[[int], float | timedelta]
 
 MAX_DELAY = 24 * 60 * 60.0
 _MAX_WEIGHT = 1_000_000
+
+
+@dataclass(frozen=True, slots=True)
+class JobRules:
+    """What can differ among the jobs of one queue. None means no timeout, or the queue's setting."""
+
+    timeout: float | None = None
+    backoff: Backoff | None = None
+    retry_limit: int | None = None
 
 
 class Options:
@@ -71,15 +81,18 @@ class Options:
         self.concurrency = concurrency
         self.max_bytes = max_bytes
         self.lease = int(lease)
-        self.handler_timeout = handler_timeout
+        self._rules = JobRules(handler_timeout, backoff)
         self.stop_timeout = stop_timeout
-        self.backoff = backoff
         self.subscription_mode = "new" if skip_existing else "all"
         self.topics = list(topics or ())
         self.filter = filter or ""
         self.logger = logger or logging.getLogger("waggle")
 
         _require(all(isinstance(topic, str) for topic in self.topics), "topics must be strings")
+
+    def rules_for(self, headers: Mapping[str, str]) -> JobRules:
+        """Return the rules for a job with these headers. Only a worker for tasks tells jobs apart."""
+        return self._rules
 
     def log(self, level: int, message: str, *args: object, error: BaseException | None = None) -> None:
         """Log a message with the worker's queue and group, and the traceback of `error`."""

@@ -8,7 +8,7 @@ from typing import Any, Literal
 from .._json import loads
 from .compact import Encoding, Message
 from .job import DeadLetter, HandlerTimeoutError, Job, JobCancelledError, RetryAfter, Snooze
-from .options import Options, default_backoff, delay_seconds
+from .options import JobRules, Options, default_backoff, delay_seconds
 
 _MAX_ERROR_BYTES = 4096
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -25,9 +25,19 @@ class Rejection:
     is_attempt: bool = True
     # True if the application chose no delay, so that the queue's back-off takes precedence.
     is_default_delay: bool = False
+    # Replaces the queue's limit for a failure.
+    retry_limit: int | None = None
 
 
 HAND_BACK = Rejection("retry", is_attempt=False)
+
+
+class HandBack(Snooze):
+    """Leaves the job to another worker after a delay, without using an attempt."""
+
+
+class LoggedFailure(Exception):
+    """Stands for a failure that was logged where it occurred, perhaps in another process. Its text is stored as is."""
 
 
 def make_job(options: Options, lease_id: str, group: str, message: Message) -> Job[Any] | Rejection:
@@ -69,17 +79,21 @@ def rejection_for(options: Options, job: Job[Any], message: Message, error: Base
     if job.cancel_reason is not None and not timed_out:
         return HAND_BACK  # the job is not at fault
     if isinstance(error, Snooze):
-        return Rejection("retry", error.delay)
+        return Rejection("retry", error.delay, is_attempt=not isinstance(error, HandBack))
 
+    rules = options.rules_for(job.headers)
     if isinstance(error, DeadLetter):
         rejection = Rejection("dlq", error=error_text(error))
     elif isinstance(error, RetryAfter):
-        rejection = Rejection("failed", error.delay, error_text(error))
+        rejection = Rejection("failed", error.delay, error_text(error), retry_limit=rules.retry_limit)
     else:
         cause = job.cancel_reason or error
-        rejection = _with_backoff(options, message.attempt - message.uncounted_attempts, error_text(cause))
+        rejection = _with_backoff(options, rules, message.attempt - message.uncounted_attempts, error_text(cause))
 
-    unexpected = None if isinstance(error, DeadLetter | RetryAfter) else error
+    if isinstance(error, LoggedFailure) and not timed_out:
+        return rejection
+
+    unexpected = None if isinstance(error, DeadLetter | RetryAfter | LoggedFailure) else error
     details = (message.transaction_id, message.attempt, rejection.error)
     options.log(logging.WARNING, "job %r failed in attempt %d: %r", *details, error=unexpected)
     return rejection
@@ -97,13 +111,13 @@ def _decode_payload(message: Message) -> Any:
             return None
 
 
-def _with_backoff(options: Options, attempt: int, text: str) -> Rejection:
-    if options.backoff is not None:
+def _with_backoff(options: Options, rules: JobRules, attempt: int, text: str) -> Rejection:
+    if rules.backoff is not None:
         try:
-            return Rejection("failed", delay_seconds(options.backoff(attempt)), text)
+            return Rejection("failed", delay_seconds(rules.backoff(attempt)), text, retry_limit=rules.retry_limit)
         except Exception as error:
             options.log(logging.ERROR, "the backoff function failed; using the default", error=error)
-    return Rejection("failed", default_backoff(attempt), text, is_default_delay=True)
+    return Rejection("failed", default_backoff(attempt), text, is_default_delay=True, retry_limit=rules.retry_limit)
 
 
 def error_text(error: BaseException | str) -> str:
@@ -113,7 +127,7 @@ def error_text(error: BaseException | str) -> str:
     except Exception:
         text = ""
 
-    if not isinstance(error, DeadLetter | RetryAfter | str):
+    if not isinstance(error, DeadLetter | RetryAfter | LoggedFailure | str):
         text = f"{type(error).__name__}: {text}" if text else type(error).__name__
 
     encoded = text.replace("\0", "\ufffd").encode(errors="replace")

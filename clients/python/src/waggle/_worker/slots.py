@@ -16,7 +16,7 @@ from .acks import Acks
 from .compact import Message
 from .job import HandlerTimeoutError, Job, JobCancelledError
 from .lease import Lease, Run
-from .options import Options
+from .options import JobRules, Options
 from .outcome import HAND_BACK, Rejection, make_job, rejection_for
 from .pace import Pace
 from .shared import Shared
@@ -39,6 +39,7 @@ class _Call:
     run: Run
     message: Message
     job: Job[Any]
+    rules: JobRules
     scheduled: float
     # The handler's thread sets `began` and then reads `withdrawn`. The worker does the reverse, so one sees both.
     began: float | None = None
@@ -153,14 +154,14 @@ class Slots:
             return Rejection("retry", min(max(busy_for, _MIN_BUSY_DELAY), _MAX_BUSY_DELAY), is_attempt=False)
 
         job._reports = Reports(job.partition_id, job.offset, listener=run.lease)
-        call = _Call(run, run.messages[0], job, time.monotonic())
+        call = _Call(run, run.messages[0], job, self._options.rules_for(job.headers), time.monotonic())
         self._calls.add(call)
         done = partial(self._report, call)
         call.interrupt = self._shared.runner.start(
             handlers.Invocation(self._options.handler, job, run.subject, partial(self._begin, call), done)
         )
 
-        timeout = self._options.handler_timeout
+        timeout = call.rules.timeout
         if timeout is not None:
             call.timer = self._loop.call_later(timeout, self._time_out, call, timeout)
         return None
@@ -258,7 +259,7 @@ class Slots:
 
         self._options.log(logging.WARNING, "job %r has lost its lease; cancelling it", call.job.transaction_id)
         reason = LeaseLostError("the job's lease is lost, and another worker may have the job")
-        self._cancel(call, reason, may_abandon=self._options.handler_timeout is not None)
+        self._cancel(call, reason, may_abandon=call.rules.timeout is not None)
 
     def _cancel(self, call: _Call, reason: WaggleError, *, may_abandon: bool) -> None:
         if call.job.cancel_reason is None:

@@ -1,0 +1,8 @@
+"""The parts of `waggle.tasks`.
+
+A sender goes from `task` or `flow` through `signature` and `middleware` to its app's `connection`. All requests run on
+the thread of one blocking Client, so an app works from any thread, event loop and forked process.
+
+A `worker` is a pool over an app's three queues. It holds the leases and enforces the timeouts. `execution` calls the
+handler in a thread, an asyncio task or a `child` process, and reduces what it raises to a verdict that can be pickled.
+"""

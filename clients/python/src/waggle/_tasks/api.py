@@ -1,0 +1,81 @@
+"""The requests of the task and flow routes. All of them are safe to repeat."""
+
+import asyncio
+import logging
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from .._json import dumps
+from .._producer import RETRY_FOR
+from .._refusal import printable
+from .._transport import Response, Transport
+from .._worker.options import retry_delay
+from ..errors import UnsupportedError, WaggleError
+
+Row = dict[str, Any]
+
+PAGE_SIZE = 1000
+
+_UNSUPPORTED = (
+    "the broker does not support tasks and flows; "
+    "upgrade all brokers to 0.6.0 or later, then run `waggle migrate finalize`"
+)
+
+
+async def request(transport: Transport, method: str, route: str, *, limited: bool = True, **options: Any) -> Response:
+    """Make a request, with the options of `Transport.request`."""
+    try:
+        return await transport.request(method, f"/api/v1/{route}", repeatable=True, limited=limited, **options)
+    except WaggleError as error:
+        if error.status == 405 or error.code in ("no_such_route", "migration_required"):
+            raise UnsupportedError(_UNSUPPORTED, status=error.status, code=error.code) from None
+        raise
+
+
+async def request_with_retries(
+    transport: Transport, method: str, route: str, *, retry_for: float = RETRY_FOR, **options: Any
+) -> Response:
+    """Make a request, and retry temporary failures for some seconds. The default is that of a send."""
+    deadline = time.monotonic() + retry_for
+    failures = 0
+    unknown = False
+    while True:
+        try:
+            return await request(transport, method, route, rounds=1, **options)
+        except WaggleError as error:
+            failures += 1
+            unknown |= error.outcome_unknown
+            pause = max(retry_delay(failures, longest=2), error.retry_after or 0)
+            if not error.retryable or time.monotonic() + pause >= deadline:
+                error.outcome_unknown = unknown and method != "GET"
+                raise
+
+        await asyncio.sleep(pause)
+
+
+async def declare(transport: Transport, app: str, schedules: Sequence[Mapping[str, str]] = ()) -> None:
+    """Create an app's queues and schedules, and log the broker's warnings."""
+    fields = {"app": app, "schedules": schedules} if schedules else {"app": app}
+    response = await request(transport, "POST", "tasks/declare", body=dumps(fields), rounds=1)
+    for warning in response.read(lambda body: list(body.get("warnings") or ())):
+        logging.getLogger("waggle").warning("app %r: %s", app, printable(str(warning)))
+
+
+async def read_rows(transport: Transport, route: str, query: Row, retry_for: float = RETRY_FOR) -> list[Row]:
+    """Return all pages of a flow's jobs."""
+    rows: list[Row] = []
+    query = {**query, "limit": PAGE_SIZE}
+    while True:
+        response = await request_with_retries(transport, "GET", route, query=query, retry_for=retry_for)
+        page, after = response.read(_read_page)
+        rows += page
+        if after is None:
+            return rows
+        if after == query.get("after"):
+            raise response.malformed()
+        query["after"] = after
+
+
+def _read_page(body: Row) -> tuple[list[Row], object]:
+    return list(body["rows"] or ()), body["nextAfter"] if body["truncated"] else None

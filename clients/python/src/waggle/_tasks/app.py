@@ -1,0 +1,152 @@
+"""An app: a set of tasks that share three queues."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine, Iterable, Mapping
+from functools import partial
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
+
+from .._client import Client
+from .._duration import Duration
+from ..errors import InvalidRequestError
+from . import tracing
+from .connection import Connection
+from .flow import Flow, OnFailure
+from .flow_handle import FlowHandle
+from .middleware import HandlerMiddleware, SendMiddleware
+from .options import TASK_HEADER, WEIGHTS, TaskOptions, check_name
+from .outcomes import Outcomes
+from .task import Definition, FlowJob, Task
+from .worker import TaskWorker
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+
+class _Decorator(Protocol):
+    """Makes a task of a function. A sender passes no Outcomes, and gets the awaited result of an async function."""
+
+    @overload
+    def __call__(self, function: Callable[Concatenate[Outcomes[Any], P], Coroutine[Any, Any, R]], /) -> Task[P, R]: ...
+    @overload
+    def __call__(self, function: Callable[Concatenate[Outcomes[Any], P], R], /) -> Task[P, R]: ...
+    @overload
+    def __call__(self, function: Callable[P, Coroutine[Any, Any, R]], /) -> Task[P, R]: ...
+    @overload
+    def __call__(self, function: Callable[P, R], /) -> Task[P, R]: ...
+    @overload
+    def __call__(self, **options: Unpack[TaskOptions]) -> _Decorator: ...
+
+
+class App:
+    """A set of tasks. It connects at its first use, and works in any thread, event loop and forked process.
+
+    Args:
+        name: Names the queues `NAME.high`, `NAME.normal` and `NAME.low`.
+        client: The connection to the brokers, also for asyncio. By default it comes from the variables WAGGLE_URL,
+            WAGGLE_TOKEN or WAGGLE_TOKEN_FILE, and WAGGLE_TENANT.
+        schema: The brokers' --schema, for jobs that are sent in a database transaction. Default "waggle".
+    """
+
+    def __init__(self, name: str, client: Client | None = None, *, schema: str = "waggle") -> None:
+        if client is not None and not isinstance(client, Client):
+            raise InvalidRequestError("an App needs a waggle.Client, which also serves its methods for asyncio")
+
+        self.name = check_name(name, "app")
+        self._connection = Connection(client, schema)
+        self._queues = {f"{name}.{priority}": weight for priority, weight in WEIGHTS.items()}
+        self._tasks: dict[str, Definition] = {}
+        self._send_middleware: list[SendMiddleware] = []
+        self._handler_middleware: list[HandlerMiddleware] = []
+        if tracing.IS_INSTALLED:
+            self.send_middleware(tracing.trace_send)
+            self.handler_middleware(tracing.trace_handler)
+
+    @property
+    def client(self) -> Client:
+        """The app's client, for features such as the key-value store."""
+        return self._connection.client
+
+    @property
+    def task(self) -> _Decorator:
+        """The decorator that makes a task of a plain or async function: `@app.task`, or with TaskOptions."""
+        return cast(_Decorator, partial(self._define, False))
+
+    @property
+    def external_task(self) -> _Decorator:
+        """The same for a task that another program runs. The function gives only its name and types."""
+        return cast(_Decorator, partial(self._define, True))
+
+    @overload
+    def flow(
+        self, jobs: FlowJob[R], *, name: str = "", id: str | None = None, on_failure: OnFailure = "stop"
+    ) -> Flow[R]: ...
+    @overload
+    def flow(
+        self, jobs: Iterable[FlowJob[R]], *, name: str = "", id: str | None = None, on_failure: OnFailure = "stop"
+    ) -> Flow[list[R]]: ...
+    def flow(self, jobs: Any, *, name: str = "", id: str | None = None, on_failure: OnFailure = "stop") -> Flow[Any]:
+        """Begin a flow. Nothing is sent before its `submit`, which uses this app's client.
+
+        Args:
+            jobs: The first stage: one job or a collection of jobs, of any app.
+            name: Describes the flow to operators.
+            id: While a flow with this ID exists, `submit` starts no other. The default is a generated one.
+            on_failure: Whether a failed job stops the flow, which is the default, or is passed to the next stage.
+        """
+        return Flow[Any](self, name, id, on_failure).then(jobs)
+
+    def flow_handle(self, id: str) -> FlowHandle[Any]:
+        """Restore a flow's handle, without a request. The results of other apps' tasks stay JSON values."""
+        result_types = {
+            (queue, task.name): task.signature.result_type for queue in self._queues for task in self._definitions()
+        }
+        return FlowHandle(self._connection, id, result_types)
+
+    def send_middleware(self, middleware: SendMiddleware) -> SendMiddleware:
+        """Wrap each send in the context manager that this function returns for a Send. The first is the outermost.
+
+        For a job of a flow, it wraps the encoding, and ends before the flow's one request.
+        """
+        self._send_middleware.append(middleware)
+        return middleware
+
+    def handler_middleware(self, middleware: HandlerMiddleware) -> HandlerMiddleware:
+        """Wrap each handler in the context manager that this function returns for a Job. The first is the outermost.
+
+        If it suppresses the handler's exception, the job is completed.
+        """
+        self._handler_middleware.append(middleware)
+        return middleware
+
+    def worker(
+        self, *, concurrency: int = 16, lease: Duration = 30, stop_timeout: Duration = 30, handle_signals: bool = True
+    ) -> TaskWorker:
+        """Return a worker that runs handlers in this process. The options are those of `waggle.Worker`.
+
+        It cannot end a handler that blocks, as the child processes of `python -m waggle.tasks` can.
+        """
+        return TaskWorker([self], concurrency, lease, stop_timeout, handle_signals)
+
+    def _define(
+        self, is_external: bool, function: Callable[..., Any] | None = None, /, **options: Unpack[TaskOptions]
+    ) -> object:
+        if function is None:
+            return partial(self._define, is_external, **options)
+
+        task = Definition(self, function, options, is_external)
+        if self._tasks.setdefault(task.name, task) is not task:
+            raise InvalidRequestError(f"the app {self.name!r} already has a task {task.name!r}; set another name=")
+        return Task(task)
+
+    def _task_for(self, headers: Mapping[str, str]) -> Definition | None:
+        """Return a job's task, if it has a handler here."""
+        task = self._tasks.get(headers.get(TASK_HEADER, ""))
+        return None if task is None or task.is_external else task
+
+    def _definitions(self) -> list[Definition]:
+        """Return a copy, because another thread may be importing more tasks."""
+        return list(self._tasks.values())

@@ -1,0 +1,163 @@
+"""A child process of the worker command. It runs one handler at a time, in its main thread.
+
+The parent sends a Loader, and the child responds with "ready". Each "job" then gets one "done", after any number of
+"progress" and "committed". The parent may send "cancel" during a job, and "exit" between jobs.
+
+The parent never writes to a second pipe, the lifeline. It closes when the parent ends, in whatever way.
+"""
+
+import asyncio
+import contextlib
+import contextvars
+import fcntl
+import os
+import queue
+import signal
+import sys
+import threading
+from multiprocessing.connection import Connection
+from typing import Any
+
+from .._json import loads
+from .._reports import Reports
+from .._worker.job import Job
+from .._worker.outcome import HandBack, LoggedFailure
+from ..errors import WaggleError
+from . import execution
+from .app import App
+from .command import configure_logging
+from .stack import describe
+from .task import Definition
+from .worker import apps_by_queue
+
+_STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+
+
+def main() -> None:
+    """Serve the parent, whose channel and lifeline are the first two arguments."""
+    descriptor, lifeline = map(int, sys.argv[1:3])
+    del sys.argv[1:]
+    os.set_inheritable(descriptor, False)
+    os.set_inheritable(lifeline, False)
+    _end_with_parent(lifeline)
+    _leave_signals_to_parent()
+
+    channel = Connection(descriptor)
+    load = channel.recv()
+    apps = load()
+    configure_logging()
+    _Server(channel, apps_by_queue(apps)).serve()
+
+
+def _end_with_parent(lifeline: int) -> None:
+    """Kill this process group when the lifeline closes."""
+    # The kernel does it, even while a handler holds the global interpreter lock.
+    if sys.platform == "linux":
+        with contextlib.suppress(OSError):
+            fcntl.fcntl(lifeline, fcntl.F_SETOWN, -os.getpid())
+            fcntl.fcntl(lifeline, fcntl.F_SETSIG, signal.SIGKILL)
+            fcntl.fcntl(lifeline, fcntl.F_SETFL, os.O_ASYNC)
+
+    def watch() -> None:
+        os.read(lifeline, 1)
+        os.killpg(os.getpid(), signal.SIGKILL)
+
+    threading.Thread(target=watch, name="waggle-lifeline", daemon=True).start()
+
+
+def _leave_signals_to_parent() -> None:
+    """Outlast a stop signal, which systemd sends to all processes of a service. Subprocesses would inherit SIG_IGN."""
+
+    def restore() -> None:
+        for number in _STOP_SIGNALS:
+            signal.signal(number, signal.SIG_DFL)
+
+    for number in _STOP_SIGNALS:
+        signal.signal(number, lambda *_: None)
+    os.register_at_fork(after_in_child=restore)
+
+
+class _Server:
+    """Runs the parent's jobs. It is also the Listener of their reports."""
+
+    def __init__(self, channel: Connection, apps: dict[str, App]) -> None:
+        self._channel = channel
+        self._apps = apps
+        self._jobs: queue.SimpleQueue[Job[Any] | None] = queue.SimpleQueue()
+        # Guards writes to the channel: a handler may report progress from several threads.
+        self._sending = threading.Lock()
+        # All async handlers share a loop, so that they can keep connections.
+        self._loop = asyncio.new_event_loop()
+        # The latest job from the parent, and the asyncio task of a running handler.
+        self._job: Job[Any]
+        self._running: dict[Job[Any], asyncio.Task[None]] = {}
+
+    def serve(self) -> None:
+        threading.Thread(target=self._read, name="waggle-parent", daemon=True).start()
+        self._send("ready")
+        with contextlib.closing(self._loop):
+            while job := self._jobs.get():
+                verdict = contextvars.copy_context().run(self._run, job)
+                job._reports.listener = None
+                self._send("done", verdict, job._reports.result)
+
+    def announce_progress(self, reports: Reports) -> None:
+        self._send("progress", reports.take_progress())
+
+    def committed(self, response: object) -> None:
+        self._send("committed", self._job._settlement)
+
+    def _send(self, *message: object) -> None:
+        with self._sending:
+            self._channel.send(message)
+
+    def _read(self) -> None:
+        try:
+            while True:
+                match self._channel.recv():
+                    case ("job", fields, is_object):
+                        data = loads(fields["bytes"]) if is_object else fields["bytes"]
+                        self._job = Job(**fields, data=data, _reports=Reports(listener=self))
+                        self._jobs.put(self._job)
+                    case ("cancel", reason):
+                        self._cancel(self._job, reason)
+                    case ("exit",):
+                        return
+        except (EOFError, OSError):  # The parent has ended.
+            return
+        finally:
+            self._jobs.put(None)
+
+    def _cancel(self, job: Job[Any], reason: WaggleError) -> None:
+        job.cancel_reason = reason
+        job.cancelled.set()
+        running = self._running.get(job)
+        if running is not None:
+            self._loop.call_soon_threadsafe(running.cancel)
+
+    def _run(self, job: Job[Any]) -> Exception | None:
+        task = self._apps[job.queue]._task_for(job.headers)
+        if task is None:  # The code has changed since the parent imported it.
+            return HandBack(60)
+
+        try:
+            if task.is_async:
+                self._run_async(task, job)
+            else:
+                execution.run(task, job)
+        except Exception as verdict:
+            return verdict
+        except BaseException as error:
+            return LoggedFailure(describe(error))
+        return None
+
+    def _run_async(self, task: Definition, job: Job[Any]) -> None:
+        running = self._loop.create_task(execution.run_async(task, job))
+        self._running[job] = running
+        if job.cancelled.is_set():
+            running.cancel()
+
+        try:
+            self._loop.run_until_complete(running)
+        finally:
+            del self._running[job]

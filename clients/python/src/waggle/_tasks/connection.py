@@ -1,0 +1,152 @@
+"""An app's way to the brokers."""
+
+import asyncio
+import copy
+import logging
+import os
+import time
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Any, TypeVar
+
+from .._client import AsyncClient, Client
+from .._handle.ref import JobRef
+from .._producer import RETRY_FOR
+from .._transport import Transport
+from ..errors import InvalidRequestError, WaggleError
+from ..outbox import AsyncOutbox, Outbox, OutboxMessage
+from . import api
+
+T = TypeVar("T")
+
+DECLARE_WAIT = 3.0
+"""The seconds after the start of a declaration at which plain submits go on without it."""
+DECLARE_PAUSE = 1.0
+"""The seconds between a declaration that was unavailable and the next."""
+
+
+class Connection:
+    """All that an app does outside its process. The test harness replaces it."""
+
+    def __init__(self, client: Client | None, schema: str) -> None:
+        self._schema = schema
+        # There are no locks, because another thread could hold one at a fork. The first client in the list counts.
+        self._clients = [] if client is None else [client]
+        self._declarations: dict[tuple[int, str], Declaration] = {}
+
+    @property
+    def client(self) -> Client:
+        """The given client, or one from the environment at its first use."""
+        if not self._clients:
+            self._clients.append(client_from_environment())
+        return self._clients[0]
+
+    def call(self, function: Callable[[AsyncClient], Awaitable[T]]) -> T:
+        """Run a coroutine function on the client's thread, and block until it ends."""
+        return self.client._call(function)
+
+    async def call_async(self, function: Callable[[AsyncClient], Awaitable[T]]) -> T:
+        """Do the same from any event loop."""
+        task = self.client._submit(function)
+        try:
+            await task.wait()
+        finally:
+            task.cancel()
+        return task.client_result()
+
+    def declaration(self, client: AsyncClient, app: str) -> "Declaration":
+        """Return this process's declaration of an app. Use it on the client's thread."""
+        key = (os.getpid(), app)
+        if key not in self._declarations:
+            self._declarations[key] = Declaration(client._transport, app)
+        return self._declarations[key]
+
+    def insert(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
+        """Write a job to the outbox."""
+        Outbox[Any](queue, schema=self._schema).send_many(transaction, [message])
+
+    async def insert_async(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
+        """Do the same in asyncio."""
+        await AsyncOutbox[Any](queue, schema=self._schema).send_many(transaction, [message])
+
+    def before_wait(self, subject: JobRef | str) -> None:
+        """Let the test harness run a job, or the flow with this ID. With real brokers, workers do that."""
+
+    async def before_wait_async(self, subject: JobRef | str) -> None:
+        """Do the same in asyncio."""
+
+
+class Declaration:
+    """Declares an app once for all submits of a process."""
+
+    def __init__(self, transport: Transport, app: str) -> None:
+        self._transport = transport
+        self._app = app
+        self._is_done = False
+        self._request: asyncio.Task[WaggleError | None] | None = None
+        self._retry_at = 0.0
+        self._wait_until = 0.0
+        self._is_unavailable = False
+
+    async def attempt(self) -> None:
+        """Declare the app, but go on in an outage, in which a push can still be spooled. Raises a refusal."""
+        if self._is_done:
+            return
+
+        request = self._shared_request()
+        if not request.done():
+            await asyncio.wait([request], timeout=max(self._wait_until - time.monotonic(), 0))
+
+        error = request.result() if request.done() else None
+        if error is not None and not error.retryable:
+            raise copy.copy(error)
+
+    async def require(self) -> None:
+        """Declare the app, and retry for as long as a send does."""
+        deadline = time.monotonic() + RETRY_FOR
+        while not self._is_done:
+            error = await asyncio.shield(self._shared_request())
+            if error is None:
+                return
+            if not error.retryable or time.monotonic() >= deadline:
+                raise copy.copy(error)
+            await asyncio.sleep(DECLARE_PAUSE)
+
+    def _shared_request(self) -> "asyncio.Task[WaggleError | None]":
+        now = time.monotonic()
+        if self._request is None or (self._request.done() and now >= self._retry_at):
+            self._request = asyncio.create_task(self._declare())
+            # Once an outage is known, it delays no further submit.
+            self._wait_until = now if self._is_unavailable else now + DECLARE_WAIT
+        return self._request
+
+    async def _declare(self) -> WaggleError | None:
+        try:
+            await api.declare(self._transport, self._app)
+        except WaggleError as error:
+            error.outcome_unknown = False  # No job has been sent.
+            if error.retryable and not self._is_unavailable:
+                logging.getLogger("waggle").warning("app %r is not declared yet; retrying: %s", self._app, error)
+            self._is_unavailable = error.retryable
+            self._retry_at = time.monotonic() + DECLARE_PAUSE if error.retryable else 0
+            return error
+
+        self._is_done = True
+        return None
+
+
+def client_from_environment() -> Client:
+    """Return a client for the variables of the command line."""
+    urls = os.environ.get("WAGGLE_URL") or None
+    tenant = os.environ.get("WAGGLE_TENANT") or None
+    token = os.environ.get("WAGGLE_TOKEN") or None
+    token_file = os.environ.get("WAGGLE_TOKEN_FILE")
+    if not token_file:
+        return Client(urls, token=token, tenant=tenant)
+
+    if token is not None:
+        raise InvalidRequestError("both WAGGLE_TOKEN and WAGGLE_TOKEN_FILE are set; unset one")
+    path = Path(token_file).absolute()
+    if not os.access(path, os.R_OK):
+        raise InvalidRequestError("the file in WAGGLE_TOKEN_FILE cannot be read; check its path and permissions")
+    return Client(urls, token=path.read_text, tenant=tenant)

@@ -1,0 +1,128 @@
+"""Calls a task's function for a job, in the same way in a worker, a child process and the test harness."""
+
+import asyncio
+import contextlib
+import inspect
+import logging
+from collections.abc import Iterator
+from typing import Any
+
+from .._client import AsyncClient
+from .._worker.job import DeadLetter, Job, RetryAfter, Snooze
+from .._worker.outcome import HandBack, LoggedFailure
+from ..errors import InvalidRequestError, TooLargeError, WaggleError
+from . import api, codec
+from .context import Attempt, current_attempt
+from .flow_handle import check_flow_id
+from .options import FLOW_HEADER
+from .outcomes import Outcomes, read_outcome
+from .stack import describe
+from .task import Definition
+
+# The seconds for which the request for the previous stage is retried, before the job is handed back.
+_INPUTS_RETRY_FOR = 2.0
+
+
+def run(task: Definition, job: Job[Any]) -> None:
+    """Call a plain function, and set the job's result. Raises a verdict, which holds only text and numbers."""
+    with _attempt(task, job) as stack:
+        _enter_middleware(stack, task, job)
+        rows = []
+        if _needs_inputs(task, job):
+            rows = task.app._connection.call(lambda client: _read_inputs(client, job))
+
+        result = task.function(**_arguments(task, job, rows))
+        if inspect.iscoroutine(result):  # A plain decorator hides an async function.
+            result = asyncio.run(result)
+        _set_result(job, result)
+
+
+async def run_async(task: Definition, job: Job[Any]) -> None:
+    """Do the same for an async function. A cancellation of its asyncio task is passed on."""
+    with _attempt(task, job) as stack:
+        _enter_middleware(stack, task, job)
+        rows = []
+        if _needs_inputs(task, job):
+            rows = await task.app._connection.call_async(lambda client: _read_inputs(client, job))
+
+        result = await task.function(**_arguments(task, job, rows))
+        _set_result(job, result)
+
+
+@contextlib.contextmanager
+def _attempt(task: Definition, job: Job[Any]) -> Iterator[contextlib.ExitStack]:
+    token = current_attempt.set(Attempt(job))
+    try:
+        with contextlib.ExitStack() as stack:
+            yield stack
+    except (Exception, SystemExit) as error:
+        raise _verdict(task, job, error) from None
+    finally:
+        current_attempt.reset(token)
+
+
+def _enter_middleware(stack: contextlib.ExitStack, task: Definition, job: Job[Any]) -> None:
+    for wrap in task.app._handler_middleware:
+        stack.enter_context(wrap(job))
+
+
+def _verdict(task: Definition, job: Job[Any], error: BaseException) -> Exception:
+    match error:
+        case HandBack():
+            return HandBack(error.delay)
+        case Snooze():
+            return Snooze(error.delay)
+        case RetryAfter():
+            return RetryAfter(error.delay, describe(error))
+        case DeadLetter():
+            return DeadLetter(describe(error))
+
+    if job.cancel_reason is None:
+        details = (task.name, job.transaction_id, job.attempt)
+        logging.getLogger("waggle").warning("task %r: job %r failed in attempt %d", *details, exc_info=error)
+    return LoggedFailure(describe(error))
+
+
+def _needs_inputs(task: Definition, job: Job[Any]) -> bool:
+    return bool(task.signature.outcomes) and FLOW_HEADER in job.headers
+
+
+async def _read_inputs(client: AsyncClient, job: Job[Any]) -> list[api.Row]:
+    try:
+        flow_id, stage, position = job.headers[FLOW_HEADER].split("/")
+        route = f"flows/{check_flow_id(flow_id)}/inputs"
+        query = {"position": int(position), "leaseId": job.lease_id}
+    except ValueError:
+        raise DeadLetter(f"the header {FLOW_HEADER} is invalid; leave it to the broker to set") from None
+    if stage == "0":
+        return []
+
+    try:
+        return await api.read_rows(client._transport, route, query, _INPUTS_RETRY_FOR)
+    except WaggleError as error:
+        if error.code == "flow_not_found":
+            raise DeadLetter(f"the flow {flow_id} has expired or never existed; submit it again") from None
+        if not error.retryable:
+            raise
+        logging.getLogger("waggle").warning("flow %s: reading the previous stage failed; retrying: %s", flow_id, error)
+        raise HandBack(error.retry_after or 1) from None
+
+
+def _arguments(task: Definition, job: Job[Any], rows: list[api.Row]) -> dict[str, Any]:
+    try:
+        arguments = task.signature.decode(job.data)
+        for name, result_type in task.signature.outcomes.items():
+            arguments[name] = Outcomes(read_outcome(row, result_type) for row in rows)
+    except InvalidRequestError as problem:
+        raise DeadLetter(f"invalid arguments for the task {task.name!r}: {problem}") from None
+    return arguments
+
+
+def _set_result(job: Job[Any], result: object) -> None:
+    if result is None:
+        return
+
+    try:
+        job.set_result(codec.encode(result, "result"))
+    except (InvalidRequestError, TooLargeError) as problem:
+        raise DeadLetter(f"the handler's result cannot be stored: {problem}") from None

@@ -1,0 +1,113 @@
+"""Builds and submits a flow."""
+
+from __future__ import annotations
+
+import copy
+import itertools
+import uuid
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
+
+from .._client import AsyncClient
+from .._eager import eager
+from .._json import dumps, utf8
+from ..errors import InvalidRequestError
+from . import api
+from .context import current_attempt
+from .flow_handle import FlowHandle, check_flow_id
+from .task import FlowJob, Submission
+
+if TYPE_CHECKING:
+    from .app import App
+
+R = TypeVar("R", covariant=True)
+T = TypeVar("T")
+OnFailure = Literal["stop", "continue"]
+
+_MAX_JOBS = 10_000
+_MAX_STAGES = 100
+_MAX_NAME_BYTES = 256
+
+
+@dataclass(frozen=True)
+class _Stage:
+    jobs: list[Submission]
+    single: bool
+
+
+class Flow(Generic[R]):
+    """Stages of jobs, of which each starts when the one before has ended. Get one from `App.flow`."""
+
+    def __init__(self, app: App, name: str, id: str | None, on_failure: OnFailure) -> None:
+        if len(utf8(name, "the flow's name")) > _MAX_NAME_BYTES:
+            raise InvalidRequestError(f"the flow's name must have at most {_MAX_NAME_BYTES} bytes")
+        if on_failure not in ("stop", "continue"):
+            raise InvalidRequestError('on_failure must be "stop" or "continue"')
+
+        self._app = app
+        self._name = name
+        self._id = None if id is None else check_flow_id(id)
+        self._on_failure = on_failure
+        self._stages: list[_Stage] = []
+
+    @overload
+    def then(self, jobs: FlowJob[T]) -> Flow[T]: ...
+    @overload
+    def then(self, jobs: Iterable[FlowJob[T]]) -> Flow[list[T]]: ...
+    def then(self, jobs: FlowJob[Any] | Iterable[FlowJob[Any]]) -> Flow[Any]:
+        """Return a flow with one more stage. Its result is that of one job, or a list for a collection of jobs."""
+        stages = [*self._stages, _stage_of(jobs)]
+        if len(stages) > _MAX_STAGES or sum(len(stage.jobs) for stage in stages) > _MAX_JOBS:
+            raise InvalidRequestError(f"a flow has at most {_MAX_STAGES} stages and {_MAX_JOBS} jobs; split it")
+
+        longer = copy.copy(self)
+        longer._stages = stages
+        return longer
+
+    def submit(self) -> FlowHandle[R]:
+        """Start the flow, and return when it is durable. The retry of a handler finds the flow that it submitted."""
+        return self._app._connection.call(self._encode())
+
+    @eager
+    def submit_async(self) -> Coroutine[Any, Any, FlowHandle[R]]:
+        """Do the same as `submit` in asyncio."""
+        return self._app._connection.call_async(self._encode())
+
+    def _encode(self) -> Callable[[AsyncClient], Awaitable[FlowHandle[R]]]:
+        """Run the middleware in the caller's context, and return what sends the request."""
+        stable_id = self._id
+        attempt = current_attempt.get()
+        if stable_id is None and attempt is not None:
+            stable_id = attempt.next_flow_id(self._name)
+
+        flow_id = stable_id or str(uuid.uuid4())
+        stages = [{"jobs": [job.flow_fields() for job in stage.jobs], "single": stage.single} for stage in self._stages]
+        body = dumps({"id": flow_id, "name": self._name, "onFailure": self._on_failure, "stages": stages})
+        return partial(self._send, flow_id=flow_id, body=body, may_exist=stable_id is not None)
+
+    async def _send(self, client: AsyncClient, *, flow_id: str, body: str, may_exist: bool) -> FlowHandle[R]:
+        connection = self._app._connection
+        jobs = [job for stage in self._stages for job in stage.jobs]
+        for app in sorted({job.task.app.name for job in jobs}):
+            await connection.declaration(client, app).require()
+
+        response = await api.request_with_retries(client._transport, "POST", "flows", body=body)
+        # A random ID is taken only if this request was repeated.
+        duplicate = response.read(lambda fields: bool(fields["duplicate"])) and may_exist
+        result_types = {(job.queue, job.task.name): job.task.signature.result_type for job in jobs}
+        return FlowHandle(connection, flow_id, result_types, duplicate)
+
+
+def _stage_of(jobs: object) -> _Stage:
+    if isinstance(jobs, FlowJob):
+        return _Stage([jobs._submission], single=True)
+
+    given = itertools.islice(jobs, _MAX_JOBS + 1) if isinstance(jobs, Iterable) else [jobs]
+    submissions = []
+    for job in given:
+        if not isinstance(job, FlowJob):
+            raise InvalidRequestError(f"a stage consists of jobs, not of {type(job).__name__}; write task.job(...)")
+        submissions.append(job._submission)
+    return _Stage(submissions, single=False)

@@ -1,0 +1,91 @@
+"""The handle of a task's job."""
+
+import inspect
+from collections.abc import Callable
+from typing import Any, Generic, TypeVar, cast
+
+from .._client import AsyncClient
+from .._duration import Duration
+from .._handle import api as job_api
+from .._handle.handles import JobHandle
+from .._handle.ref import JobRef
+from .._handle.status import CancelState, JobStatus
+from .._handle.wait import Wait
+from .._json import dumps
+from . import api, codec
+from .connection import Connection
+from .outcomes import failure
+
+R = TypeVar("R", covariant=True)
+
+_NO_HISTORY = "its outcome is not stored; read results sooner, or raise history_seconds of the group 'tasks'"
+
+
+class TaskHandle(JobHandle, Generic[R]):
+    """A job whose task returns `R`. Store it as `str(handle)`, and restore it with `Task.handle`."""
+
+    duplicate: bool
+    """Whether `submit` found an unfinished job with the same `unique` value, which this handle names."""
+
+    def __init__(self, connection: Connection, ref: JobRef, result_type: Any, duplicate: bool = False) -> None:
+        super().__init__(connection.client, ref)
+        self.duplicate = duplicate
+        self._connection = connection
+        self._result_type = result_type
+
+    def result(self, timeout: Duration | None = None) -> R:
+        """Wait for the handler's return value. Raises JobFailedError for any other ending, or WaitTimeoutError."""
+        return self._result_of(self.wait(timeout))
+
+    def wait(self, timeout: Duration | None = None, *, on_progress: Callable[[Any], object] | None = None) -> JobStatus:
+        """Return the status once it is final, whether or not the job succeeded. See AsyncJobHandle.wait."""
+        self._connection.before_wait(self._ref)
+        return super().wait(timeout, on_progress=on_progress)
+
+    def cancel(self) -> CancelState:
+        """Cancel the job. The grant `produce` is enough for a job that the same subject submitted."""
+        return self._connection.call(self._cancel)
+
+    async def result_async(self, timeout: Duration | None = None) -> R:
+        """Do the same as `result` in asyncio."""
+        return self._result_of(await self.wait_async(timeout))
+
+    async def wait_async(
+        self, timeout: Duration | None = None, *, on_progress: Callable[[Any], object] | None = None
+    ) -> JobStatus:
+        """Do the same as `wait` in asyncio. `on_progress` may be async."""
+        await self._connection.before_wait_async(self._ref)
+        wait = Wait(self._ref, timeout, follows_progress=on_progress is not None)
+        while True:
+            status = await self._connection.call_async(lambda client: wait.next_status(client._transport))
+            if on_progress is not None and wait.has_new_progress(status):
+                returned = on_progress(status.progress)
+                if inspect.isawaitable(returned):
+                    await returned
+
+            if status.final:
+                return status
+
+    async def status_async(self) -> JobStatus:
+        """Do the same as `status` in asyncio."""
+        return await self._connection.call_async(lambda client: job_api.status(client._transport, self._ref))
+
+    async def cancel_async(self) -> CancelState:
+        """Do the same as `cancel` in asyncio."""
+        return await self._connection.call_async(self._cancel)
+
+    async def _cancel(self, client: AsyncClient) -> CancelState:
+        body = dumps({"job": str(self)})
+        response = await job_api.after_replay(
+            self._ref, lambda: api.request(client._transport, "POST", "tasks/cancel", body=body)
+        )
+        return cast(CancelState, response.read(lambda fields: fields["state"]))
+
+    def _result_of(self, status: JobStatus) -> R:
+        if status.state == "completed":
+            return cast(R, codec.decode(self._result_type, status.result, "result"))
+        if status.state == "settled":
+            raise failure("the job", status.state, _NO_HISTORY)
+
+        last_error = status.attempts[-1].error if status.attempts else status.last_error
+        raise failure("the job", status.state, status.reason or last_error or "")

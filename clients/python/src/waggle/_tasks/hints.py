@@ -1,0 +1,54 @@
+"""Reads type annotations. Each is resolved on its own, since some may name types that exist only for type checkers."""
+
+import functools
+import inspect
+import logging
+import sys
+import types
+import typing
+from collections.abc import Callable
+from typing import Any
+
+if sys.version_info >= (3, 14):
+    from annotationlib import Format
+
+    _signature = functools.partial(inspect.signature, annotation_format=Format.FORWARDREF)
+    _annotations = functools.partial(inspect.get_annotations, format=Format.FORWARDREF)
+else:
+    _signature = inspect.signature
+    _annotations = inspect.get_annotations
+
+
+def signature_of(function: Callable[..., object]) -> inspect.Signature:
+    """Return the signature, whose annotations may still need `resolve`."""
+    return _signature(function)
+
+
+def resolve(annotation: object, namespace: dict[str, Any]) -> Any:
+    """Return the type for an annotation, or Any if it is missing or unknown."""
+    if annotation is inspect.Parameter.empty:
+        return Any
+
+    holder = types.SimpleNamespace(__annotations__={"value": annotation})
+    try:
+        return typing.get_type_hints(holder, namespace, {}, include_extras=True)["value"]
+    except NameError as error:
+        message = "values of the type %r stay plain JSON: %s; define or import it at the top of its module"
+        logging.getLogger("waggle").warning(message, annotation, error)
+        return Any
+
+
+@functools.lru_cache(maxsize=1024)
+def field_types(kind: type) -> dict[str, Any]:
+    """Return the types of a class's attributes, including inherited ones."""
+    found = {}
+    for base in reversed(kind.__mro__):
+        namespace = getattr(sys.modules.get(base.__module__), "__dict__", {})
+        for name, annotation in _annotations(base).items():
+            if "ClassVar" in str(annotation):
+                continue
+
+            # Qualifiers such as Final are valid only in a class.
+            hint = typing.ForwardRef(annotation, is_class=True) if isinstance(annotation, str) else annotation
+            found[name] = resolve(hint, namespace)
+    return found

@@ -1,0 +1,48 @@
+"""Middleware. It consists of context managers, so the same one wraps plain and async code."""
+
+import contextlib
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, TypeAlias
+
+from .._worker.job import Job
+from .options import FLOW_HEADER, TASK_HEADER
+
+
+@dataclass(frozen=True, kw_only=True)
+class Send:
+    """A job that is about to be sent, as middleware sees it."""
+
+    task: str
+    """The name of the task."""
+    queue: str
+    """The name of the queue."""
+    arguments: dict[str, Any] = field(repr=False)
+    """The arguments as JSON values."""
+    headers: dict[str, str] = field(repr=False)
+    """The headers, which middleware may change."""
+
+
+SendMiddleware: TypeAlias = Callable[[Send], contextlib.AbstractContextManager[object]]
+HandlerMiddleware: TypeAlias = Callable[[Job[Any]], contextlib.AbstractContextManager[object]]
+
+
+@contextlib.contextmanager
+def sending(middleware: Sequence[SendMiddleware], send: Send) -> Iterator[None]:
+    """Wrap a send, and complete its headers. Middleware can replace its error, but cannot suppress it."""
+    failure = None
+    with contextlib.ExitStack() as stack:
+        try:
+            for wrap in middleware:
+                stack.enter_context(wrap(send))
+
+            # The headers may be a copy of another job's.
+            send.headers.pop(FLOW_HEADER, None)
+            send.headers[TASK_HEADER] = send.task
+            yield
+        except BaseException as error:
+            failure = error
+            raise
+
+    if failure is not None:
+        raise failure

@@ -1,0 +1,221 @@
+"""Runs handlers in child processes, which can be killed. This is the parent's side; `child` describes the protocol.
+
+A child is a new interpreter and not a fork, because the parent has threads, and the application may have connections.
+It runs one job at a time, so that killing it affects no other job.
+"""
+
+import contextlib
+import dataclasses
+import logging
+import multiprocessing
+import os
+import queue
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Sequence
+from typing import Any, TypeAlias, cast
+
+from .._json import loads
+from .._threads import Action
+from .._worker.handlers import Invocation
+from .._worker.job import Job
+from .._worker.options import retry_delay
+from .._worker.outcome import HandBack, LoggedFailure
+from .app import App
+
+Loader: TypeAlias = Callable[[], Sequence[App]]
+"""Imports the apps. It is pickled for the children."""
+
+# All in seconds: for a cancelled handler to return, for a child's imports, and for its exit handlers.
+_KILL_AFTER = 1.0
+_START_TIMEOUT = 300.0
+_EXIT_TIMEOUT = 5.0
+_CHECK_INTERVAL = 0.1
+
+# The child parses `data` again, because pickle cannot nest as deeply as JSON.
+_LOCAL_FIELDS = ("data", "cancelled", "cancel_reason", "_settlement", "_reports")
+_SENT_FIELDS = [field.name for field in dataclasses.fields(Job) if field.name not in _LOCAL_FIELDS]
+_BOOTSTRAP = "import sys; sys.path[:] = sys.argv[3:]; from waggle._tasks.child import main; main()"
+
+_logger = logging.getLogger("waggle")
+
+
+class ProcessRunner:
+    """A Runner with one thread for each child. A job waits for a child that is ready, and its timeout begins there."""
+
+    is_async = False
+
+    def __init__(self, load: Loader, processes: int) -> None:
+        self._load = load
+        self._invocations: queue.SimpleQueue[Invocation] = queue.SimpleQueue()
+        self._closed = threading.Event()
+        self._threads = [
+            threading.Thread(target=self._supervise, name=f"waggle-child-{number}", daemon=True)
+            for number in range(processes)
+        ]
+
+    def __enter__(self) -> "ProcessRunner":
+        for thread in self._threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+        deadline = time.monotonic() + _KILL_AFTER + _EXIT_TIMEOUT
+        for thread in self._threads:
+            thread.join(max(deadline - time.monotonic(), 0))
+
+    def start(self, invocation: Invocation) -> Action:
+        """See Runner."""
+        self._invocations.put(invocation)
+        return invocation.job.cancelled.set
+
+    def close(self) -> None:
+        """See Runner."""
+        self._closed.set()
+
+    def _supervise(self) -> None:
+        """Keep one child running."""
+        failures = 0
+        while not self._closed.is_set():
+            try:
+                with contextlib.closing(_Child()) as child:
+                    child.load(self._load, self._closed)
+                    failures = 0
+                    self._feed(child)
+            except OSError as error:
+                if self._closed.is_set():
+                    return
+                failures += 1
+                _logger.error("a child process did not start; retrying: %s", error)
+                self._hand_back_waiting()
+                self._closed.wait(retry_delay(failures, longest=5))
+
+    def _feed(self, child: "_Child") -> None:
+        """Pass jobs to a child until it or the runner ends."""
+        while not self._closed.is_set():
+            if not child.is_alive():
+                _logger.warning("%s; replacing it", child.kill())
+                return
+
+            try:
+                self._call(child, self._invocations.get(timeout=_CHECK_INTERVAL))
+            except queue.Empty:
+                continue
+        child.exit()
+
+    def _call(self, child: "_Child", invocation: Invocation) -> None:
+        if not child.is_alive():
+            self._invocations.put(invocation)
+            return
+
+        try:
+            invocation.begin()
+            verdict = child.run(invocation.job)
+        except Exception as error:
+            verdict = error
+        invocation.finish(verdict)
+
+    def _hand_back_waiting(self) -> None:
+        with contextlib.suppress(queue.Empty):
+            while True:
+                self._invocations.get_nowait().finish(HandBack(1))
+
+
+class _Child:
+    """A child process. It leads its own session, so Ctrl-C does not reach it, and its subprocesses end with it."""
+
+    def __init__(self) -> None:
+        self._is_killed = False
+        self._channel, channel = multiprocessing.Pipe()
+        lifeline, self._lifeline = multiprocessing.Pipe(duplex=False)
+        with channel, lifeline:
+            descriptors = [channel.fileno(), lifeline.fileno()]
+            flags = subprocess._args_from_interpreter_flags()  # type: ignore[attr-defined]  # as multiprocessing does
+            self._process = subprocess.Popen(
+                [sys.executable, *flags, "-u", "-c", _BOOTSTRAP, *map(str, descriptors), *sys.path],
+                stdin=subprocess.DEVNULL,
+                pass_fds=descriptors,
+                start_new_session=True,
+            )
+
+    def load(self, load: Loader, closed: threading.Event) -> None:
+        """Wait until the child has imported the apps. Raises OSError."""
+        deadline = time.monotonic() + _START_TIMEOUT
+        try:
+            self._channel.send(load)
+            while self._receive() is None:
+                if closed.is_set() or time.monotonic() >= deadline:
+                    raise TimeoutError(f"importing the app took over {_START_TIMEOUT:g} s; do less at import time")
+        except (EOFError, ConnectionError):
+            raise ChildProcessError(f"{self._await_end()}; see its output") from None
+
+    def run(self, job: Job[Any]) -> Exception | None:
+        """Have the child run a job, and return the verdict."""
+        try:
+            fields = {name: getattr(job, name) for name in _SENT_FIELDS}
+            self._channel.send(("job", fields, isinstance(job.data, dict)))
+            return self._follow(job)
+        except (EOFError, OSError):
+            problem = f"{self._await_end()}; look for a crash or a lack of memory"
+            _logger.warning("job %r failed in attempt %d: %s", job.transaction_id, job.attempt, problem)
+            return LoggedFailure(f"ChildProcessError: {problem}")
+
+    def is_alive(self) -> bool:
+        return self._process.poll() is None
+
+    def exit(self) -> None:
+        """Let an idle child run its exit handlers, which may flush traces."""
+        with contextlib.suppress(OSError, subprocess.TimeoutExpired):
+            self._channel.send(("exit",))
+            self._process.wait(_EXIT_TIMEOUT)
+
+    def kill(self) -> str:
+        """End the child and its subprocesses, and describe how it ended."""
+        if not self._is_killed:
+            self._is_killed = True
+            with contextlib.suppress(ProcessLookupError, PermissionError):  # macOS refuses a group of zombies
+                os.killpg(self._process.pid, signal.SIGKILL)
+
+        status = self._process.wait()
+        ending = f"was ended by signal {-status}" if status < 0 else f"exited with status {status}"
+        return f"the child process {self._process.pid} {ending}"
+
+    def close(self) -> None:
+        self.kill()
+        self._channel.close()
+        self._lifeline.close()
+
+    def _follow(self, job: Job[Any]) -> Exception | None:
+        kill_at = None
+        while kill_at is None or time.monotonic() < kill_at:
+            match self._receive():
+                case ("progress", text):
+                    job.progress(loads(text))
+                case ("committed", settlement):
+                    job._settlement = settlement
+                case ("done", verdict, result):
+                    job._reports.result = result
+                    return cast(Exception | None, verdict)
+
+            if kill_at is None and job.cancelled.is_set():
+                kill_at = time.monotonic() + _KILL_AFTER
+                self._channel.send(("cancel", job.cancel_reason))
+        return LoggedFailure(self.kill())
+
+    def _receive(self) -> Any:
+        """Return the next message, or None after a short wait. Raises EOFError if the child has ended."""
+        if self._channel.poll(_CHECK_INTERVAL):
+            return self._channel.recv()
+        if not self.is_alive():  # A process that it has forked may keep the channel open.
+            raise EOFError
+        return None
+
+    def _await_end(self) -> str:
+        """Give a child that has closed its channel the time to exit with its own status."""
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self._process.wait(_KILL_AFTER)
+        return self.kill()

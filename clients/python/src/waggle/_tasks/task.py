@@ -1,0 +1,224 @@
+"""A task, and the three ways to send its job: a push, a unique submit and the outbox."""
+
+from __future__ import annotations
+
+import copy
+import functools
+import inspect
+import uuid
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
+
+from .._client import AsyncClient
+from .._duration import milliseconds
+from .._eager import eager
+from .._handle.ref import JobRef, parse_ref, ref_of
+from .._message import Message, encode_item, metadata_fields, timing_fields, with_payload
+from ..errors import InvalidRequestError
+from ..outbox import OutboxMessage
+from . import api
+from .handle import TaskHandle
+from .middleware import Send, sending
+from .options import (
+    GROUP,
+    SubmitOptions,
+    TaskOptions,
+    check_name,
+    check_submit_options,
+    check_task_options,
+    refuse,
+    rules_of,
+)
+from .signature import Signature, check_function
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from .app import App
+
+P = ParamSpec("P")
+R = TypeVar("R", covariant=True)
+
+
+class Definition:
+    """What a decorator has declared."""
+
+    def __init__(self, app: App, function: Callable[..., Any], options: TaskOptions, is_external: bool) -> None:
+        check_function(function)
+        check_task_options(options)
+        self.app = app
+        self.name = check_name(options.get("name", getattr(function, "__name__", "")), "task")
+        self.function = function
+        self.is_async = inspect.iscoroutinefunction(function)
+        self.is_external = is_external
+        self.rules = rules_of(options)
+        self.priority = options.get("priority", "normal")
+        self.cron = options.get("cron")
+        self.timezone = options.get("timezone")
+        self._signature: Signature | None = None
+
+    @property
+    def signature(self) -> Signature:
+        """The function's types. They are read late, because its module may define them below it."""
+        if self._signature is None:
+            self._signature = Signature(self.function)
+        return self._signature
+
+
+class Task(Generic[P, R]):
+    """A function that runs as a job, with the parameters `P` and the result `R`. Get one from `App.task`."""
+
+    def __init__(self, definition: Definition) -> None:
+        functools.update_wrapper(self, definition.function, ("__module__", "__name__", "__qualname__", "__doc__"), ())
+        self._definition = definition
+        self._options: SubmitOptions = {}
+
+    @property
+    def name(self) -> str:
+        """The name that its jobs have in the header `waggle-task`."""
+        return self._definition.name
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        """Call the function itself, without a job."""
+        if self._definition.is_external:
+            raise InvalidRequestError(f"the task {self.name!r} has no handler in this program; submit it")
+        return self._definition.function(*args, **kwargs)
+
+    def __repr__(self) -> str:
+        return f"<Task {self.name} of {self._definition.app.name}>"
+
+    def options(self, **options: Unpack[SubmitOptions]) -> Task[P, R]:
+        """Return a copy of the task that sends with these options, in addition to earlier ones."""
+        changed = copy.copy(self)
+        changed._options = self._options | options
+        check_submit_options(changed._options)
+        return changed
+
+    def submit(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskHandle[R]:
+        """Send a job, and return when it is durable. Raises InvalidRequestError for arguments that do not fit."""
+        return Submission(self._definition, self._options, args, kwargs).submit()
+
+    def submit_async(self, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, TaskHandle[R]]:
+        """Do the same as `submit` in asyncio. The arguments are encoded at the call."""
+        return Submission(self._definition, self._options, args, kwargs).submit_async()
+
+    if not TYPE_CHECKING:  # Type checkers would lose the task's parameters in the decorator.
+        submit_async = eager(submit_async)
+
+    def job(self, /, *args: P.args, **kwargs: P.kwargs) -> FlowJob[R]:
+        """Return a job for a flow, without sending it. It may have the options `key`, `priority` and `headers`."""
+        refuse(self._options, "in a flow", "delay", "debounce", "unique", "transaction")
+        return FlowJob(Submission(self._definition, self._options, args, kwargs))
+
+    def handle(self, text: str) -> TaskHandle[R]:
+        """Restore the handle of one of this task's jobs from its string, without a request."""
+        return TaskHandle(self._definition.app._connection, parse_ref(text), self._definition.signature.result_type)
+
+
+class FlowJob(Generic[R]):
+    """A task with its arguments, for a stage of a flow. Get one from `Task.job`."""
+
+    def __init__(self, submission: Submission) -> None:
+        self._submission = submission
+
+
+class Submission:
+    """One job with checked arguments."""
+
+    def __init__(
+        self, task: Definition, options: SubmitOptions, args: Sequence[object], kwargs: Mapping[str, object]
+    ) -> None:
+        try:
+            self._arguments = task.signature.encode(args, kwargs)
+        except InvalidRequestError as problem:
+            raise InvalidRequestError(f"invalid arguments for the task {task.name!r}: {problem}") from problem.__cause__
+
+        self.task = task
+        self.queue = f"{task.app.name}.{options.get('priority') or task.priority}"
+        self.transaction_id = str(uuid.uuid4())
+        # Without it or a key, the producer chooses one partition for each batch.
+        self.partition: str | None = None
+        self._options = options
+        self._headers = dict(options.get("headers") or {})
+        self._connection = task.app._connection
+
+    def submit(self) -> TaskHandle[Any]:
+        """Send the job through the app's middleware."""
+        send = self._new_send()
+        transaction = self._options.get("transaction")
+        with sending(self.task.app._send_middleware, send):
+            if transaction is None:
+                return self._connection.call(lambda client: self._send(client, send))
+
+            self._connection.call(self._try_to_declare)
+            self._connection.insert(transaction, self.queue, self._outbox_message(send))
+            return self._outbox_handle()
+
+    async def submit_async(self) -> TaskHandle[Any]:
+        """Do the same in asyncio."""
+        send = self._new_send()
+        transaction = self._options.get("transaction")
+        with sending(self.task.app._send_middleware, send):
+            if transaction is None:
+                return await self._connection.call_async(lambda client: self._send(client, send))
+
+            await self._connection.call_async(self._try_to_declare)
+            await self._connection.insert_async(transaction, self.queue, self._outbox_message(send))
+            return self._outbox_handle()
+
+    def flow_fields(self) -> dict[str, object]:
+        """Return the job as a part of a flow's request, after the app's middleware."""
+        send = self._new_send()
+        with sending(self.task.app._send_middleware, send):
+            return {"queue": self.queue, "payload": send.arguments, **metadata_fields(self._message(send))}
+
+    def _new_send(self) -> Send:
+        return Send(task=self.task.name, queue=self.queue, arguments=self._arguments, headers=dict(self._headers))
+
+    def _message(self, send: Send) -> Message[Any]:
+        key = self._options.get("key")
+        delay = self._options.get("delay") or None
+        return Message(send.arguments, key=key, headers=send.headers, delay=delay, partition=self.partition)
+
+    async def _try_to_declare(self, client: AsyncClient) -> None:
+        await self._connection.declaration(client, self.task.app.name).attempt()
+
+    async def _send(self, client: AsyncClient, send: Send) -> TaskHandle[Any]:
+        message = self._message(send)
+        if self._options.get("unique") is not None:
+            return await self._send_unique(client, message)
+
+        item = encode_item(self.queue, message, self.transaction_id)
+        await self._try_to_declare(client)
+        results = await client._producer.send(self.queue, [item])
+        return self._handle(ref_of(self.queue, GROUP, item, results[0]))
+
+    async def _send_unique(self, client: AsyncClient, message: Message[Any]) -> TaskHandle[Any]:
+        fields = {
+            "queue": self.queue,
+            "unique": self._options["unique"],
+            "transactionId": self.transaction_id,
+            **metadata_fields(message),
+            **timing_fields(message),
+        }
+        debounce = self._options.get("debounce")
+        if debounce is not None:
+            fields["debounceMs"] = milliseconds(debounce)
+        body = with_payload(fields, message.data)
+
+        await self._connection.declaration(client, self.task.app.name).require()
+        transport = client._transport
+        response = await api.request_with_retries(transport, "POST", "tasks/submit", body=body, affinity=self.queue)
+        return response.read(lambda fields: self._handle(parse_ref(fields["job"]), fields["duplicate"]))
+
+    def _outbox_message(self, send: Send) -> OutboxMessage[Any]:
+        key = self._options.get("key")
+        return OutboxMessage(send.arguments, key=key, headers=send.headers, transaction_id=self.transaction_id)
+
+    def _outbox_handle(self) -> TaskHandle[Any]:
+        """Mark the job as spooled, so that its handle waits for it to reach the queue."""
+        key = self._options.get("key") or None
+        return self._handle(JobRef(self.queue, GROUP, key=key, transaction_id=self.transaction_id, spooled=True))
+
+    def _handle(self, ref: JobRef, duplicate: bool = False) -> TaskHandle[Any]:
+        return TaskHandle(self._connection, ref, self.task.signature.result_type, duplicate)

@@ -1,0 +1,211 @@
+"""Runs tasks and flows without a broker."""
+
+import asyncio
+import contextlib
+import math
+import threading
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from .._duration import Duration, seconds
+from .._handle.ref import JobRef
+from .._handle.wait import WaitTimeoutError
+from .._json import loads
+from .._message import Message, encode_item
+from .._tasks import execution
+from .._tasks.app import App
+from .._tasks.connection import Connection
+from .._tasks.context import current_attempt
+from .._tasks.options import GROUP, TASK_HEADER
+from .._tasks.task import Definition, Task
+from .._tasks.worker import TaskQueue
+from .._worker.job import Job
+from .._worker.outcome import make_job, rejection_for
+from ..errors import InvalidRequestError
+from ..outbox import OutboxMessage
+from .handler import as_popped
+from .model import Model, ModelJob
+from .model_client import ModelClient
+from .sent import SentMessage
+
+_MAX_DELIVERIES = 20_000
+# The seconds between checks whether another thread or asyncio task has finished a job.
+_PAUSE = 0.001
+
+
+class TaskHarness:
+    """Within its `with` block, the apps send to memory, and their jobs run when the test asks for that.
+
+    Waiting on a handle runs jobs until it has ended. Delays and back-offs pass on a simulated clock. Timeouts and
+    schedules do not apply, and a job with a `transaction` is sent at once. For an external task, also pass an app of
+    the same name that has a handler for it.
+    """
+
+    def __init__(self, app: App, *others: App) -> None:
+        self._connection = _ModelConnection([app, *others])
+        self._cleanup = contextlib.ExitStack()
+
+    def __enter__(self) -> "TaskHarness":
+        self._cleanup.enter_context(self._connection.client)
+        for app in self._connection.apps:
+            self._cleanup.callback(setattr, app, "_connection", app._connection)
+            app._connection = self._connection
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._cleanup.close()
+
+    def sent(self, task: Task[..., Any] | None = None) -> list[SentMessage]:
+        """Return the jobs of one task or of all, in order. Their `data` holds the arguments as JSON values."""
+        with self._connection.lock:
+            messages = [job.message for job in self._connection.model.jobs.values()]
+        if task is None:
+            return messages
+
+        queues = task._definition.app._queues
+        return [each for each in messages if each.queue in queues and each.headers.get(TASK_HEADER) == task.name]
+
+    def run(self, duration: Duration | None = None) -> None:
+        """Run jobs in this thread until none is left, or for a simulated duration. A job's failure is not raised."""
+        _run(self._connection.deliveries(None, duration))
+
+    async def run_async(self, duration: Duration | None = None) -> None:
+        """Do the same as `run`, with async handlers on this event loop and plain ones in a thread."""
+        await _run_async(self._connection.deliveries(None, duration))
+
+
+class _ModelConnection(Connection):
+    def __init__(self, apps: list[App]) -> None:
+        self.apps = apps
+        self.model = Model()
+        # Guards the model. It is never held while a handler runs.
+        self.lock = threading.Lock()
+        super().__init__(ModelClient(self.model, self.lock), "waggle")
+
+    def insert(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
+        pushed = Message(message.data, key=message.key, headers=message.headers)
+        item = encode_item(queue, pushed, str(message.transaction_id))
+        with self.lock:
+            self.model.push(loads(item.json))
+
+    async def insert_async(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
+        self.insert(transaction, queue, message)
+
+    def before_wait(self, subject: JobRef | str) -> None:
+        _run(self.deliveries(subject, None))
+
+    async def before_wait_async(self, subject: JobRef | str) -> None:
+        await _run_async(self.deliveries(subject, None))
+
+    def deliveries(self, subject: JobRef | str | None, duration: Duration | None) -> Iterator["_Delivery | None"]:
+        """Yield what to run until the subject has ended or nothing is left, and None while another caller runs jobs."""
+        until = math.inf if duration is None else self.model.now + seconds(duration)
+        count = 0
+        while True:
+            with self.lock:
+                if self._has_ended(subject):
+                    return
+                if count == _MAX_DELIVERIES:
+                    raise WaitTimeoutError(f"jobs keep running after {count} deliveries; pass run() a duration")
+
+                # Callers take turns, except for a handler that itself waits for a job.
+                is_busy = self._is_busy_elsewhere()
+                delivery = None if is_busy else self._next_delivery(until)
+                if delivery is None and not is_busy:
+                    break
+
+            count += delivery is not None
+            yield delivery
+
+        if subject is not None:
+            raise WaitTimeoutError(
+                "the wait cannot end, since no job can run; give TaskHarness an app with its handler"
+            )
+        if duration is not None:
+            self.model.now = max(self.model.now, until)
+
+    def _has_ended(self, subject: JobRef | str | None) -> bool:
+        if isinstance(subject, JobRef):
+            return self.model.job(subject.id or subject.transaction_id).ending is not None
+        return subject is not None and self.model.flow(subject).state != "running"
+
+    def _is_busy_elsewhere(self) -> bool:
+        return current_attempt.get() is None and any(job.running for job in self.model.open.values())
+
+    def _next_delivery(self, until: float) -> "_Delivery | None":
+        job = self.model.next_job(until, self._tasks_for)
+        return None if job is None else _Delivery(self, job, self._tasks_for(job.message)[0])
+
+    def _tasks_for(self, message: SentMessage) -> list[Definition]:
+        tasks = (app._task_for(message.headers) for app in self.apps if message.queue in app._queues)
+        return [task for task in tasks if task is not None]
+
+
+class _Delivery:
+    """One attempt. Leaving its `with` block acknowledges it, by the worker's rules."""
+
+    def __init__(self, connection: _ModelConnection, stored: ModelJob, task: Definition) -> None:
+        sent = stored.message
+        message = Message(sent.data, key=sent.key, headers=sent.headers, transaction_id=stored.id)
+        self._connection = connection
+        self._stored = stored
+        self._options = TaskQueue(task.app, sent.queue)
+        self._message = as_popped(sent.queue, message, len(stored.attempts) + 1)
+        self._message.id = stored.id
+        self._message.uncounted_attempts = len(stored.attempts) - stored.failures
+
+        job = make_job(self._options, stored.id, GROUP, self._message)
+        assert isinstance(job, Job)  # The payload has been decoded before.
+        self.task = task
+        self.job = job
+        stored.running = job
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> bool:
+        rejection = None if error is None else rejection_for(self._options, self.job, self._message, error)
+        with self._connection.lock:
+            if rejection is None or rejection.status == "dlq":
+                self._stored.result = loads(self.job._reports.result or "null")
+            self._stored.progress = loads(self.job._reports.take_progress())
+            self._connection.model.settle(self._stored, rejection)
+        return isinstance(error, Exception)
+
+
+def _run(deliveries: Iterator[_Delivery | None]) -> None:
+    if _is_in_event_loop():
+        raise InvalidRequestError("this call would block the event loop; await the method whose name ends in _async")
+
+    for delivery in deliveries:
+        if delivery is None:
+            time.sleep(_PAUSE)
+            continue
+
+        with delivery:
+            if delivery.task.is_async:
+                asyncio.run(execution.run_async(delivery.task, delivery.job))
+            else:
+                execution.run(delivery.task, delivery.job)
+
+
+async def _run_async(deliveries: Iterator[_Delivery | None]) -> None:
+    for delivery in deliveries:
+        if delivery is None:
+            await asyncio.sleep(_PAUSE)
+            continue
+
+        with delivery:
+            if delivery.task.is_async:
+                await execution.run_async(delivery.task, delivery.job)
+            else:
+                await asyncio.to_thread(execution.run, delivery.task, delivery.job)
+
+
+def _is_in_event_loop() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True

@@ -1,0 +1,221 @@
+"""A model of the broker's jobs and flows, with a clock that jumps to the next job that is due."""
+
+import uuid
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from .._handle.ref import JobRef
+from .._tasks.api import Row
+from .._tasks.options import FLOW_HEADER, GROUP, TASK_HEADER, WEIGHTS
+from .._worker.job import Job, JobCancelledError
+from .._worker.outcome import Rejection
+from ..errors import NotFoundError
+from .sent import SentMessage, read_item
+
+# The defaults of an app's queues.
+_RETRY_LIMIT = 19
+_MAX_BACKOFF = 4 * 3600
+_MAX_ERROR_BYTES = 1024
+_RANKS: dict[str, int] = {priority: rank for rank, priority in enumerate(WEIGHTS)}
+
+
+@dataclass(eq=False)
+class ModelJob:
+    """A job. Its transaction ID is also its ID."""
+
+    id: str
+    message: SentMessage
+    due: float = 0
+    # When it takes its place in its key's order.
+    arrival: float = 0
+    # Its final state.
+    ending: str | None = None
+    running: Job[Any] | None = None
+    # The outcome and error of each attempt.
+    attempts: list[tuple[str, str]] = field(default_factory=list)
+    failures: int = 0
+    result: Any = None
+    progress: Any = None
+    flow: "ModelFlow | None" = None
+    position: int = 0
+
+    @property
+    def ref(self) -> JobRef:
+        """What its handle holds."""
+        return JobRef(self.message.queue, GROUP, id=self.id)
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether it has ended without completing."""
+        return self.ending not in (None, "completed")
+
+
+@dataclass(eq=False)
+class ModelFlow:
+    """A flow. `stage` is the latest that has started."""
+
+    request: Row
+    stages: list[list[ModelJob]] = field(default_factory=list)
+    stage: int = -1
+    state: str = "running"
+
+
+class Model:
+    """The state of a test harness. Its user provides the locking."""
+
+    def __init__(self) -> None:
+        self.now = 0.0
+        # The jobs that have been sent, and those of them that have not ended.
+        self.jobs: dict[str, ModelJob] = {}
+        self.open: dict[str, ModelJob] = {}
+        self._flows: dict[str, ModelFlow] = {}
+        self._unique: dict[tuple[str, str, str], ModelJob] = {}
+
+    def job(self, job_id: str | None) -> ModelJob:
+        """Return a job, or raise NotFoundError."""
+        if job_id not in self.jobs:
+            raise NotFoundError("the job does not exist; submit it inside this TaskHarness")
+        return self.jobs[job_id]
+
+    def flow(self, flow_id: str) -> ModelFlow:
+        """Return a flow, or raise NotFoundError."""
+        if flow_id not in self._flows:
+            raise NotFoundError("the flow does not exist; submit it inside this TaskHarness", code="flow_not_found")
+        return self._flows[flow_id]
+
+    def push(self, item: Row) -> ModelJob:
+        """Add the item of a push."""
+        job = ModelJob(item["transactionId"], read_item(item))
+        self._schedule(job)
+        return job
+
+    def submit(self, request: Row) -> tuple[ModelJob, bool]:
+        """Return the job for a unique submit, and whether it is a duplicate."""
+        app = request["queue"].rpartition(".")[0]
+        value = (app, request["headers"][TASK_HEADER], request["unique"])
+        is_debounced = "debounceMs" in request
+        item = {**request, "delayMs": request["debounceMs"]} if is_debounced else request
+
+        holder = self._unique.get(value)
+        if holder is not None and holder.ending is None:
+            if not is_debounced:
+                return holder, True
+            if holder.arrival > self.now:
+                message = read_item(item)
+                if (message.queue, message.key) == (holder.message.queue, holder.message.key):
+                    holder.message = message
+                    self._schedule(holder)
+                    return holder, True
+                self.cancel(holder)
+
+        self._unique[value] = self.push(item)
+        return self._unique[value], False
+
+    def start_flow(self, request: Row) -> bool:
+        """Start a flow, unless it exists. Report whether it is a duplicate."""
+        if request["id"] in self._flows:
+            return True
+
+        flow = ModelFlow(request)
+        position = 0
+        for number, stage in enumerate(request["stages"]):
+            flow.stages.append([])
+            for item in stage["jobs"]:
+                message = read_item({**item, "transactionId": str(uuid.uuid4())})
+                message.headers[FLOW_HEADER] = f"{request['id']}/{number}/{position}"
+                flow.stages[-1].append(ModelJob(message.transaction_id, message, flow=flow, position=position))
+                position += 1
+
+        self._flows[request["id"]] = flow
+        self._advance(flow)
+        return False
+
+    def cancel(self, job: ModelJob) -> str:
+        """Cancel a job, and return the state of the cancellation."""
+        if job.ending is not None:
+            return "cancelled" if job.ending == "cancelled" else "settled"
+        if job.running is not None:
+            job.running.cancel_reason = JobCancelledError("the job was cancelled")
+            job.running.cancelled.set()
+            return "cancelling"
+
+        self._end(job, "cancelled")
+        return "cancelled"
+
+    def cancel_flow(self, flow: ModelFlow) -> str:
+        """Cancel a flow, and return its state."""
+        if flow.state != "completed":
+            flow.state = "cancelled"
+            for job in flow.stages[flow.stage]:
+                self.cancel(job)
+        return flow.state
+
+    def next_job(self, until: float, has_handler: Callable[[SentMessage], object]) -> ModelJob | None:
+        """Return the job that runs next, if it is due by that time, and move the clock to it."""
+        first_of_key: dict[object, ModelJob] = {}
+        for job in sorted(self.open.values(), key=lambda job: job.arrival):
+            key = (job.message.queue, job.message.key) if job.message.key else job.id
+            first_of_key.setdefault(key, job)
+
+        waiting = [job for job in first_of_key.values() if job.running is None and job.due <= until]
+        for job in sorted(waiting, key=self._urgency):
+            if has_handler(job.message):
+                self.now = max(self.now, job.due)
+                return job
+        return None
+
+    def settle(self, job: ModelJob, rejection: Rejection | None) -> None:
+        """Apply the ack of a running job."""
+        is_cancelled = job.running is not None and job.running.cancelled.is_set()
+        job.running = None
+        if rejection is None or is_cancelled:
+            ending = "completed" if rejection is None else "cancelled"
+            job.attempts.append((ending, ""))
+            self._end(job, ending)
+            return
+
+        error = rejection.error.encode()[:_MAX_ERROR_BYTES].decode(errors="ignore")
+        job.attempts.append((rejection.status, error))
+        has_failed = rejection.status == "failed"
+        job.failures += has_failed
+
+        limit = _RETRY_LIMIT if rejection.retry_limit is None else rejection.retry_limit
+        if rejection.status == "dlq" or (has_failed and job.failures > limit):
+            self._end(job, "dead_lettered")
+        elif rejection.is_default_delay:
+            job.due = self.now + min(2 ** (job.failures - 1), _MAX_BACKOFF)
+        else:
+            job.due = self.now + rejection.delay
+
+    def _urgency(self, job: ModelJob) -> tuple[float, int]:
+        priority = job.message.queue.rpartition(".")[2]
+        return max(job.due, self.now), _RANKS.get(priority, 0)
+
+    def _schedule(self, job: ModelJob) -> None:
+        job.arrival = self.now + (job.message.delay or 0)
+        job.due = job.arrival
+        self.jobs[job.id] = job
+        self.open[job.id] = job
+
+    def _end(self, job: ModelJob, ending: str) -> None:
+        job.ending = ending
+        del self.open[job.id]
+
+        flow = job.flow
+        if flow is None or flow.state != "running":
+            return
+        if job.has_failed and flow.request["onFailure"] == "stop":
+            flow.state = "failed"
+        elif all(other.ending for other in flow.stages[flow.stage]):
+            self._advance(flow)
+
+    def _advance(self, flow: ModelFlow) -> None:
+        """Start the next stage that has jobs, or complete the flow."""
+        for stage in flow.stages[flow.stage + 1 :]:
+            flow.stage += 1
+            for job in stage:
+                self._schedule(job)
+            if stage:
+                return
+        flow.state = "completed"

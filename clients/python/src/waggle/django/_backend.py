@@ -1,0 +1,221 @@
+"""The backend. Each Django queue is an App, in which a task's name is its module path."""
+
+import functools
+import importlib
+import traceback
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
+from typing import Any
+
+from django.apps import apps as registry
+from django.core.exceptions import ImproperlyConfigured
+from django.db import close_old_connections, reset_queries
+from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.base import Task, TaskContext, TaskError, TaskResult, TaskResultStatus
+from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
+from django.tasks.signals import task_enqueued, task_finished, task_started
+from django.utils import timezone
+from django.utils.json import normalize_json
+from django.utils.module_loading import import_string, module_has_submodule
+
+from .._batch import original_id
+from .._duration import format_time
+from .._tasks.app import App
+from .._tasks.connection import Connection
+from .._tasks.context import current_job
+from .._tasks.options import DEFAULT_TIMEOUT, Priority, SubmitOptions, TaskOptions, check_name, rules_of
+from .._tasks.task import Definition, Submission
+from .._worker.job import DeadLetter, Snooze
+from ..errors import InvalidRequestError
+from ._results import WORKER_ID, apply_status, new_result, update
+from ._stored import QUEUE_NAME, ResultId, read_job
+
+_OPTIONS = ("APP", "CLIENT", "IMPORTS", "RETRIES", "BACKOFF", "TIMEOUT")
+
+# The tasks that this process has defined, by module path. A job can select only these, and never causes an import.
+_tasks: dict[str, Task] = {}
+
+
+class WaggleBackend(BaseTaskBackend):
+    """Runs Django's tasks as waggle jobs. It takes these OPTIONS:
+
+    APP: The app's name for the queue "default". Another queue is the app `APP.QUEUE`. Default "django".
+    CLIENT: The import path of a `waggle.Client`. The default comes from the same variables as an App's.
+    IMPORTS: The modules with tasks, besides the module `tasks` of each installed application.
+    RETRIES, BACKOFF, TIMEOUT: As in `waggle.tasks.TaskOptions`, for all tasks of this backend.
+    """
+
+    supports_defer = True
+    supports_async_task = True
+    supports_get_result = True
+    supports_priority = True
+
+    def __init__(self, alias: str, params: Mapping[str, Any]) -> None:
+        super().__init__(alias, params)
+        unknown = self.options.keys() - _OPTIONS
+        if unknown:
+            raise ImproperlyConfigured(f"TASKS[{alias!r}] has the unknown OPTIONS {sorted(unknown)}; use {_OPTIONS}")
+
+        self._task_options = TaskOptions(
+            retries=self.options.get("RETRIES"),
+            backoff=self.options.get("BACKOFF"),
+            timeout=self.options.get("TIMEOUT", DEFAULT_TIMEOUT),
+        )
+        try:
+            rules_of(self._task_options)
+            self._name = check_name(self.options.get("APP", "django"), "app")
+        except InvalidRequestError as problem:
+            raise ImproperlyConfigured(f"TASKS[{alias!r}] has invalid OPTIONS: {problem}") from None
+
+    def validate_task(self, task: Task) -> None:
+        """Check a task, and register it. Django calls this for each task that it defines."""
+        super().validate_task(task)
+        if not QUEUE_NAME.fullmatch(task.queue_name):
+            raise InvalidTask("queue_name must have up to 29 letters, digits and . _ -")
+        try:
+            check_name(task.module_path, "task")
+        except InvalidRequestError as problem:
+            raise InvalidTask(str(problem)) from None
+        _tasks.setdefault(task.module_path, task)
+
+    def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
+        """Send a job at once, even inside a database transaction, and return when it is durable."""
+        self.validate_task(task)
+        now = _aware(timezone.now())
+        priority = _priority_of(task)
+        options = SubmitOptions(priority=priority)
+        payload = {
+            "args": normalize_json(args),
+            "kwargs": normalize_json(kwargs),
+            "priority": task.priority,
+            "enqueued_at": format_time(now),
+        }
+        if task.run_after is not None:
+            run_after = _aware(task.run_after)
+            options["delay"] = max(run_after.timestamp() - now.timestamp(), 0)
+            payload["run_after"] = format_time(run_after)
+
+        definition = self._define(self._app(task.queue_name), task, task.queue_name)
+        submission = Submission(definition, options, (), payload)
+        result_id = ResultId(submission.transaction_id, priority, task.queue_name)
+        submission.partition = result_id.partition
+        submission.submit()
+
+        result = new_result(task, self.alias, result_id, payload)
+        task_enqueued.send(type(self), task_result=result)
+        return result
+
+    def get_result(self, result_id: str) -> TaskResult:
+        """Return a result from any process, while the brokers keep its message and history: by default for a day."""
+        parsed = ResultId.parse(str(result_id))
+        if parsed is None or not self._has_queue(parsed.queue_name):
+            raise TaskResultDoesNotExist(result_id)
+
+        app = self._app(parsed.queue_name)
+        job = app._connection.call(lambda client: read_job(client, app.name, parsed))
+        if job is None:
+            raise TaskResultDoesNotExist(result_id)
+
+        if job.task not in _tasks:
+            self._import_tasks()
+        if job.task not in _tasks:
+            raise InvalidTask(f"the task {job.task!r} is unknown here; add its module to the option IMPORTS")
+
+        result = new_result(_tasks[job.task], self.alias, parsed, job.payload)
+        apply_status(result, job.status)
+        return result
+
+    def _worker_apps(self, queue_names: Iterable[str]) -> list[App]:
+        """Give each queue's app all tasks, because `Task.using` can change the queue."""
+        self._import_tasks()
+        apps = []
+        for queue_name in queue_names:
+            if not self._has_queue(queue_name):
+                raise InvalidRequestError(f"the backend has no queue {queue_name!r}; add it to QUEUES")
+
+            app = self._app(queue_name)
+            for path, task in _tasks.items():
+                app._tasks[path] = self._define(app, task, queue_name)
+            apps.append(app)
+        return apps
+
+    def _has_queue(self, queue_name: str) -> bool:
+        return not self.queues or queue_name in self.queues
+
+    def _import_tasks(self) -> None:
+        installed = [config for config in registry.get_app_configs() if module_has_submodule(config.module, "tasks")]
+        names = [f"{config.name}.tasks" for config in installed]
+        for name in [*names, *self.options.get("IMPORTS", ())]:
+            # This also finds the tasks of other backends, which `Task.using` can send here.
+            for value in vars(importlib.import_module(name)).values():
+                if issubclass(type(value), Task):  # isinstance would evaluate lazy objects
+                    _tasks.setdefault(value.module_path, value)
+
+    def _app(self, queue_name: str) -> App:
+        app = App(self._name if queue_name == "default" else f"{self._name}.{queue_name}")
+        app._connection = _shared_connection(self.options.get("CLIENT"))
+        return app
+
+    def _define(self, app: App, task: Task, queue_name: str) -> Definition:
+        def handle(**payload: Any) -> Any:
+            return self._handle(task, queue_name, payload)
+
+        return Definition(app, handle, {**self._task_options, "name": task.module_path}, is_external=False)
+
+    def _handle(self, task: Task, queue_name: str, payload: Mapping[str, Any]) -> Any:
+        """Run one attempt, and treat database connections as a request does."""
+        job = current_job()
+        result_id = ResultId(original_id(job), job.queue.rpartition(".")[2], queue_name)
+        result = new_result(task, self.alias, result_id, payload)
+        now = timezone.now()
+        update(result, status=TaskResultStatus.RUNNING, started_at=now, last_attempted_at=now)
+        result.worker_ids.extend([WORKER_ID] * job.attempt)
+
+        reset_queries()
+        close_old_connections()
+        try:
+            return self._call_with_signals(result)
+        finally:
+            close_old_connections()
+
+    def _call_with_signals(self, result: TaskResult) -> Any:
+        task_started.send(type(self), task_result=result)
+        try:
+            value = _call(result)
+        except Snooze:
+            raise
+        except BaseException as error:
+            path = f"{type(error).__module__}.{type(error).__qualname__}"
+            result.errors.append(TaskError(exception_class_path=path, traceback=traceback.format_exc()))
+            update(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())
+            task_finished.send_robust(type(self), task_result=result)
+            raise
+
+        update(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now(), _return_value=value)
+        task_finished.send_robust(type(self), task_result=result)  # A receiver's error must not repeat the job.
+        return value
+
+
+def _call(result: TaskResult) -> Any:
+    context = [TaskContext(task_result=result)] if result.task.takes_context else []
+    value = result.task.call(*context, *result.args, **result.kwargs)
+    try:
+        return normalize_json(value)
+    except (TypeError, ValueError) as problem:
+        raise DeadLetter(f"the handler's result cannot be stored: {problem}; return a JSON value") from None
+
+
+@functools.cache
+def _shared_connection(client_path: str | None) -> Connection:
+    """Return one connection for the process, whereas Django creates a backend for each thread."""
+    return Connection(None if client_path is None else import_string(client_path), "waggle")
+
+
+def _priority_of(task: Task) -> Priority:
+    if task.priority == 0:
+        return "normal"
+    return "high" if task.priority > 0 else "low"
+
+
+def _aware(time: datetime) -> datetime:
+    return time.astimezone()  # Without USE_TZ, Django's times are in the zone of the process.
