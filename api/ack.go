@@ -89,7 +89,7 @@ func (x *exchange) scanAckBatch(data []byte) (batch ackBatch, err error) {
 			}
 		case "pop":
 			batch.pop = x.scanPop(&scanner)
-		case "status", "leaseId", "delayMs", "preferQueueBackoff", "result":
+		case "status", "leaseId", "delayMs", "preferQueueBackoff", "result", "retryLimit":
 			x.warn("field", string(key), "is ignored here; set it in each acknowledgment")
 			scanner.Raw()
 		default:
@@ -138,6 +138,11 @@ func (x *exchange) scanAck(scanner *jsonwire.Scanner, previous *broker.AckItem) 
 			if item.Offset, err = readAckOffset(scanner.Raw()); err != nil {
 				scanner.Fail(err)
 			}
+		case "retryLimit":
+			var err error
+			if item.RetryLimit, err = readRetryLimit(scanner.Raw()); err != nil {
+				scanner.Fail(err)
+			}
 		case "result":
 			var err error
 			if item.Result, err = readResult(scanner.Raw()); err != nil {
@@ -174,6 +179,19 @@ func readAckOffset(raw []byte) (*int64, error) {
 		return nil, errors.New("offset must be an integer of 0 or more")
 	}
 	return &offset, nil
+}
+
+// readRetryLimit returns nil for a limit that is absent or null.
+func readRetryLimit(raw []byte) (*int, error) {
+	if isAbsent(raw) {
+		return nil, nil
+	}
+
+	limit, err := strconv.ParseUint(string(raw), 10, 31)
+	if err != nil {
+		return nil, errors.New("retryLimit must be an integer from 0 to 2147483647")
+	}
+	return new(int(limit)), nil
 }
 
 // scanRepeated is scanText for a value that is likely to equal the previous one.

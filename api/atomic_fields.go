@@ -49,7 +49,7 @@ var (
 		of: "an ack operation",
 		names: []string{
 			"type", "transactionId", "partitionId", "status", "leaseId", "error", "consumerGroup", "sequential",
-			"offset", "delayMs", "preferQueueBackoff", "result",
+			"offset", "delayMs", "preferQueueBackoff", "result", "retryLimit",
 		},
 		tolerated: poppedFields,
 	}

@@ -39,6 +39,12 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.Jobs != nil {
 		present["jobs"] = s.jobRoutes()
 	}
+	if s.parts.Tasks != nil {
+		present["tasks"] = s.taskRoutes()
+	}
+	if s.parts.Flows != nil {
+		present["flows"] = s.flowRoutes()
+	}
 	if s.parts.Connectors != nil {
 		present["connectors"] = s.connectorRoutes()
 	}

@@ -115,6 +115,17 @@ var routeResources = map[string]routeResource{
 	"GET /api/v1/resources/worker-filters":  inHandler,
 	"POST /api/v1/resources/worker-filters": inHandler,
 
+	// Tasks and flows.
+	"POST /api/v1/tasks/declare":    inHandler,
+	"POST /api/v1/tasks/submit":     inHandler,
+	"POST /api/v1/tasks/cancel":     inHandler,
+	"POST /api/v1/flows":            inHandler,
+	"GET /api/v1/flows":             filtered,
+	"GET /api/v1/flows/:id":         behindID,
+	"GET /api/v1/flows/:id/jobs":    behindID,
+	"GET /api/v1/flows/:id/inputs":  behindID,
+	"POST /api/v1/flows/:id/cancel": behindID,
+
 	// The key-value store.
 	"POST /api/v1/kv":                     inHandler,
 	"GET /api/v1/kv/:ns/:key":             inHandler,

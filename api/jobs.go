@@ -120,19 +120,24 @@ func (x *exchange) readStatusQuery() (name job.Name, wait time.Duration, err err
 		}
 	}
 
-	wait = time.Duration(parameters.number("timeout", defaultStatusWaitMs)) * time.Millisecond
-	if wait < 0 || wait > job.MaxWait {
-		return name, 0, fmt.Errorf("timeout must be from 0 to %d milliseconds", job.MaxWait.Milliseconds())
-	}
-	if !parameters.flag("wait") {
-		wait = 0
-	}
-	if parameters.err != nil {
-		return name, 0, parameters.err
+	if wait, err = readStatusWait(&parameters); err != nil {
+		return name, 0, err
 	}
 
 	name, err = x.jobName(fields)
 	return name, wait, err
+}
+
+// readStatusWait reads the parameters wait and timeout. It also returns the errors of those that were read before.
+func readStatusWait(parameters *typed) (time.Duration, error) {
+	wait := time.Duration(parameters.number("timeout", defaultStatusWaitMs)) * time.Millisecond
+	if wait < 0 || wait > job.MaxWait {
+		return 0, fmt.Errorf("timeout must be from 0 to %d milliseconds", job.MaxWait.Milliseconds())
+	}
+	if !parameters.flag("wait") {
+		wait = 0
+	}
+	return wait, parameters.err
 }
 
 // jobName checks the path and the fields. As in a push, a partition overrides the key, and neither means the default.

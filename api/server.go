@@ -27,8 +27,10 @@ import (
 	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/feature/flow"
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
+	"waggle/internal/feature/task"
 	"waggle/internal/feature/timer"
 	"waggle/internal/feature/workerfilter"
 	"waggle/internal/lib/browser"
@@ -97,6 +99,9 @@ type Parts struct {
 	Timers     *timer.Service
 	Schedules  *cron.Service
 	Compaction *compaction.Service
+	// Tasks and Flows serve the routes of those names. Both may be nil.
+	Tasks *task.Service
+	Flows *flow.Service
 	// Jobs serves the status and cancellation of single jobs, and JobLeases their progress. Both may be nil.
 	Jobs        *job.Service
 	JobLeases   JobLeases

@@ -320,6 +320,9 @@ func (x *exchange) readAckOperation(fields object) (o broker.Operation, err erro
 	}
 	o.Ack.Sequential = string(fields["sequential"]) == "true"
 	o.Ack.PreferQueueBackoff = string(fields["preferQueueBackoff"]) == "true"
+	if o.Ack.RetryLimit, err = readRetryLimit(fields["retryLimit"]); err != nil {
+		return o, err
+	}
 	if o.Ack.Offset, err = readAckOffset(fields["offset"]); err != nil {
 		return o, err
 	}

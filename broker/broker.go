@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -21,6 +22,7 @@ import (
 	"waggle/broker/internal/tail"
 	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
@@ -31,6 +33,8 @@ type Broker struct {
 	timing  timings
 	db      *pg.DB
 	metrics process.Metrics
+	// settled is set by WatchJobs.
+	settled atomic.Pointer[func([]jobinfo.Place)]
 
 	// The components share these.
 	tasks      *process.Tasks

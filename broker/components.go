@@ -104,7 +104,12 @@ func (b *Broker) startDelivery(hasMesh bool) {
 		DB: b.db, Keys: config.Keys, Objects: config.Objects, Tasks: b.tasks, Slots: b.slots, Clock: b.clock,
 		Segments: b.tail, Codec: b.codec, FloorRaised: config.FloorRaised, Metrics: b.metrics,
 		CacheBytes: config.OpenMessageBytes, TrimInterval: rounds.DefaultTrimInterval,
-		RoundEnded: func(event *delivery.Event) { b.dispatcher.RoundEnded(event) },
+		RoundEnded: func(event *delivery.Event) {
+			b.dispatcher.RoundEnded(event)
+			if notify := b.settled.Load(); notify != nil && len(event.Settled) > 0 {
+				(*notify)(event.Settled)
+			}
+		},
 	})
 	b.dispatcher = dispatch.New(dispatch.Config{
 		DB: b.db, Logger: config.Logger, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,

@@ -100,6 +100,17 @@ func (b *Broker) InspectJob(ctx context.Context, job jobinfo.Place) (jobinfo.Sta
 	return b.manage.InspectJob(ctx, job)
 }
 
+// InspectJobs is InspectJob for several jobs of one group.
+func (b *Broker) InspectJobs(ctx context.Context, jobs []jobinfo.Place) ([]jobinfo.Standing, error) {
+	return b.manage.InspectJobs(ctx, jobs)
+}
+
+// WatchJobs sets the function that is told which jobs this broker has settled, in groups that have jobs of flows. It
+// must not block.
+func (b *Broker) WatchJobs(settled func([]jobinfo.Place)) {
+	b.settled.Store(&settled)
+}
+
 // CancelJob keeps a job from being delivered again. The state is empty if there is no such message. It needs
 // migration 23, and a context as for InspectJob.
 func (b *Broker) CancelJob(ctx context.Context, job jobinfo.Place) (jobinfo.State, error) {

@@ -140,7 +140,7 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 			return n.features.Load().kv.Expire(ctx, fenced)
 		}},
 		{Name: "job_history", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
-			return n.features.Load().jobs.Expire(ctx, fenced)
+			return n.features.Load().expireJobs(ctx, fenced)
 		}},
 		{Name: "source_keys", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return n.features.Load().connectors.ExpireKeys(ctx, fenced)

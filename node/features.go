@@ -13,9 +13,11 @@ import (
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/connector/host"
 	"waggle/internal/feature/cron"
+	"waggle/internal/feature/flow"
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/sizelimit"
+	"waggle/internal/feature/task"
 	"waggle/internal/feature/timer"
 	"waggle/mesh"
 	"waggle/pg"
@@ -51,6 +53,8 @@ type features struct {
 	compaction *compaction.Service
 	sizes      *sizelimit.Service
 	jobs       *job.Service
+	tasks      *task.Service
+	flows      *flow.Service
 	clock      *clock.Monitor
 	connectors *host.Host
 	// loops are woken by an invalidation of their name under the nil tenant, which earlier releases take for an unknown queue.
@@ -70,6 +74,8 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
 	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
 	f.jobs = job.New(env, f.timers)
+	f.tasks = task.New(env, f.jobs, f.timers, f.schedules)
+	f.flows = flow.New(env, f.jobs, f.timers)
 	f.compaction = compaction.New(env)
 	f.sizes = sizelimit.New(env)
 	f.loops = map[string]*feature.Loop{"waggle:timers": f.timers.Loop, "waggle:schedules": f.schedules.Loop}
@@ -92,9 +98,29 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 		return err
 	}
 
+	flows := n.parts.start("flows", func(ctx context.Context) error {
+		f.flows.Run(ctx)
+		return nil
+	})
+	n.parts.undo("flows", flows.stop)
+
 	readings := n.parts.start("clock readings", f.clock.Follow)
 	n.parts.undo("clock readings", readings.stop)
 	return nil
+}
+
+// expireJobs is a batch of the leader job that deletes what is kept of ended jobs and flows.
+func (f *features) expireJobs(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, _ error) {
+	type batch func(context.Context, *pg.Fenced) (int64, bool, error)
+	for _, expire := range []batch{f.jobs.Expire, f.tasks.Expire, f.flows.Expire} {
+		deleted, unfinished, err := expire(ctx, fenced)
+		rows += deleted
+		if err != nil {
+			return rows, false, err
+		}
+		more = more || unfinished
+	}
+	return rows, more, nil
 }
 
 // wake handles an invalidation frame. f is nil during startup.
@@ -115,6 +141,7 @@ func (f *features) lead(ctx context.Context, fenced *pg.Fenced) <-chan struct{} 
 		loops.Go(func() { f.timers.Run(ctx) })
 		loops.Go(func() { f.schedules.Run(ctx) })
 		loops.Go(func() { f.sizes.Run(ctx, fenced) })
+		loops.Go(func() { f.flows.Lead(ctx) })
 		loops.Wait()
 		close(ended)
 	})

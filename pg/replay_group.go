@@ -116,6 +116,9 @@ func (d *DB) ReplayForGroups(ctx context.Context, queue int64, letters []ReplayL
 		if err := tx.QueryRow(ctx, statement("replay_move"), ids, hashes).Scan(&result.Replayed); err != nil {
 			return err
 		}
+		if err := d.resumeFlows(ctx, tx, queue, letters[:len(ids)], nil, nil); err != nil {
+			return err
+		}
 		audit.Count(tx, "deadLetters", int64(result.Replayed))
 		_, err = tx.Exec(ctx, statement("settings_publish"), queue)
 		return err

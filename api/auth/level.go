@@ -81,10 +81,10 @@ func isPublic(path string) bool {
 	return strings.HasPrefix(path, "/assets/") || strings.HasPrefix(path, "/favicon")
 }
 
-// readable are the families whose GETs only look. The last three are waggle's own.
+// readable are the families whose GETs only look. The last four are waggle's own.
 var readable = []string{
 	"status", "analytics", "resources", "messages", "consumer-groups", "dlq", "traces", "kv", "timers", "ephemeral/queues",
-	"cluster", "openapi.json", "schedules",
+	"cluster", "openapi.json", "schedules", "flows",
 }
 
 // levelBelow is for paths below /api/v1/.
@@ -101,6 +101,8 @@ func levelBelow(method, below string) Level {
 	case below == "unmark":
 		return Admin
 	case below == "push":
+		return WriteOnly
+	case method == http.MethodPost && (within(below, "tasks") || within(below, "flows")):
 		return WriteOnly
 	}
 	switch method {

@@ -21,6 +21,7 @@ const (
 	labelTimer      = "waggle timer"
 	labelSpool      = "waggle spool"
 	labelHistory    = "waggle job history"
+	labelFlow       = "waggle flow outcome"
 )
 
 // KeyError says that a body cannot be read or written because a key is missing. ID names it; it is empty where there is
@@ -80,6 +81,11 @@ func (r *Keyring) DeadLetter(queue, partition, offset int64, group string) *Ciph
 func (r *Keyring) JobHistory(group, partition, firstOffset, members int64) *Cipher {
 	place := appendPlace(nil, group, partition)
 	return &Cipher{keys: r, label: labelHistory, place: appendPlace(place, firstOffset, members)}
+}
+
+// FlowOutcome is for the error and result of one job of a flow.
+func (r *Keyring) FlowOutcome(flow uuid.UUID, position int) *Cipher {
+	return &Cipher{keys: r, label: labelFlow, place: binary.BigEndian.AppendUint32(flow[:], uint32(position))}
 }
 
 // Spool is for one frame of a spool file that was written for the given installation.

@@ -35,3 +35,23 @@ func checkJobControl(ctx context.Context, q Querier, current, target int) error 
 	const format = "consumer group %q of queue %q has %s, so nothing was changed; %s"
 	return &RefusedError{Text: fmt.Sprintf(format, group, queue, reason, remedy)}
 }
+
+// checkFlows returns a *RefusedError if going down to target would lose the later stages of a flow.
+func checkFlows(ctx context.Context, q Querier, current, target int) error {
+	if current < migration.Tasks || target >= migration.Tasks {
+		return nil
+	}
+
+	var id, tenant string
+	err := q.QueryRow(ctx, sqlText("flows_use")).Scan(&id, &tenant)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("find unfinished flows: %w", err)
+	}
+
+	const format = "flow %q of tenant %s is unfinished, and earlier releases have no flows, so nothing was changed; " +
+		"let it complete, or run `waggle flow cancel`"
+	return &RefusedError{Text: fmt.Sprintf(format, id, tenant)}
+}

@@ -21,7 +21,8 @@ func TestTheTablesOfJobEndingsGetThePrivilegesOfCursors(t *testing.T) {
 
 	const query = `select has_table_privilege('pg_monitor', $1::text, 'insert')
 		and not has_table_privilege('pg_monitor', $1::text, 'delete')`
-	for _, table := range []string{"deferred_job", "dropped_range", "idle_run", "idle_period"} {
+	tables := []string{"deferred_job", "dropped_range", "idle_run", "idle_period", "unique_job", "flow", "flow_job"}
+	for _, table := range tables {
 		var copied bool
 		require.NoError(t, conn.QueryRow(t.Context(), query, "waggle."+table).Scan(&copied))
 		require.True(t, copied, table)
@@ -45,4 +46,20 @@ func TestTheUpgradeDiscardsSizesThatAFormatRewriteMayHaveOutdated(t *testing.T) 
 	const discarded = `select string_agg(q.name, ',') from waggle.queue q
 		join waggle.partition_stat s on s.queue_id = q.id where s.start < 0`
 	require.Equal(t, "rewritten", one[string](t, conn, discarded))
+}
+
+func TestARollbackKeepsUnfinishedFlows(t *testing.T) {
+	t.Parallel()
+	db, m := openFinalized(t)
+	conn := open(t, db.URL)
+	execute(t, conn, `insert into waggle.flow
+		(ref, tenant, bytes, stage, running, continues, id, name, owner, queues, stage_sizes, singles)
+		values (gen_random_uuid(), gen_random_uuid(), 0, 0, 1, false, 'album', '', '', '{q}', '{1}', '{f}')`)
+
+	_, err := m.Down(t.Context(), migration.Tasks-1)
+	require.ErrorContains(t, err, `flow "album"`)
+
+	execute(t, conn, "update waggle.flow set cancelled = true")
+	_, err = m.Down(t.Context(), migration.Tasks-1)
+	require.NoError(t, err)
 }

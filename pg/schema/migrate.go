@@ -436,6 +436,9 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 		if err := checkKafkaTransactions(ctx, tx, target); err != nil {
 			return err
 		}
+		if err := checkFlows(ctx, tx, at.current, target); err != nil {
+			return err
+		}
 		if err := checkJobControl(ctx, tx, at.current, target); err != nil {
 			return err
 		}

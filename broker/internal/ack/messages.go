@@ -277,6 +277,7 @@ func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 	ack := delivery.Ack{
 		Partition: s.partition.ID, Offset: -1, TransactionID: item.TransactionID, Lease: lease,
 		Verdict: delivery.Failed, Error: item.Error, PreferQueueBackoff: item.PreferQueueBackoff, Result: item.Result,
+		RetryLimit: item.RetryLimit,
 	}
 	if int(item.Status) < len(verdicts) {
 		ack.Verdict = verdicts[item.Status]

@@ -30,6 +30,8 @@ type AckItem struct {
 	Delay *time.Duration
 	// PreferQueueBackoff, with AckFailed, applies Delay only if the queue has no back-off.
 	PreferQueueBackoff bool
+	// RetryLimit, if not nil, replaces the queue's for AckFailed. Partition delivery ignores it.
+	RetryLimit *int
 	// Sequential, on a negative ack, says that the later messages of the lease were not started. Failures and delivery
 	// attempts are then counted for this message alone. With key or message delivery, it matters only on AckRetry, and
 	// says that this message was not started either.

@@ -76,9 +76,9 @@ func (u *Tx) NewIDs() (map[*PushResult]uuid.UUID, error) {
 	return ids, nil
 }
 
-// RecordPlaces stores the position of each message, so that a job can be found by its ID. A duplicate gets that of its
-// original. The arguments are those of PlaceAccepted. Call it after Check.
-func (u *Tx) RecordPlaces(tx *pg.BundleTx, messages []Accepted, results []PushResult) {
+// Places returns the position of the message of each result. A duplicate gets that of its original. Call it after
+// Check.
+func (u *Tx) Places(tx *pg.BundleTx, results []PushResult) []store.Place {
 	byResult := make(map[*PushResult]store.Place, len(results))
 	for _, p := range u.parts {
 		base := firstUncommitted(tx, p.partition.ID)
@@ -94,12 +94,20 @@ func (u *Tx) RecordPlaces(tx *pg.BundleTx, messages []Accepted, results []PushRe
 		}
 	}
 
-	ids := make([]uuid.UUID, len(messages))
-	places := make([]store.Place, len(messages))
-	for i := range messages {
-		ids[i], places[i] = messages[i].ID, byResult[&results[i]]
+	places := make([]store.Place, len(results))
+	for i := range results {
+		places[i] = byResult[&results[i]]
 	}
-	store.QueueDeferred(tx, ids, places)
+	return places
+}
+
+// RecordPlaces stores the Places, so that a job can be found by its ID. The arguments are those of PlaceAccepted.
+func (u *Tx) RecordPlaces(tx *pg.BundleTx, messages []Accepted, results []PushResult) {
+	ids := make([]uuid.UUID, len(messages))
+	for i := range messages {
+		ids[i] = messages[i].ID
+	}
+	store.QueueDeferred(tx, ids, u.Places(tx, results))
 }
 
 // Count adds the committed messages to their queues' activity.

@@ -41,6 +41,8 @@ type Ack struct {
 	Delay *time.Duration
 	// PreferQueueBackoff ignores Delay after a failure, if the queue has a back-off.
 	PreferQueueBackoff bool
+	// RetryLimit, if not nil, replaces the queue's.
+	RetryLimit *int
 	// OnlyWaiting refuses a message that is leased.
 	OnlyWaiting bool
 	// Result is JSON text for the history, or empty.

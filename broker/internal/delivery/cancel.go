@@ -26,6 +26,49 @@ func (g *Group) Inspect(ctx context.Context, at store.Place) (standing jobinfo.S
 	return standing, err
 }
 
+// InspectAll is Inspect for many messages, in as few rounds as their reads allow.
+func (g *Group) InspectAll(ctx context.Context, places []store.Place) ([]jobinfo.Standing, error) {
+	standings := make([]jobinfo.Standing, 0, len(places))
+	for len(standings) < len(places) {
+		rest := places[len(standings):]
+		var found []jobinfo.Standing
+		err := g.awaitAt(ctx, rest[0], func(r *rules) (err error) {
+			found, err = r.inspectFirst(rest[:min(len(rest), roundItems)])
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		standings = append(standings, found...)
+	}
+	return standings, nil
+}
+
+// inspectFirst inspects messages until the round has read too much, and at least one.
+func (r *rules) inspectFirst(places []store.Place) (standings []jobinfo.Standing, _ error) {
+	var wanted []want
+	for i, at := range places {
+		if i == 0 || at.Partition != places[i-1].Partition {
+			wanted = append(wanted, want{partition: at.Partition})
+		}
+	}
+	if err := r.log.expectPartitions(wanted); err != nil {
+		return nil, err
+	}
+
+	for _, at := range places {
+		standing, err := r.inspect(at)
+		if err != nil {
+			return nil, err
+		}
+		standings = append(standings, standing)
+		if r.log.exhausted() {
+			break
+		}
+	}
+	return standings, nil
+}
+
 // Cancel returns Cancelled, Cancelling, Settled, or nothing if there is no such message. The transaction ID may be
 // empty. Cancel needs migration.JobControl.
 func (g *Group) Cancel(ctx context.Context, at store.Place, transactionID string) (state jobinfo.State, err error) {
@@ -89,6 +132,7 @@ func (m *message) standing() jobinfo.Standing {
 	switch {
 	case m.leased:
 		standing.State, standing.Due = jobinfo.Leased, time.UnixMicro(m.due)
+		standing.Lease = m.lease
 	case m.delayed:
 		standing.State, standing.Due = jobinfo.RetryWait, time.UnixMicro(m.due)
 	case m.heap == nil:

@@ -2,6 +2,8 @@ package delivery
 
 import (
 	"time"
+
+	"waggle/internal/domain/jobinfo"
 )
 
 // maxReadyListed is the number of ready partitions from which an Event concerns all pops.
@@ -25,6 +27,8 @@ type Event struct {
 	Postponed map[int64]time.Duration
 	// Counts are zero unless the transaction committed.
 	Counts Counts
+	// Settled has the messages that it has settled, if the group has jobs of flows.
+	Settled []jobinfo.Place
 }
 
 // event publishes the state's view, and describes a transaction that has written the cursors of these partitions.
@@ -54,6 +58,9 @@ func (t *Tx) event(written []int64) *Event {
 
 	event.Counts = r.counts
 	event.Partitions = written
+	if r.jobs.Flows {
+		event.Settled = r.history.settled(t.group.GroupRef)
+	}
 	switch {
 	case r.hastened:
 		event.Announce = event.Partitions[0]

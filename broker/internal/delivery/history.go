@@ -117,6 +117,16 @@ func finalState(m *message, deadLettered bool) jobinfo.State {
 	}
 }
 
+// settled returns the messages that have a final state.
+func (h *history) settled(group GroupRef) (jobs []jobinfo.Place) {
+	for i := range h.entries {
+		if e := &h.entries[i]; e.State != "" {
+			jobs = append(jobs, jobinfo.Place{Group: group.ID, Partition: e.Partition, Offset: e.Offset})
+		}
+	}
+	return jobs
+}
+
 // rows packs the entries, keeping those of one message in order. It also returns the messages whose older attempts
 // should be deleted.
 func (h *history) rows() (rows []store.HistoryRow, trimmed []store.Place) {

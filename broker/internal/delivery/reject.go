@@ -94,7 +94,11 @@ func (m *message) laterInLease() []*message {
 
 // exhausts reports whether the ack is a failure that is not retried.
 func (r *rules) exhausts(ack *Ack, m *message) bool {
-	return ack.Verdict == Failed && int(m.failures) >= r.policy.RetryLimit
+	limit := r.policy.RetryLimit
+	if ack.RetryLimit != nil {
+		limit = *ack.RetryLimit
+	}
+	return ack.Verdict == Failed && int(m.failures) >= limit
 }
 
 // reject applies one negative ack.

@@ -17,6 +17,20 @@ func (svc *Service) InspectJob(ctx context.Context, job jobinfo.Place) (jobinfo.
 	return standing, contract.MarkUnreachable(err)
 }
 
+// InspectJobs is InspectJob for several jobs of one group.
+func (svc *Service) InspectJobs(ctx context.Context, jobs []jobinfo.Place) ([]jobinfo.Standing, error) {
+	if len(jobs) == 0 {
+		return nil, nil
+	}
+
+	places := make([]store.Place, len(jobs))
+	for i, job := range jobs {
+		places[i] = store.Place{Partition: job.Partition, Offset: job.Offset}
+	}
+	standings, err := svc.groupOfJob(ctx, jobs[0]).InspectAll(ctx, places)
+	return standings, contract.MarkUnreachable(err)
+}
+
 // CancelJob keeps a job from being delivered again. The state is empty if there is no such message. It needs
 // migration 23, and a context as for InspectJob.
 func (svc *Service) CancelJob(ctx context.Context, job jobinfo.Place) (jobinfo.State, error) {

@@ -97,12 +97,17 @@ func (svc *Service) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, er
 	pushed := make([]commit.PushResult, 1)
 	options := commit.TxOptions{DropDuplicates: true, AlwaysSealed: letter.Sealed}
 	pushes := svc.commits.ItemPushes(r.Tenant, letter.ProducerSub, []commit.PushItem{item}, pushed, options)
-	takeLetter := func(_ context.Context, tx *pg.BundleTx) error {
+	takeLetter := func(ctx context.Context, tx *pg.BundleTx) error {
 		there, err := tx.TakeDeadLetter(letter.ID)
 		if err == nil && !there {
 			err = contract.ErrNoDeadLetter
 		}
-		return err
+		if err != nil || item.Queue != letter.Queue {
+			return err
+		}
+
+		copied := pushes.Places(tx, pushed)[0]
+		return svc.db.ResumeFlow(ctx, tx.Tx(), letter, copied.Partition, copied.Offset)
 	}
 	if err := svc.transactions.Run(ctx, txn.Bundle{Pushes: pushes, Also: takeLetter}); err != nil {
 		if errors.Is(err, contract.ErrNoDeadLetter) {

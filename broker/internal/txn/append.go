@@ -26,6 +26,8 @@ type AppendRequest struct {
 	IgnoreSizeLimit bool
 	// RecordPlaces lets the status of a job find these messages by their IDs.
 	RecordPlaces bool
+	// Placed, if set, gets the partition's row ID and the offset of each message, before each call of Claim.
+	Placed func(index int, partition, offset int64)
 	// Prepare, if set, adds statements to the first round trip of each attempt, after those that lock the partitions.
 	// Their results are there when Claim runs.
 	Prepare func(*pgx.Batch)
@@ -45,20 +47,25 @@ func (svc *Service) Append(ctx context.Context, request AppendRequest) error {
 	pushes := svc.commits.BatchPushes(place,
 		commit.TxOptions{DropDuplicates: true, KeepDuplicates: request.KeepDuplicates})
 
-	u := svc.newBundle(Bundle{Pushes: pushes, Also: request.Claim})
+	u := svc.newBundle(Bundle{Pushes: pushes})
 	u.noWait = request.NoWait
 	u.prepare = request.Prepare
 	u.ignoreSizeLimit = request.IgnoreSizeLimit
-	if request.RecordPlaces && len(results) > 0 && svc.db.HasStep(migration.JobEndings) {
-		u.Also = func(ctx context.Context, tx *pg.BundleTx) error {
-			if request.Claim != nil {
-				if err := request.Claim(ctx, tx); err != nil {
-					return err
-				}
+	u.Also = func(ctx context.Context, tx *pg.BundleTx) error {
+		if request.Placed != nil {
+			for i, place := range pushes.Places(tx, results) {
+				request.Placed(i, place.Partition, place.Offset)
 			}
-			pushes.RecordPlaces(tx, request.Messages, results)
-			return nil
 		}
+		if request.Claim != nil {
+			if err := request.Claim(ctx, tx); err != nil {
+				return err
+			}
+		}
+		if request.RecordPlaces && len(results) > 0 && svc.db.HasStep(migration.JobEndings) {
+			pushes.RecordPlaces(tx, request.Messages, results)
+		}
+		return nil
 	}
 
 	if err := svc.db.Reloading(ctx, u.run); err != nil {

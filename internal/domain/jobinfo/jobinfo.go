@@ -103,6 +103,8 @@ type Standing struct {
 	Attempt int
 	// Cancelling says that the job is leased and has been cancelled.
 	Cancelling bool
+	// Lease holds a Leased job.
+	Lease [16]byte
 	// Due is the end of its lease or retry delay, or zero.
 	Due time.Time
 	// LastError is from its last negative ack.

@@ -55,7 +55,7 @@ var otherColumns = map[string][]string{
 		"audit_entry.recorded_at", "cancelled_timer.expires_at", "dead_letter.failed_at", "lease.expires_at",
 		"source_key.expires_at", "trace.created_at", "trace_name.created_at", "broker_metric.bucket",
 		"group_metric.bucket", "queue_metric.bucket", "deferred_job.expires_at", "dropped_range.expires_at",
-		"idle_period.since", "idle_period.until", "idle_period.connected_at",
+		"idle_period.since", "idle_period.until", "idle_period.connected_at", "flow.ended_at", "unique_job.check_at",
 	},
 	"a step back delays the deletion, and after a step forward the object store's clock must agree": {
 		"object.marked_at", "object.delete_after", "object_beacon.created_at", "object_beacon.inherited_at",
@@ -71,6 +71,7 @@ var otherColumns = map[string][]string{
 	"the next heartbeat or store.Record replaces it": {"broker.seen_at", "broker.left_at", "leader_seen.seen_at"},
 	"only orders work, all of which is done": {
 		"compaction_partition.visited_at", "kafka_member.created_at", "partition_stat.counted_at", "purge.queued_at",
+		"flow.ready_at",
 	},
 	"records what the clock showed, and no delivery waits for it": {
 		"broker.started_at", "consumer_group.created_at", "installation.created_at", "installation.mesh_rotation_at",
@@ -78,7 +79,7 @@ var otherColumns = map[string][]string{
 		"leader.backend_start", "leader.since", "message_history.started_at", "message_history.ended_at",
 		"open_message.first_delivered_at", "open_message.redelivered_at", "outbox.created_at", "queue.created_at",
 		"schema_step.applied_at", "setting.changed_at", "statistics_pass.pass_at", "stream_query.created_at",
-		"stream_query.updated_at", "stream_state.updated_at", "timer.created_at",
+		"stream_query.updated_at", "stream_state.updated_at", "timer.created_at", "flow.created_at",
 	},
 }
 

@@ -79,6 +79,12 @@ func New(env feature.Env, timers *timer.Service, maxSchedules int64) *Service {
 	}
 }
 
+// Check returns the error with which Put would refuse the definition itself.
+func (d *Definition) Check() error {
+	_, err := d.check()
+	return err
+}
+
 func (d *Definition) check() (expression, error) {
 	e, err := parse(d.Cron, d.Timezone)
 	if _, known := catchUpTicks[d.CatchUp]; !known {

@@ -55,6 +55,8 @@ type Service struct {
 	timers   *timer.Service
 	searches *semaphore.Weighted
 	waits    atomic.Int64
+	// brokersChecked is when RequireTasks last found no older broker.
+	brokersChecked atomic.Pointer[time.Time]
 }
 
 // New returns a service that cancels delayed jobs among the timers.
@@ -67,7 +69,12 @@ func New(env feature.Env, timers *timer.Service) *Service {
 }
 
 // Cancel keeps a job from being delivered again. It returns Cancelled, Cancelling or Settled.
-func (s *Service) Cancel(ctx context.Context, name Name) (_ jobinfo.State, err error) {
+func (s *Service) Cancel(ctx context.Context, name Name) (jobinfo.State, error) {
+	return s.cancel(ctx, name, "")
+}
+
+// cancel refuses the jobs of other subjects, unless the owner is empty.
+func (s *Service) cancel(ctx context.Context, name Name, owner string) (_ jobinfo.State, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
 
@@ -82,6 +89,12 @@ func (s *Service) Cancel(ctx context.Context, name Name) (_ jobinfo.State, err e
 
 	for {
 		job, err := s.find(ctx, name)
+		if err == nil && owner != "" {
+			err = s.checkOwner(ctx, name, job, owner)
+		}
+		if errors.Is(err, errMoved) {
+			continue
+		}
 		if err != nil {
 			return "", err
 		}

@@ -143,9 +143,14 @@ func (s *Service) Do(ctx context.Context, tenant uuid.UUID, producerSub string, 
 	return r.Results, nil
 }
 
+// Join applies the operations in another feature's transaction. Call Committed after its commit.
+func (r *Request) Join(ctx context.Context, tx *pg.BundleTx) error {
+	return r.service.storeRequests([]*Request{r}).Join(ctx, tx)
+}
+
 // Apply implements broker.Rider.
 func (r *Request) Apply(ctx context.Context, tx *pg.BundleTx) error {
-	err := r.service.storeRequests([]*Request{r}).Join(ctx, tx)
+	err := r.Join(ctx, tx)
 	if refusal, refused := errors.AsType[*feature.Error](err); refused {
 		return &broker.Rollback{Reason: refusal.Code, Text: refusal.Detail}
 	}

@@ -233,6 +233,7 @@ func (d Direct) Ack(ctx context.Context, group string, acks []client.Ack) ([]cli
 		items[i].Result = result
 		items[i].Offset = a.Offset
 		items[i].PreferQueueBackoff = a.PreferQueueBackoff
+		items[i].RetryLimit = a.RetryLimit
 		if a.DelayMs != nil {
 			items[i].Delay = new(time.Duration(*a.DelayMs) * time.Millisecond)
 		}

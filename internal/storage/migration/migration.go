@@ -40,4 +40,6 @@ const (
 	JobEndings = 27
 	// IdleQueues is the same migration. It adds idle periods, and its builds write change notices.
 	IdleQueues = JobEndings
+	// Tasks is the same migration. It adds unique jobs and flows, and its builds know the retryLimit of an ack.
+	Tasks = JobEndings
 )

@@ -70,6 +70,7 @@ var catalog = []sequence{
 		indexed("tier_partition", "partition_id"),
 		indexed("dropped_range", "partition_id"),
 		scanned("deferred_job", "partition_id"),
+		scanned("flow_job", "partition_id"),
 		scanned("trace_name", "partition_id"),
 		scanned("touched", "partition_id"),
 		scanned("open_message", "partition_id"),
@@ -88,6 +89,7 @@ var catalog = []sequence{
 		indexed("message_history", "group_id"),
 		scanned("cursor", "group_id"),
 		scanned("dropped_range", "group_id"),
+		scanned("flow_job", "group_id"),
 	}},
 	{table: "cursor", column: "id", baseline: true, holders: []holder{
 		{table: "lease", column: "cursor_ids", statement: "highest_in_array"},

@@ -1,6 +1,7 @@
 -- scope: system
 -- kind: additive
--- What a job's status cannot tell from the log and the cursors, and the metrics of idle queues. Earlier builds ignore these tables.
+-- What a job's status cannot tell from the log and the cursors, the metrics of idle queues, unique jobs and flows.
+-- Earlier builds ignore these tables.
 
 -- What became of a delayed or spooled push, whose message ID does not encode a place. ending is 'stored', 'cancelled' or 'replaced'.
 -- A stored one has the place of its message, or of the original that it duplicated. The others have the key of their timer.
@@ -71,6 +72,83 @@ create index if not exists idle_period_queue on waggle.idle_period (queue_id, gr
 -- The condition is always true. It keeps the statements for one queue from choosing this index while the table is empty.
 create index if not exists idle_period_age on waggle.idle_period (brief, until) where parked >= 0;
 
+-- The jobs that hold a unique value, newest first. digest covers the app, the task and the value. message_id is that of the newest
+-- job, and request the transaction ID of the last submit that changed it. From check_at on, the leader may delete the row.
+create table if not exists waggle.unique_job (
+  tenant     uuid not null,
+  message_id uuid not null,
+  check_at   timestamptz not null,
+  digest     bytea not null,
+  owner      bytea not null,
+  request    text not null,
+  jobs       jsonb not null,
+  primary key (tenant, digest)
+);
+
+create index if not exists unique_job_age on waggle.unique_job (check_at);
+
+-- ref is the broker's name for a flow, and id the client's. stage is the latest that has started; running and failed count its jobs.
+-- ready_at is set while the next stage must start, and ended_at while nothing runs or can start.
+create table if not exists waggle.flow (
+  ref         uuid primary key,
+  tenant      uuid not null,
+  created_at  timestamptz not null default now(),
+  ready_at    timestamptz,
+  ended_at    timestamptz,
+  bytes       bigint not null,
+  stage       integer not null,
+  running     integer not null,
+  failed      integer not null default 0,
+  continues   boolean not null,
+  cancelled   boolean not null default false,
+  id          text collate "C" not null,
+  name        text not null,
+  owner       bytea not null,
+  blocked     text not null default '',
+  queues      text[] not null,
+  stage_sizes integer[] not null,
+  singles     boolean[] not null,
+  unique (id, tenant)
+) with (fillfactor = 80, autovacuum_vacuum_scale_factor = 0.02);
+
+-- The condition is always true. It keeps a search by ID from choosing this index while the table is empty.
+create index if not exists flow_order on waggle.flow (tenant, ref) where bytes >= 0;
+
+create index if not exists flow_unfinished on waggle.flow (tenant, ref) where ended_at is null or failed > 0 and not continues;
+
+create index if not exists flow_ready on waggle.flow (ready_at) where ready_at is not null;
+
+create index if not exists flow_age on waggle.flow (ended_at) where ended_at is not null;
+
+-- A job of a flow, which changes only under the flow's lock. state is 'waiting', 'running', 'replayed' or a final one. body is the
+-- message of a waiting job, encoded like a timer's, and the error and result of one that has ended. partition is null if the
+-- message's key selects it. The place is set from the start on.
+create table if not exists waggle.flow_job (
+  flow          uuid not null,
+  group_id      bigint,
+  partition_id  bigint,
+  record_offset bigint,
+  position      integer not null,
+  stage         integer not null,
+  replays       integer not null default 0,
+  sealed        boolean not null,
+  state         text collate "C" not null,
+  queue         text not null,
+  group_name    text not null,
+  partition     text,
+  task          text not null,
+  body          bytea,
+  primary key (flow, position)
+) with (autovacuum_vacuum_scale_factor = 0.02);
+
+create index if not exists flow_job_place on waggle.flow_job (group_id, partition_id, record_offset) where group_id is not null;
+
+create index if not exists flow_job_running on waggle.flow_job (partition_id, group_id, state, record_offset)
+  where state in ('running', 'replayed');
+
+-- The group has had a job of a flow, so its rounds write history whatever its history_seconds. It changes only with the generation.
+alter table waggle.consumer_group add column if not exists flows boolean not null default false;
+
 -- Brokers write these tables at once, so every role gets the privileges that it has on the cursors.
 do $$
 declare
@@ -82,7 +160,8 @@ begin
     where c.oid = 'waggle.cursor'::regclass and a.privilege_type in ('SELECT', 'INSERT', 'UPDATE', 'DELETE')
       and pg_get_userbyid(a.grantee) <> current_user
   loop
-    execute format('grant %s on waggle.deferred_job, waggle.dropped_range, waggle.idle_run, waggle.idle_period to %s',
+    execute format('grant %s on waggle.deferred_job, waggle.dropped_range, waggle.idle_run, waggle.idle_period, '
+                   'waggle.unique_job, waggle.flow, waggle.flow_job to %s',
                    held.privilege_type, held.grantee);
   end loop;
 end $$;

@@ -24,6 +24,8 @@ type JobSettings struct {
 	History bool
 	// Cancels says that messages may be cancelled.
 	Cancels bool
+	// Flows says that messages may be jobs of flows. It implies History.
+	Flows bool
 }
 
 // Tracked reports whether the group's statements need Form.Tracked.
@@ -60,7 +62,8 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 	})
 	batch.Queue(statements.Text("read_settings"), group).QueryRow(func(row pgx.Row) error {
 		j := &l.Jobs
-		return row.Scan(&l.Topics, &l.Filter, &j.MaxOpen, &j.Fair, &j.MaxInFlightPerPartition, &j.History, &j.Cancels)
+		return row.Scan(&l.Topics, &l.Filter, &j.MaxOpen, &j.Fair, &j.MaxInFlightPerPartition, &j.History, &j.Cancels,
+			&j.Flows)
 	})
 	if after.LastID > 0 {
 		batch.Queue(statements.Text("read_changes"), group, after.Version).Query(func(found pgx.Rows) (err error) {

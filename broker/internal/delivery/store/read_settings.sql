@@ -1,8 +1,9 @@
--- Load: the settings of group $1 that are cached with its generation. Those of schema step 23 are read through JSON, because a
+-- Load: the settings of group $1 that are cached with its generation. Those from schema step 23 on are read through JSON, because a
 -- broker may not know yet that it has been applied. Locks nothing.
 select g.topics, g.filter, coalesce((s.row ->> 'max_open')::int, 0), coalesce((s.row ->> 'fair')::boolean, false),
-       coalesce((s.row ->> 'max_in_flight_per_partition')::int, 0), coalesce((s.row ->> 'history_seconds')::int, 0) > 0,
-       coalesce((s.row ->> 'cancels')::boolean, false)
+       coalesce((s.row ->> 'max_in_flight_per_partition')::int, 0),
+       coalesce((s.row ->> 'history_seconds')::int > 0 or (s.row ->> 'flows')::boolean, false),
+       coalesce((s.row ->> 'cancels')::boolean, false), coalesce((s.row ->> 'flows')::boolean, false)
 from waggle.consumer_group g
 cross join lateral (select to_jsonb(g) as row offset 0) s
 where g.id = $1

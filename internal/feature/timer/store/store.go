@@ -344,9 +344,14 @@ func latest(timers []*Timer) (at time.Time) {
 	return at
 }
 
+// versions returns the columns that tell timers from their replacements.
+func versions(timers []*Timer) []any {
+	return identities(timers, column(timers, func(t *Timer) time.Time { return t.DeliverAt }))
+}
+
 // QueueTake adds Take to a batch. Sending it sets taken.
 func QueueTake(batch *pgx.Batch, timers []*Timer, taken *[]int) {
-	batch.Queue(sql("take"), identities(timers, latest(timers))...).Query(func(rows pgx.Rows) (err error) {
+	batch.Queue(sql("take"), versions(timers)...).Query(func(rows pgx.Rows) (err error) {
 		*taken, err = pgx.CollectRows(rows, pgx.RowTo[int])
 		return err
 	})
@@ -354,7 +359,7 @@ func QueueTake(batch *pgx.Batch, timers []*Timer, taken *[]int) {
 
 // Take removes the timers and returns the indexes of those that were unchanged and not locked.
 func Take(ctx context.Context, tx pg.Tx, timers []*Timer) ([]int, error) {
-	return pg.Collect(ctx, tx, pgx.RowTo[int], sql("take"), identities(timers, latest(timers))...)
+	return pg.Collect(ctx, tx, pgx.RowTo[int], sql("take"), versions(timers)...)
 }
 
 // Failure describes a failed attempt to fire timers.

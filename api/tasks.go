@@ -1,0 +1,262 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/client"
+	"waggle/fault"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/feature/job"
+	"waggle/internal/feature/task"
+)
+
+const (
+	maxTaskSchedules = 1000
+	maxTaskDelayMs   = 90 * 24 * 60 * 60 * 1000
+	// maxRequestID keeps the rows of unique values small.
+	maxRequestID = 256
+)
+
+var (
+	appFields          = fieldSet{of: "an app", names: []string{"app", "schedules"}}
+	taskScheduleFields = fieldSet{of: "a schedule", names: []string{"task", "cron", "timezone", "priority"}}
+	taskCancelFields   = fieldSet{of: "a cancellation", names: []string{"job"}}
+	uniqueJobFields    = fieldSet{
+		of:    "a unique job",
+		names: []string{"queue", "key", "headers", "payload", "unique", "transactionId", "delayMs", "debounceMs"},
+	}
+)
+
+func (s *Server) taskRoutes() []*route {
+	return []*route{
+		taskRoute("/api/v1/tasks/declare", nil, s.declareApp),
+		taskRoute("/api/v1/tasks/submit", nil, s.submitUnique),
+		taskRoute("/api/v1/tasks/cancel", nil, s.cancelTask),
+	}
+}
+
+// taskHandler returns the response of a route of tasks or flows. The body is valid until it returns.
+type taskHandler func(ctx context.Context, x *exchange, body []byte) (response any, err error)
+
+// taskRoute returns a route with the methods whose handlers are not nil.
+func taskRoute(pattern string, get, post taskHandler) *route {
+	r := &route{pattern: pattern, scoped: true, noSlash: true, methods: map[string]handler{}}
+	if get != nil {
+		r.methods[http.MethodGet] = func(x *exchange) { x.answerTask(get(x.r.Context(), x, nil)) }
+		r.methods[http.MethodHead] = r.methods[http.MethodGet]
+	}
+	if post != nil {
+		r.methods[http.MethodPost] = post.serve
+	}
+	return r
+}
+
+// serve makes the write-only role a produce grant, so that it changes no settings and only its own jobs.
+func (handle taskHandler) serve(x *exchange) {
+	b := x.readBody()
+	if b == nil {
+		return
+	}
+	defer b.release()
+
+	ctx := x.r.Context()
+	if x.writeOnly {
+		ctx = grant.With(ctx, x.identity.Grants.Plus(grant.Produce))
+	}
+	x.answerTask(handle(ctx, x, b.data))
+}
+
+// taskRefusals has the statuses of the failures that another broker would repeat.
+var taskRefusals = map[string]int{fault.QueueFull: http.StatusConflict, fault.TenantLimit: http.StatusForbidden}
+
+func (x *exchange) answerTask(response any, err error) {
+	if err == nil {
+		x.marshal(response, nil)
+		return
+	}
+
+	cause := broker.CauseOf(err)
+	status, isRefusal := taskRefusals[cause.Reason]
+	switch {
+	case x.lacksGrant(err):
+	case isRefusal:
+		x.answerFailure(popFailure{status: status, text: cause.Error(), code: cause.Reason, cause: cause})
+	default:
+		x.failJob("request failed", err)
+	}
+}
+
+// readBodyFields returns a reader of a body, which has noted invalid JSON and unknown fields.
+func (f *fieldSet) readBodyFields(body []byte) *fieldReader {
+	if err := checkJSON(body); err != nil {
+		return &fieldReader{err: badBody(err)}
+	}
+	return f.readFields(body)
+}
+
+// readFields is readBodyFields for valid JSON.
+func (f *fieldSet) readFields(raw []byte) *fieldReader {
+	fields, isObject := objectOf(raw)
+	if !isObject {
+		return &fieldReader{err: fmt.Errorf("%s must be a JSON object", f.of)}
+	}
+	return &fieldReader{object: fields, err: f.check(fields)}
+}
+
+// list reads an optional array of up to limit elements. The error for more ends with tooMany.
+func (r *fieldReader) list(name string, limit int, tooMany string) []json.RawMessage {
+	if isAbsent(r.object[name]) {
+		return nil
+	}
+
+	elements, isArray := arrayOf(r.object[name], limit)
+	switch {
+	case !isArray:
+		r.note(fmt.Errorf("%s must be an array", name))
+	case len(elements) > limit:
+		r.note(fmt.Errorf("%s: %s", name, tooMany))
+	default:
+		return elements
+	}
+	return nil
+}
+
+// message reads a destination and an optional payload.
+func (r *fieldReader) message() broker.PushItem {
+	message := r.destination()
+	payload, err := optionalPayload(message.Metadata, r.object["payload"], nil)
+	r.note(err)
+	message.Payload = payload
+	return message
+}
+
+func (x *exchange) taskCaller() task.Caller {
+	return task.Caller{Tenant: x.tenant, Subject: x.producerSub}
+}
+
+// declareApp is POST /api/v1/tasks/declare.
+func (s *Server) declareApp(ctx context.Context, x *exchange, body []byte) (any, error) {
+	r := appFields.readBodyFields(body)
+	app := r.name("app")
+	var schedules []client.TaskSchedule
+	for i, raw := range r.list("schedules", maxTaskSchedules, "an app has at most 1,000") {
+		fields := taskScheduleFields.readFields(raw)
+		schedules = append(schedules, client.TaskSchedule{
+			Task: fields.name("task"), Cron: fields.name("cron"),
+			Timezone: fields.text("timezone", ""), Priority: fields.text("priority", ""),
+		})
+		if fields.err != nil {
+			return nil, job.Invalid("schedules[%d]: %v", i, fields.err)
+		}
+	}
+	if r.err != nil {
+		return nil, job.Invalid("%v", r.err)
+	}
+
+	warnings, err := s.parts.Tasks.Declare(ctx, x.taskCaller(), app, schedules)
+	return struct {
+		Warnings []string `json:"warnings"`
+	}{warnings}, err
+}
+
+// submitUnique is POST /api/v1/tasks/submit.
+func (s *Server) submitUnique(ctx context.Context, x *exchange, body []byte) (any, error) {
+	unique, err := readUnique(body)
+	if err != nil {
+		return nil, job.Invalid("%v", err)
+	}
+	submitted, err := s.parts.Tasks.Submit(ctx, x.taskCaller(), unique)
+	if err != nil {
+		return nil, err
+	}
+
+	name, err := jsonv2.Marshal(struct {
+		Queue         string    `json:"queue"`
+		Group         string    `json:"group"`
+		Partition     string    `json:"partition"`
+		TransactionID string    `json:"transactionId"`
+		MessageID     uuid.UUID `json:"messageId"`
+	}{submitted.Queue, taskinfo.Group, submitted.Partition, submitted.TransactionID, submitted.MessageID})
+	return struct {
+		Job       string `json:"job"`
+		Duplicate bool   `json:"duplicate"`
+	}{"wj1." + base64.RawURLEncoding.EncodeToString(name), submitted.Duplicate}, err
+}
+
+func readUnique(body []byte) (task.Unique, error) {
+	r := uniqueJobFields.readBodyFields(body)
+	unique := task.Unique{Message: r.message(), Value: r.text("unique", "")}
+
+	id := cmp.Or(r.text("transactionId", ""), uuid.NewString())
+	if len(id) > maxRequestID || checkName("transactionId", id) != nil {
+		r.note(fmt.Errorf("transactionId must have at most %d bytes, without control characters", maxRequestID))
+	}
+	unique.Message.TransactionID, unique.Message.HasTransactionID = id, true
+
+	delay, err := r.number("delayMs", 0, 0, maxTaskDelayMs)
+	r.note(err)
+	debounce, err := r.number("debounceMs", 0, 1, maxTaskDelayMs)
+	r.note(err)
+	if delay > 0 && debounce > 0 {
+		r.note(errors.New("delayMs and debounceMs are both set; send only one of them"))
+	}
+	unique.Delay = time.Duration(max(delay, debounce)) * time.Millisecond
+	unique.Debounce = debounce > 0
+	return unique, r.err
+}
+
+// cancelTask is POST /api/v1/tasks/cancel.
+func (s *Server) cancelTask(ctx context.Context, x *exchange, body []byte) (any, error) {
+	r := taskCancelFields.readBodyFields(body)
+	text := r.text("job", "")
+	if r.err != nil {
+		return nil, job.Invalid("%v", r.err)
+	}
+	name, err := nameOfHandle(text)
+	if err != nil {
+		return nil, job.Invalid("job: %v", err)
+	}
+
+	name.Tenant = x.tenant
+	state, err := s.parts.Tasks.Cancel(ctx, x.producerSub, name)
+	return struct {
+		State jobinfo.State `json:"state"`
+	}{state}, err
+}
+
+func nameOfHandle(text string) (job.Name, error) {
+	handle, err := new(client.Client).Job(text)
+	if err != nil {
+		return job.Name{}, err
+	}
+
+	ref := handle.Ref()
+	name := job.Name{
+		Queue: ref.Queue, Group: cmp.Or(ref.Group, broker.QueueMode),
+		Partition: cmp.Or(ref.Partition, broker.DefaultPartition),
+	}
+	id, err := uuid.Parse(cmp.Or(ref.ID, ref.MessageID, uuid.Nil.String()))
+	if ref.ID != "" {
+		name.ID = &id
+	} else {
+		name.TransactionID, name.MessageID = &ref.TransactionID, id
+	}
+	if ref.Partition == "" && ref.Key != "" {
+		name.Key = &ref.Key
+	}
+	return name, errors.Join(err, checkName("queue", name.Queue), checkName("group", name.Group),
+		checkName("partition", name.Partition))
+}

@@ -1,0 +1,243 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+const flowsPath = "/api/v1/flows"
+
+// FlowPlan is a sequence of stages. Each starts when all jobs of the one before have ended. Most programs use package
+// task to build one.
+type FlowPlan struct {
+	// ID keeps a flow from being submitted twice. The default is random.
+	ID string `json:"id"`
+	// Name is shown to operators.
+	Name string `json:"name,omitempty"`
+	// OnFailure is "stop", which is the default, or "continue".
+	OnFailure string `json:"onFailure,omitempty"`
+	// Stages are at most 100, with 10,000 jobs together.
+	Stages []PlannedStage `json:"stages"`
+}
+
+// PlannedStage is jobs that start together.
+type PlannedStage struct {
+	// Jobs may be empty.
+	Jobs []PlannedJob `json:"jobs"`
+	// Single says that the stage's result is that of its one job, and not a list.
+	Single bool `json:"single,omitempty"`
+}
+
+// PlannedJob is a message, and the group whose outcome counts.
+type PlannedJob struct {
+	// Queue is required.
+	Queue string `json:"queue"`
+	// Group has key or message delivery. The default is "tasks".
+	Group string `json:"group,omitempty"`
+	// Partition is as in an Item.
+	Partition string `json:"partition,omitempty"`
+	// Key is as in an Item.
+	Key string `json:"key,omitempty"`
+	// Headers are as in an Item.
+	Headers map[string]string `json:"headers,omitempty"`
+	// SchemaVersion is as in an Item.
+	SchemaVersion uint32 `json:"schemaVersion,omitempty"`
+	// Payload defaults to an empty object.
+	Payload json.RawMessage `json:"payload,omitempty"`
+}
+
+// FlowState is where a flow stands.
+type FlowState string
+
+// The states of a flow. A replay of its dead letters makes a failed one run again.
+const (
+	FlowRunning   FlowState = "running"
+	FlowCompleted FlowState = "completed"
+	FlowFailed    FlowState = "failed"
+	FlowCancelled FlowState = "cancelled"
+)
+
+// The states that only a FlowJob has. JobUnknown is a failure: the group has passed the job without an outcome.
+const (
+	JobWaiting JobState = "waiting"
+	JobRunning JobState = "running"
+	JobUnknown JobState = "unknown"
+)
+
+// Flow is the status of a flow.
+type Flow struct {
+	// ID names the flow in its tenant.
+	ID string `json:"id"`
+	// Name may be empty.
+	Name string `json:"name"`
+	// State is where it stands.
+	State FlowState `json:"state"`
+	// OnFailure is "stop" or "continue".
+	OnFailure string `json:"onFailure"`
+	// Queues are those of all its jobs.
+	Queues []string `json:"queues"`
+	// Stage is the latest that has started, counted from 0.
+	Stage int `json:"stage"`
+	// StageCount is the number of stages.
+	StageCount int `json:"stageCount"`
+	// Jobs is the number of jobs in all of them.
+	Jobs int `json:"jobs"`
+	// CreatedAt is the time of the submission.
+	CreatedAt time.Time `json:"createdAt"`
+	// EndedAt is zero while a job runs or can start.
+	EndedAt time.Time `json:"endedAt,omitzero"`
+	// Blocked says why the next stage could not start.
+	Blocked string `json:"blocked,omitempty"`
+	// Stages and the fields after it are missing in a list of flows.
+	Stages []FlowStage `json:"stages,omitempty"`
+	// WaitingFor is the first job that has not ended, with the state and last error of its JobStatus.
+	WaitingFor *FlowJob `json:"waitingFor,omitempty"`
+	// Failure is the first failed job of the current stage.
+	Failure *FlowJob `json:"failure,omitempty"`
+}
+
+// FlowStage is the progress of a stage.
+type FlowStage struct {
+	// Jobs counts all its jobs.
+	Jobs int `json:"jobs"`
+	// Running counts those that are in their queues and have not ended.
+	Running int `json:"running"`
+	// Completed counts those that have succeeded.
+	Completed int `json:"completed"`
+	// Failed counts all other endings.
+	Failed int `json:"failed"`
+	// Single is that of the PlannedStage.
+	Single bool `json:"single"`
+	// Tasks has up to five of its tasks' names.
+	Tasks []string `json:"tasks"`
+}
+
+// FlowJob is a job of a flow, with its outcome.
+type FlowJob struct {
+	// Position counts from 0 over all stages.
+	Position int `json:"position"`
+	// Stage counts from 0.
+	Stage int `json:"stage"`
+	// Task is empty for a job without the header waggle-task.
+	Task string `json:"task"`
+	// Queue is the job's queue.
+	Queue string `json:"queue"`
+	// Group is the one whose outcome counts.
+	Group string `json:"group"`
+	// Partition is empty before the job has started, and after its partition is deleted.
+	Partition string `json:"partition,omitempty"`
+	// Offset is nil likewise.
+	Offset *int64 `json:"offset,omitempty"`
+	// State is JobWaiting, JobRunning, JobCompleted, JobDeadLettered, JobCancelled, JobDropped or JobUnknown.
+	State JobState `json:"state"`
+	// Result is JSON null unless the job has ended with one.
+	Result json.RawMessage `json:"result"`
+	// Error is the beginning of the handler's error, or why the job was dropped.
+	Error string `json:"error,omitempty"`
+	// DueAt is that of the JobStatus, in Flow.WaitingFor.
+	DueAt time.Time `json:"dueAt,omitzero"`
+}
+
+// SubmitFlow starts a flow, unless one with its ID exists.
+func (c *Client) SubmitFlow(ctx context.Context, plan FlowPlan) (id string, duplicate bool, _ error) {
+	plan.ID = cmp.Or(plan.ID, uuid.NewString())
+	var response struct {
+		ID        string `json:"id"`
+		Duplicate bool   `json:"duplicate"`
+	}
+	err := c.sendTask(ctx, call{method: http.MethodPost, path: flowsPath, key: plan.ID}, plan, &response)
+	return response.ID, response.Duplicate, err
+}
+
+// Flow returns a flow's status now. The error matches ErrNotFound if it does not exist.
+func (c *Client) Flow(ctx context.Context, id string) (*Flow, error) {
+	return c.AwaitFlow(ctx, id, 0)
+}
+
+// AwaitFlow is Flow as one long poll of at most 5 minutes. It returns when the flow is not running, at the timeout, or
+// when the broker stops.
+func (c *Client) AwaitFlow(ctx context.Context, id string, timeout time.Duration) (*Flow, error) {
+	k := call{method: http.MethodGet, path: flowPath(id), key: id, alive: hurry}
+	if timeout > 0 {
+		k.path += "?wait=true&timeout=" + strconv.FormatInt(timeout.Milliseconds(), 10)
+		k.timeout, k.alive = timeout+c.config.Timeout, waitingHurry
+	}
+
+	flow := new(Flow)
+	if err := c.sendTask(ctx, k, nil, flow); err != nil {
+		return nil, err
+	}
+	return flow, nil
+}
+
+// CancelFlow cancels a flow's running jobs, and keeps its later stages from starting. A completed flow stays completed.
+func (c *Client) CancelFlow(ctx context.Context, id string) (FlowState, error) {
+	var flow Flow
+	err := c.sendTask(ctx, call{method: http.MethodPost, path: flowPath(id) + "/cancel", key: id}, nil, &flow)
+	return flow.State, err
+}
+
+// FlowQuery selects flows. Every field is optional.
+type FlowQuery struct {
+	// Queue selects the flows with a job for it.
+	Queue string
+	// State selects one state.
+	State FlowState
+	// After is the NextAfter of the previous page.
+	After string
+	// Limit defaults to 100, and is at most 1,000.
+	Limit int
+}
+
+// Flows lists flows, newest first. A truncated page can be short or empty.
+func (c *Client) Flows(ctx context.Context, q FlowQuery) (Page[Flow], error) {
+	query := url.Values{}
+	set(query, "queue", q.Queue)
+	set(query, "state", string(q.State))
+	return flowPage[Flow](ctx, c, flowsPath, query, q.After, q.Limit)
+}
+
+// FlowJobQuery selects jobs of one stage.
+type FlowJobQuery struct {
+	// Stage counts from 0.
+	Stage int
+	// Failed selects the failures.
+	Failed bool
+	// After is the NextAfter of the previous page.
+	After string
+	// Limit defaults to 100, and is at most 1,000.
+	Limit int
+}
+
+// FlowJobs lists jobs of a flow in the order of submission.
+func (c *Client) FlowJobs(ctx context.Context, id string, q FlowJobQuery) (Page[FlowJob], error) {
+	query := url.Values{"stage": {strconv.Itoa(q.Stage)}, "failed": {strconv.FormatBool(q.Failed)}}
+	return flowPage[FlowJob](ctx, c, flowPath(id)+"/jobs", query, q.After, q.Limit)
+}
+
+// FlowInputs lists the stage before that of the job at a position, which the lease must hold.
+func (c *Client) FlowInputs(ctx context.Context, id string, position int, lease, after string) (Page[FlowJob], error) {
+	const limit = 1000
+	query := url.Values{"position": {strconv.Itoa(position)}, "leaseId": {lease}}
+	return flowPage[FlowJob](ctx, c, flowPath(id)+"/inputs", query, after, limit)
+}
+
+func flowPath(id string) string { return flowsPath + "/" + url.PathEscape(id) }
+
+func flowPage[T any](
+	ctx context.Context, c *Client, path string, query url.Values, after string, limit int,
+) (page Page[T], err error) {
+	set(query, "after", after)
+	if limit > 0 {
+		query.Set("limit", strconv.Itoa(limit))
+	}
+	err = c.sendTask(ctx, call{method: http.MethodGet, path: path + "?" + query.Encode()}, nil, &page)
+	return page, err
+}

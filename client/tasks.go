@@ -1,0 +1,95 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/google/uuid"
+)
+
+var errNoTasks = fmt.Errorf("tasks and flows are %w: upgrade all brokers to 0.6.0 or later", ErrUnsupported)
+
+// TaskSchedule sends a task without arguments at each tick.
+type TaskSchedule struct {
+	// Task is the task's name.
+	Task string `json:"task"`
+	// Cron is an expression as in a schedule.
+	Cron string `json:"cron"`
+	// Timezone defaults to UTC.
+	Timezone string `json:"timezone,omitempty"`
+	// Priority defaults to "normal".
+	Priority string `json:"priority,omitempty"`
+}
+
+// DeclareApp creates an app's queues and schedules, and returns what it lacked the grants to update. Most programs use
+// package task instead of this and the next two methods.
+func (c *Client) DeclareApp(ctx context.Context, app string, schedules ...TaskSchedule) (warnings []string, _ error) {
+	request := struct {
+		App       string         `json:"app"`
+		Schedules []TaskSchedule `json:"schedules,omitempty"`
+	}{app, schedules}
+	var response struct {
+		Warnings []string `json:"warnings"`
+	}
+	err := c.sendTask(ctx, call{method: http.MethodPost, path: "/api/v1/tasks/declare"}, request, &response)
+	return response.Warnings, err
+}
+
+// UniqueJob is a job of which only one is unfinished at a time.
+type UniqueJob struct {
+	// Queue is one of an app's.
+	Queue string `json:"queue"`
+	// Key is optional.
+	Key string `json:"key,omitempty"`
+	// Headers must have waggle-task.
+	Headers map[string]string `json:"headers"`
+	// Payload defaults to an empty object.
+	Payload json.RawMessage `json:"payload,omitempty"`
+	// Unique is the value that the job holds until it ends.
+	Unique string `json:"unique"`
+	// TransactionID identifies the request. The default is random.
+	TransactionID string `json:"transactionId"`
+	// DelayMs delays the job.
+	DelayMs int64 `json:"delayMs,omitempty"`
+	// DebounceMs is a delay that each further submit begins again, with its own payload.
+	DebounceMs int64 `json:"debounceMs,omitempty"`
+}
+
+// SubmitUnique sends the job, or returns the handle of the one that holds its value.
+func (c *Client) SubmitUnique(ctx context.Context, job UniqueJob) (_ *JobHandle, duplicate bool, _ error) {
+	job.TransactionID = cmp.Or(job.TransactionID, uuid.NewString())
+	var response struct {
+		Job       string `json:"job"`
+		Duplicate bool   `json:"duplicate"`
+	}
+	k := call{method: http.MethodPost, path: "/api/v1/tasks/submit", key: job.Queue}
+	if err := c.sendTask(ctx, k, job, &response); err != nil {
+		return nil, false, err
+	}
+
+	handle, err := c.Job(response.Job)
+	return handle, response.Duplicate, err
+}
+
+// CancelTask is JobHandle.Cancel for the job of a task. The subject that submitted it needs only the produce grant.
+func (c *Client) CancelTask(ctx context.Context, job *JobHandle) (JobState, error) {
+	return afterReplay(ctx, job, func(ctx context.Context, ref JobRef) (JobState, error) {
+		var status JobStatus
+		k := call{method: http.MethodPost, path: "/api/v1/tasks/cancel", key: ref.Queue}
+		err := c.sendTask(ctx, k, map[string]string{"job": job.String()}, &status)
+		return status.State, err
+	})
+}
+
+// sendTask is sendJSON for the routes that brokers up to 0.5.0 lack.
+func (c *Client) sendTask(ctx context.Context, k call, request, response any) error {
+	err := c.sendJSON(ctx, k, request, response)
+	if refused, ok := errors.AsType[*Error](err); ok && refused.Code == "no_such_route" {
+		return errNoTasks
+	}
+	return err
+}

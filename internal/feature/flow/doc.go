@@ -1,0 +1,25 @@
+// Package flow runs stages of jobs in sequence, and keeps their outcomes for the next stage.
+//
+// # State
+//
+// A flow has a row, and so has each of its jobs. A job is waiting, with its message; running, with its place in a log;
+// or ended, with its outcome. Three transactions change them, each under the flow's lock:
+//
+//   - Recording copies outcomes from the groups' history, and counts them. The last one of a stage makes the flow
+//     ready, or ends it (outcomes.go).
+//   - Starting appends the next stage's messages, on condition that the flow is still ready at the stage that was read.
+//     A stage therefore starts once, however many brokers try (start.go).
+//   - A replay of a dead letter makes its job run again. It is part of the replay's transaction, in package pg, and
+//     raises the job's number of replays. An outcome that was read before that is not recorded.
+//
+// Flows are locked in the order of their refs, after every other lock.
+//
+// # Finding jobs that have ended
+//
+// No path that settles a job writes to a flow. The broker that has settled jobs is told their places, and examines them
+// at once (flow.go). That is only a hint. The leader polls for running jobs that their groups have passed, which covers
+// crashes, purges, seeks and deletions, and for flows that are ready (poll.go). It needs no fence.
+//
+// A group's first job of a flow sets a flag in its row. From then on its rounds give those hints, and write at least an
+// hour of history. Other groups do no extra work.
+package flow

@@ -1,0 +1,14 @@
+-- Cursors: the $3 highest pairs of group and partition below ($1, $2) that have jobs of flows. These groups have negative IDs.
+-- It finds each pair by its newest job, which is the last to expire. Locks nothing.
+with recursive pairs as (
+  select $1::bigint as group_id, $2::bigint as partition_id, false as found
+  union all
+  select j.group_id, j.partition_id, true
+  from pairs p
+  cross join lateral (
+    select j.group_id, j.partition_id from waggle.flow_job j
+    where j.group_id is not null and (j.group_id, j.partition_id) < (p.group_id, p.partition_id)
+    order by j.group_id desc, j.partition_id desc, j.record_offset desc limit 1
+  ) j
+)
+select group_id, partition_id from pairs where found limit $3::int

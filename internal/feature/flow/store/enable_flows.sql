@@ -1,0 +1,9 @@
+-- EnableFlows: locks the row of group $1. The new generation makes every broker load the flag before its next write.
+with changed as (
+  update waggle.consumer_group set flows = true, generation = generation + 1 where id = $1 and not flows
+  returning queue_id
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null' from changed on conflict do nothing
+)
+select from changed

@@ -1,0 +1,2 @@
+-- Ready: the database's time. Locks nothing.
+select clock_timestamp()

@@ -1,0 +1,139 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"waggle/fault"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/feature"
+	"waggle/internal/feature/job/store"
+	timerstore "waggle/internal/feature/timer/store"
+	"waggle/internal/storage/migration"
+	"waggle/pg"
+)
+
+// This file has what the packages task and flow need to know of jobs.
+
+// recheckBrokers is how long a cluster that supports tasks is trusted to stay so.
+const recheckBrokers = 10 * time.Second
+
+// ErrNotOwned refuses a change by a caller who may change only its own jobs.
+var ErrNotOwned = feature.Refuse(http.StatusForbidden, "not_owned",
+	"with the produce grant, only the subject that submitted a task or flow may cancel or debounce it; "+
+		"use that subject's credential, or the manage grant")
+
+// Invalid refuses a request of tasks or flows. The text names the field.
+func Invalid(format string, args ...any) error {
+	return feature.Refuse(http.StatusBadRequest, "invalid_request", format, args...)
+}
+
+// RequireTasks fails while a broker would ignore an ack's retry limit, or lose track of a delayed or replayed job.
+func (s *Service) RequireTasks(ctx context.Context) error {
+	if err := s.env.DB.RequireStep(ctx, migration.Tasks); err != nil {
+		return err
+	}
+	if at := s.brokersChecked.Load(); at != nil && time.Since(*at) < recheckBrokers {
+		return nil
+	}
+
+	live, err := s.env.DB.LiveBrokers(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range live {
+		if other := &live[i]; other.Build.Knows < migration.Tasks {
+			const format = "tasks and flows need 0.6.0 on every broker: upgrade %s, which runs %s"
+			detail := fmt.Sprintf(format, other.Name, other.Build.Version)
+			return fault.Cause{Reason: fault.MigrationRequired, Detail: detail}
+		}
+	}
+	s.brokersChecked.Store(new(time.Now()))
+	return nil
+}
+
+// Unfinished reports whether a job can still run without a seek or a replay. The name must have the MessageID of a push
+// whose place is recorded. The context must be bound to a history.
+func (s *Service) Unfinished(ctx context.Context, name Name) (bool, error) {
+	scope, err := store.FindScope(ctx, s.env.DB, name.Tenant, name.Queue, name.Group, name.timerKey())
+	if err != nil {
+		return false, err
+	}
+	if scope.TimerID != nil && *scope.TimerID == name.MessageID {
+		return !scope.TimerDead, nil
+	}
+
+	record, err := store.FindDeferred(ctx, s.env.DB, name.Tenant, name.Queue, name.timerKey(), name.MessageID)
+	if err != nil || record.Ending != store.Stored || !pg.TracksMessages(scope.Group) {
+		return false, err
+	}
+
+	job := inScope(name, scope)
+	job.Partition, job.Offset = record.Partition, record.Offset
+	standing, err := s.inspect(ctx, job)
+	if errors.Is(err, ErrNoGroup) || errors.Is(err, ErrNoMessage) {
+		return false, nil
+	}
+	if job.compacted && standing.State == jobinfo.Unread {
+		job.partitionName = name.Partition
+		standing = s.inspectCompacted(ctx, name, job)
+	}
+	return !standing.State.Final(), err
+}
+
+// CancelOwn is Cancel for a caller who may cancel only the jobs of tasks that its subject has sent.
+func (s *Service) CancelOwn(ctx context.Context, name Name, subject string) (jobinfo.State, error) {
+	if subject == "" || name.Group != taskinfo.Group {
+		return "", ErrNotOwned
+	}
+	return s.cancel(ctx, name, subject)
+}
+
+// errMoved says that a timer has fired or been replaced since it was found.
+var errMoved = errors.New("the timer has changed")
+
+// checkOwner accepts a job that has ended as a timer, because cancelling that changes nothing.
+func (s *Service) checkOwner(ctx context.Context, name Name, job located, subject string) error {
+	switch {
+	case job.timerID != nil:
+		return s.checkTimerOwner(ctx, name, job, subject)
+	case job.timer != nil:
+		return nil
+	}
+
+	fetched, release, err := s.fetch(ctx, name, job)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if fetched.Cause.Reason != "" {
+		return fetched.Cause
+	}
+	if !holds(fetched, job.Offset) {
+		return ErrNoMessage
+	}
+
+	message := &fetched.Records[0]
+	if message.ProducerSub != subject || taskinfo.TaskOf(message.Metadata.Headers()) == "" {
+		return ErrNotOwned
+	}
+	return nil
+}
+
+func (s *Service) checkTimerOwner(ctx context.Context, name Name, job located, subject string) error {
+	id := timerstore.ID{Tenant: name.Tenant, Queue: name.Queue, Key: name.timerKey()}
+	pending, err := timerstore.Get(ctx, s.env.DB, id)
+	switch {
+	case err != nil:
+		return err
+	case pending == nil || pending.MessageID != *job.timerID:
+		return errMoved
+	case string(pending.ProducerSub) != subject:
+		return ErrNotOwned
+	}
+	return nil
+}

@@ -1,0 +1,247 @@
+package task
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"waggle/broker"
+	"waggle/broker/segment"
+	"waggle/client"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/feature"
+	"waggle/internal/feature/cron"
+	cronstore "waggle/internal/feature/cron/store"
+	"waggle/internal/feature/job"
+	"waggle/pg"
+)
+
+const daySeconds = 24 * 60 * 60
+
+// queueDefaults give a job 20 attempts over about a day.
+var queueDefaults = map[string]any{
+	"retryLimit": 19, "retryBackoffMs": 1000, "retryBackoffMaxMs": 4 * 60 * 60 * 1000, "deliveryLimit": 5,
+	"retentionEnabled": true, "completedRetentionSeconds": daySeconds,
+}
+
+// declaration is one call of Declare.
+type declaration struct {
+	*Service
+	Caller
+	warnings []string
+}
+
+// Declare creates what an app lacks, and writes nothing if that is nothing. The warnings name what the caller may not
+// update.
+func (s *Service) Declare(
+	ctx context.Context, caller Caller, app string, schedules []client.TaskSchedule,
+) (warnings []string, _ error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
+	defer cancel()
+
+	definitions, err := definitionsOf(app, schedules)
+	if err != nil {
+		return nil, err
+	}
+	queues, err := visibleQueues(ctx, app)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.jobs.RequireTasks(ctx); err != nil {
+		return nil, err
+	}
+
+	d := &declaration{Service: s, Caller: caller, warnings: []string{}}
+	for _, queue := range queues {
+		if err := d.declareQueue(ctx, queue); err != nil {
+			return nil, err
+		}
+	}
+	for i := range definitions {
+		if err := d.declareSchedule(ctx, &definitions[i]); err != nil {
+			return nil, err
+		}
+	}
+	return d.warnings, nil
+}
+
+// visibleQueues lets a credential be limited to some priorities.
+func visibleQueues(ctx context.Context, app string) (queues []string, _ error) {
+	for _, priority := range taskinfo.Priorities {
+		if queue := taskinfo.Queue(app, priority); grant.From(ctx).Allows(grant.ToSee(queue)) {
+			queues = append(queues, queue)
+		}
+	}
+	if len(queues) == 0 {
+		return nil, &grant.MissingError{Grant: grant.ToProduce(taskinfo.Queue(app, "*")).String()}
+	}
+	return queues, nil
+}
+
+func definitionsOf(app string, schedules []client.TaskSchedule) ([]cron.Definition, error) {
+	if err := taskinfo.CheckName("app", app); err != nil {
+		return nil, job.Invalid("%v", err)
+	}
+
+	definitions := make([]cron.Definition, len(schedules))
+	for i, schedule := range schedules {
+		priority := cmp.Or(schedule.Priority, "normal")
+		if !slices.Contains(taskinfo.Priorities, priority) {
+			return nil, job.Invalid("schedules[%d].priority must be high, normal or low", i)
+		}
+		if err := taskinfo.CheckName("task", schedule.Task); err != nil {
+			return nil, job.Invalid("schedules[%d].%v", i, err)
+		}
+
+		definitions[i] = cron.Definition{
+			Name: app + "." + schedule.Task, Cron: schedule.Cron, Timezone: cmp.Or(schedule.Timezone, "UTC"),
+			CatchUp: "last", KeepPause: true,
+			Message: broker.PushItem{
+				Queue: taskinfo.Queue(app, priority), Partition: broker.DefaultPartition, Payload: []byte("{}"),
+				Metadata: segment.Metadata{}.WithHeader([]byte(taskinfo.TaskHeader), []byte(schedule.Task)),
+			},
+		}
+		if err := definitions[i].Check(); err != nil {
+			return nil, job.Invalid("schedules[%d], of task %s: %v", i, schedule.Task, err)
+		}
+	}
+	return definitions, nil
+}
+
+// queueState is what a declaration finds.
+type queueState struct {
+	// version is 0 if the queue does not exist.
+	version int64
+	missing map[string]any
+	// needsGroup says that the group does not exist, or has no mode yet.
+	needsGroup bool
+	hasHistory bool
+}
+
+// declareQueue writes the group before the options. The next call then completes an interrupted one, and retention
+// never sees the queue without the group.
+func (d *declaration) declareQueue(ctx context.Context, queue string) error {
+	for {
+		found, err := d.readQueue(ctx, queue)
+		switch {
+		case err != nil:
+			return err
+		case !found.needsGroup && len(found.missing) == 0:
+			return nil
+		case !manages(ctx, queue):
+			return d.declareUnmanaged(ctx, queue, found)
+		case found.needsGroup || !found.hasHistory:
+			err = d.configureGroup(ctx, queue, found)
+		default:
+			_, err = d.env.Broker.Configure(ctx, broker.ConfigureRequest{
+				Tenant: d.Tenant, Queue: queue, Options: found.missing, IfVersion: found.version,
+			})
+		}
+		if err != nil && !errors.Is(err, broker.ErrVersionConflict) {
+			return err
+		}
+	}
+}
+
+// declareUnmanaged lets a worker create its group, as its first pop would.
+func (d *declaration) declareUnmanaged(ctx context.Context, queue string, found queueState) error {
+	if found.version == 0 {
+		return grant.Require(ctx, grant.ToManage(queue))
+	}
+
+	mayCreate := found.needsGroup && grant.From(ctx).Allows(grant.ToConsume(queue, taskinfo.Group))
+	if len(found.missing) > 0 || !mayCreate {
+		d.warn("queue %s lacks the defaults for tasks; start the app once with the grant manage:%[1]s", queue)
+	}
+	if mayCreate {
+		return d.configureGroup(ctx, queue, found)
+	}
+	return nil
+}
+
+func (d *declaration) configureGroup(ctx context.Context, queue string, found queueState) error {
+	request := broker.ConfigureGroupRequest{Tenant: d.Tenant, Queue: queue, Group: taskinfo.Group}
+	if found.needsGroup {
+		request.Delivery = new(broker.PerKey)
+		request.SubscriptionMode = "all"
+	}
+	if !found.hasHistory {
+		request.HistorySeconds = new(daySeconds)
+	}
+	_, err := d.env.Broker.ConfigureGroup(ctx, request)
+	return err
+}
+
+func (d *declaration) readQueue(ctx context.Context, queue string) (queueState, error) {
+	rows, err := d.env.DB.FindQueues(ctx, []pg.QueueName{{Tenant: d.Tenant, Name: queue}})
+	if len(rows) == 0 {
+		return queueState{needsGroup: true}, err
+	}
+
+	group, exists, err := d.env.DB.FindGroup(ctx, rows[0].ID, taskinfo.Group)
+	if err != nil {
+		return queueState{}, err
+	}
+	if exists && group.Settings.Delivery == string(broker.PerPartition) {
+		return queueState{}, feature.Refuse(http.StatusConflict, "delivery_mismatch",
+			"the group tasks of queue %s has partition delivery; change it to key delivery, or rename the app", queue)
+	}
+
+	missing, err := missingDefaults(rows[0].Options)
+	return queueState{
+		version: rows[0].Version, missing: missing,
+		needsGroup: !pg.TracksMessages(group.ID), hasHistory: group.Settings.HistorySeconds > 0,
+	}, err
+}
+
+// missingDefaults leaves retention alone where switching it on would delete messages that are meant to stay.
+func missingDefaults(storedOptions []byte) (map[string]any, error) {
+	var stored map[string]any
+	if err := json.Unmarshal(storedOptions, &stored); err != nil {
+		return nil, fmt.Errorf("read queue options: %w", err)
+	}
+
+	missing := maps.Clone(queueDefaults)
+	for name := range stored {
+		delete(missing, name)
+	}
+	if seconds, _ := stored["retentionSeconds"].(float64); seconds > 0 || stored["compaction"] == true {
+		delete(missing, "retentionEnabled")
+		delete(missing, "completedRetentionSeconds")
+	}
+	return missing, nil
+}
+
+func (d *declaration) declareSchedule(ctx context.Context, wanted *cron.Definition) error {
+	queue := wanted.Message.Queue
+	if err := grant.Require(ctx, grant.ToSee(queue)); err != nil {
+		return err
+	}
+	stored, err := cronstore.Get(ctx, d.env.DB, d.Tenant, wanted.Name)
+	if err != nil {
+		return err
+	}
+
+	if stored != nil {
+		if stored.Cron == wanted.Cron && stored.Timezone == wanted.Timezone && stored.Queue == queue {
+			return nil
+		}
+		if !manages(ctx, queue) {
+			d.warn("schedule %s differs from its task; start a worker once with the grant manage:%s", wanted.Name, queue)
+			return nil
+		}
+		wanted.CatchUp = stored.CatchUp
+	}
+	_, err = d.schedules.Put(ctx, d.Tenant, d.Subject, *wanted)
+	return err
+}
+
+func (d *declaration) warn(format string, args ...any) {
+	d.warnings = append(d.warnings, fmt.Sprintf(format, args...))
+}

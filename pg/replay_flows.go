@@ -1,0 +1,39 @@
+package pg
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/storage/migration"
+)
+
+// ResumeFlow makes the flow of a dead letter, if it has one, wait for the copy that the transaction has appended.
+func (d *DB) ResumeFlow(ctx context.Context, tx Tx, letter *ListedDeadLetter, partition, offset int64) error {
+	original := ReplayLetter{Partition: letter.PartitionID, Group: letter.Group, Offset: letter.Offset}
+	return d.resumeFlows(ctx, tx, letter.QueueID, []ReplayLetter{original}, &partition, &offset)
+}
+
+// resumeFlows makes flows wait again for their replayed jobs. Those keep their places if the new one is nil.
+func (d *DB) resumeFlows(
+	ctx context.Context, tx Tx, queue int64, letters []ReplayLetter, newPartition, newOffset *int64,
+) error {
+	if !d.HasStep(migration.Tasks) {
+		return nil
+	}
+
+	var groups []string
+	var partitions, offsets []int64
+	for i := range letters {
+		groups = append(groups, letters[i].Group)
+		partitions = append(partitions, letters[i].Partition)
+		offsets = append(offsets, letters[i].Offset)
+	}
+
+	locked, err := Collect(ctx, tx, pgx.RowTo[bool], statement("replay_lock_flows"), queue, groups, partitions, offsets)
+	if len(locked) == 0 {
+		return err
+	}
+	_, err = tx.Exec(ctx, statement("replay_resume_flows"), queue, groups, partitions, offsets, newPartition, newOffset)
+	return err
+}
