@@ -125,7 +125,7 @@ export class Batch {
  * Returns the transaction ID that a job shares with its replayed copies. The header counts only on a copy, because a
  * handler may pass its headers on to other jobs.
  */
-function originalId(job: Ackable & { readonly headers?: Readonly<Record<string, string>> }): string {
+export function originalId(job: Ackable & { readonly headers?: Readonly<Record<string, string>> }): string {
   if (!job.transactionId.startsWith("dlq:")) {
     return job.transactionId;
   }

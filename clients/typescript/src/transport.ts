@@ -122,6 +122,9 @@ export interface Target {
   addresses: IpAddress[];
 }
 
+/** Responds to requests in place of the brokers. */
+export type Responder = (request: TransportRequest) => TransportResponse | Promise<TransportResponse>;
+
 /** Sends the requests of one client. */
 export class Transport {
   readonly #brokers: Broker[];
@@ -131,7 +134,7 @@ export class Transport {
   readonly #fetch: typeof fetch | undefined;
   #livenessChecks = new AbortController();
   readonly #closed = new AbortController();
-  #respond: ((request: TransportRequest) => TransportResponse) | undefined;
+  #respond: Responder | undefined;
 
   constructor(options: TransportOptions) {
     const { urls = DEFAULT_URL, timeoutMs = DEFAULT_TIMEOUT_MS, tenant } = options;
@@ -156,13 +159,18 @@ export class Transport {
     return this.#fetch === undefined && this.#respond === undefined;
   }
 
+  /** Whether `divert` has been called. */
+  get isDiverted(): boolean {
+    return this.#respond !== undefined;
+  }
+
   /** Aborted with a ClosedError by `close`. */
   get closed(): AbortSignal {
     return this.#closed.signal;
   }
 
   /** Has a function respond to all requests, in place of the brokers. */
-  divert(respond: (request: TransportRequest) => TransportResponse): void {
+  divert(respond: Responder): void {
     this.#respond = respond;
   }
 

@@ -7,7 +7,8 @@ test("the repository's manifest, which a git URL installs, describes the same pa
   const own = JSON.parse(read("../package.json"));
   const root = JSON.parse(read("../../../package.json").replaceAll("clients/typescript/", ""));
 
-  for (const field of ["name", "version", "description", "license", "engines", "exports", "dependencies"]) {
+  const dependencies = ["dependencies", "peerDependencies", "peerDependenciesMeta"];
+  for (const field of ["name", "version", "description", "license", "engines", "exports", ...dependencies]) {
     assert.deepEqual(root[field], own[field], field);
   }
 });

@@ -70,13 +70,16 @@ class Walker {
    * @returns {Names}
    */
   #ofType(type, path, supplied) {
-    if (this.#visiting.has(type.id)) {
+    // A generic method that returns its own class makes a new type at every level.
+    const isClass = Boolean((type.getSymbol()?.flags ?? 0) & SymbolFlags.Class);
+    const id = isClass && type.isTypeReference() ? type.getTarget().id : type.id;
+    if (this.#visiting.has(id)) {
       return new Map();
     }
 
-    this.#visiting.add(type.id);
+    this.#visiting.add(id);
     const names = this.#ofNewType(type, path, supplied);
-    this.#visiting.delete(type.id);
+    this.#visiting.delete(id);
     return names;
   }
 

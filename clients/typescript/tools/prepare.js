@@ -9,7 +9,8 @@ function npm(command) {
   execSync(`npm ${command} --prefix . --no-global --ignore-scripts`, { cwd: folder, stdio: "inherit" });
 }
 
-if (!existsSync(new URL("node_modules/typescript", folder))) {
+const needed = ["typescript", "@opentelemetry/api"];
+if (!needed.every((name) => existsSync(new URL(`node_modules/${name}`, folder)))) {
   npm("ci --include=dev --include=optional --no-audit --no-fund");
 }
 npm("run build");

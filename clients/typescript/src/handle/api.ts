@@ -3,16 +3,17 @@ import { UnsupportedError, WaggleError } from "../errors.js";
 import { groupPath } from "../group.js";
 import { readJson, type Transport, type TransportRequest, type TransportResponse } from "../transport.js";
 import type { JobName } from "./name.js";
-import { type CancelState, type JobStatus, statusOf, type WireStatus } from "./status.js";
+import { type CancelState, isFinal, type JobStatus, statusOf, type WireStatus } from "./status.js";
 
 /** The time that a broker allows itself beyond a wait. */
-const RESPONSE_MS = 15_000;
+export const RESPONSE_MS = 15_000;
 
 /** A 0.4.0 broker takes the path of a status for a queue's name. Only this text tells that from a missing group. */
 const OLD_BROKER_TEXT = "the queue does not exist or has no such consumer group";
 
 /** Makes the requests of a job handle, and checks their responses. */
 export class JobApi<Result, Progress> {
+  readonly kind = "job";
   readonly transport: Transport;
   readonly name: JobName;
   readonly #path: string;
@@ -44,6 +45,11 @@ export class JobApi<Result, Progress> {
       throw tooOld(); // brokers up to 0.3.0 describe a group that does not exist
     }
     return statusOf(body);
+  }
+
+  /** Reports whether the job has ended. */
+  isFinal(status: JobStatus<Result, Progress>): boolean {
+    return isFinal(status.state);
   }
 
   /** Cancels the job. */

@@ -17,10 +17,10 @@ export class JobHandle<Result = unknown, Progress = unknown> {
   readonly group: string;
   readonly #api: JobApi<Result, Progress>;
 
-  constructor(transport: Transport, name: JobName) {
+  constructor(transport: Transport, name: JobName, api = new JobApi<Result, Progress>(transport, name)) {
     this.queue = name.queue;
     this.group = name.group;
-    this.#api = new JobApi(transport, name);
+    this.#api = api;
   }
 
   /** Returns the job's status now. Throws a NotFoundError if the job or its group does not exist. */

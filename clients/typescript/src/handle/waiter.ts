@@ -2,11 +2,9 @@ import { isDeepStrictEqual } from "node:util";
 import { checkOptions, checkPositive, MAX_TIMER_MS } from "../check.js";
 import { InvalidRequestError, NotFoundError, WaggleError, WaitTimeoutError } from "../errors.js";
 import { ResponseTimeout } from "../timeout.js";
-import type { CallOptions } from "../transport.js";
+import type { CallOptions, Transport } from "../transport.js";
 import { abortable, onAbort, sleep } from "../wait.js";
-import type { JobApi } from "./api.js";
 import { pollsOf } from "./polls.js";
-import { isFinal, type JobStatus } from "./status.js";
 
 /** The least time from one request about a job to the next. */
 export const POLL_INTERVAL_MS = 500;
@@ -22,16 +20,28 @@ export interface WaitOptions<Progress = unknown> extends CallOptions {
   onProgress?: ((progress: Progress) => unknown) | undefined;
 }
 
-/** One wait for a job's final state. */
-export class Waiter<Result, Progress> {
-  readonly #api: JobApi<Result, Progress>;
+/** A job or a flow, as a Waiter sees it. */
+export interface Watched<Status> {
+  readonly kind: "job" | "flow";
+  readonly transport: Transport;
+  /** Returns the status once it is final, or after `waitMs`, which may be 0. */
+  status(waitMs: number, signal: AbortSignal | undefined): Promise<Status>;
+  /** Reports whether the status ends a wait. */
+  isFinal(status: Status): boolean;
+  /** Reports whether the error may only mean that a spool has not been replayed. */
+  mayBeInSpool?(error: unknown): boolean;
+}
+
+/** One wait for the final state of a job or flow. */
+export class Waiter<Status extends { state: string; progress?: Progress | undefined }, Progress> {
+  readonly #api: Watched<Status>;
   readonly #options: WaitOptions<Progress>;
   readonly #ended = new AbortController();
   /** Why the last poll failed, if it did. */
   #failure: WaggleError | undefined;
   #reported: Progress | undefined;
 
-  constructor(api: JobApi<Result, Progress>, options: WaitOptions<Progress>) {
+  constructor(api: Watched<Status>, options: WaitOptions<Progress>) {
     checkOptions(options, ["timeoutMs", "onProgress", "signal"]);
     if (options.timeoutMs !== undefined) {
       checkPositive("timeoutMs", options.timeoutMs, MAX_TIMER_MS);
@@ -45,7 +55,7 @@ export class Waiter<Result, Progress> {
   }
 
   /** Polls until the state is final, the time has passed, the caller aborts or the client is closed. */
-  async run(): Promise<JobStatus<Result, Progress>> {
+  async run(): Promise<Status> {
     const { signal, timeoutMs } = this.#options;
     const { closed } = this.#api.transport;
     signal?.throwIfAborted();
@@ -62,13 +72,13 @@ export class Waiter<Result, Progress> {
     }
   }
 
-  async #pollUntilFinal(signal: AbortSignal): Promise<JobStatus<Result, Progress>> {
+  async #pollUntilFinal(signal: AbortSignal): Promise<Status> {
     for (;;) {
       const nextAt = performance.now() + POLL_INTERVAL_MS;
       const status = await this.#poll(signal);
 
       await abortable(this.#report(status?.progress), signal);
-      if (status !== undefined && isFinal(status.state)) {
+      if (status !== undefined && this.#api.isFinal(status)) {
         return status;
       }
       await sleep(Math.max(nextAt - performance.now(), this.#failure?.retryAfterMs ?? 0), signal);
@@ -76,7 +86,12 @@ export class Waiter<Result, Progress> {
   }
 
   /** Returns undefined after a failure that may pass. The next poll is then short, to learn at once if it has. */
-  async #poll(signal: AbortSignal): Promise<JobStatus<Result, Progress> | undefined> {
+  async #poll(signal: AbortSignal): Promise<Status | undefined> {
+    // The testing module has no connections to limit, and runs its jobs during a long poll.
+    if (this.#api.transport.isDiverted) {
+      return abortable(this.#api.status(LONG_POLL_MS, signal), signal);
+    }
+
     const { long, short } = pollsOf(this.#api.transport);
     const isLong = long.isFree && this.#options.onProgress === undefined && this.#failure === undefined;
     const semaphore = isLong ? long : short;
@@ -96,7 +111,8 @@ export class Waiter<Result, Progress> {
 
   #mayPass(error: WaggleError): boolean {
     const isFromProxy = error instanceof NotFoundError && error.code === undefined;
-    return error.retryable || isFromProxy || error.code === "group_not_found" || this.#api.mayBeInSpool(error);
+    const mayBeInSpool = this.#api.mayBeInSpool?.(error) ?? false;
+    return error.retryable || isFromProxy || error.code === "group_not_found" || mayBeInSpool;
   }
 
   async #report(progress: Progress | undefined): Promise<void> {
@@ -109,7 +125,7 @@ export class Waiter<Result, Progress> {
   #expire(): void {
     const cause = this.#failure;
     const advice = cause?.message ?? "wait again, or cancel it";
-    const message = `the job was not seen to end within ${this.#options.timeoutMs} ms: ${advice}`;
+    const message = `the ${this.#api.kind} was not seen to end within ${this.#options.timeoutMs} ms: ${advice}`;
     this.#ended.abort(new WaitTimeoutError(message, { code: cause?.code, retryable: true, cause }));
   }
 }

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { Client } from "../client.js";
 import { ClosedError, UnsupportedError } from "../errors.js";
-import { parseJson } from "../json.js";
+import { parseJson, stringifyJson } from "../json.js";
 import type { SendResult } from "../message.js";
 import { Queue } from "../queue.js";
 import { type TransportRequest, type TransportResponse, transportOf } from "../transport.js";
@@ -76,6 +76,9 @@ export class RecordingClient extends Client {
     if (path === "/api/v1/push") {
       return responseOf([]);
     }
+    if (path === "/api/v1/tasks/declare") {
+      return responseOf({ warnings: [] });
+    }
     if (path !== "/api/v1/transaction") {
       throw needsBroker(`${method} ${path}`);
     }
@@ -99,9 +102,10 @@ function resultOf({ transactionId, delayMs, deliverAt }: WireItem): SendResult {
   return { status: "scheduled", transactionId, messageId, timerKey: messageId };
 }
 
-function responseOf(content: unknown): TransportResponse {
+/** Returns a successful response with a JSON body. */
+export function responseOf(content: unknown): TransportResponse {
   const headers = new Headers({ "waggle-delayed-push": "true" });
-  return { status: 200, headers, body: Buffer.from(JSON.stringify(content)), url: "RecordingClient", repeated: false };
+  return { status: 200, headers, body: Buffer.from(stringifyJson(content)), url: "RecordingClient", repeated: false };
 }
 
 function needsBroker(what: string): UnsupportedError {

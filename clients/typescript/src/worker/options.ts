@@ -42,21 +42,31 @@ export interface WorkerOptions {
   logger?: Logger | undefined;
 }
 
+/** The settings that can differ among the jobs of one queue. */
+export interface JobRules {
+  readonly handlerTimeoutMs: number | undefined;
+  readonly backoffMs: (attempt: number) => number;
+  readonly logger: Logger;
+  /** Replaces the queue's limit. */
+  readonly retryLimit?: number | undefined;
+  /** Replaces the text that is stored for a failure. It must not throw. */
+  readonly describeFailure?: (thrown: unknown) => string;
+}
+
 /** Checked options with their defaults. */
-export interface Settings {
+export interface Settings extends JobRules {
   readonly queue: string;
   readonly group: string;
   readonly delivery: Delivery;
   readonly concurrency: number;
   readonly maxBytes: number;
   readonly leaseMs: number;
-  readonly handlerTimeoutMs: number | undefined;
   readonly stopTimeoutMs: number;
-  readonly backoffMs: (attempt: number) => number;
   readonly skipExisting: boolean;
   readonly topics: readonly string[];
   readonly filter: string;
-  readonly logger: Logger;
+  /** Returns the rules of a job that has its own. Its timeout must not exceed `handlerTimeoutMs`. */
+  readonly rulesOf?: (headers: Readonly<Record<string, string>>) => JobRules | undefined;
 }
 
 /** The name of a queue's unnamed group. */
@@ -69,7 +79,7 @@ export const MAX_CONCURRENCY = 1_000_000;
 const DELIVERIES: readonly unknown[] = ["key", "message", "partition"];
 
 /** Three weeks, which keeps every timer below the 2^31 ms at which Node.js fires it at once. */
-const MAX_DURATION_MS = 21 * 24 * 60 * 60 * 1000;
+export const MAX_DURATION_MS = 21 * 24 * 60 * 60 * 1000;
 
 /** Applies the defaults. Throws an InvalidRequestError for an invalid or unknown option. */
 export function settingsOf(queue: string, options: WorkerOptions): Settings {

@@ -30,6 +30,9 @@ export class Snooze extends Error {
   }
 }
 
+/** A Snooze whose delivery does not count as an attempt, for a job that is left to another worker. */
+export class HandBack extends Snooze {}
+
 /** Thrown by a handler, dead-letters the job without retries. The reason is a text or an error. */
 export class DeadLetter extends Error {
   override readonly name = "DeadLetter";
@@ -54,6 +57,8 @@ export interface Outcome {
   readonly delayMs?: number;
   /** Set if the delay is the client's default, which the queue's `retryBackoffMs` replaces. */
   readonly preferQueueBackoff?: boolean;
+  /** With `failed`, replaces the queue's limit. */
+  readonly retryLimit?: number;
   readonly error?: string;
   /** What the handler has passed to `setResult`. */
   readonly result?: RawJson;
@@ -73,6 +78,9 @@ export const CANCELLED: Outcome = { status: "retry", delayMs: 0 };
 /** Returns the outcome that a thrown value asks for, or undefined for an ordinary failure. */
 export function requestedOutcome(thrown: unknown): Outcome | undefined {
   try {
+    if (thrown instanceof HandBack) {
+      return { ...HANDED_BACK, delayMs: thrown.delayMs };
+    }
     if (thrown instanceof Snooze) {
       return { status: "retry", delayMs: checkDelay(thrown.delayMs) };
     }

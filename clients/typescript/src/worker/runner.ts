@@ -8,20 +8,11 @@ import type { Budget } from "./budget.js";
 import { Call, type Ending } from "./call.js";
 import type { Message } from "./compact.js";
 import { type ActiveHandler, type ActiveJob, createJob } from "./job.js";
-import type { LogFields } from "./log.js";
-import { defaultBackoffMs, type Settings } from "./options.js";
-import {
-  boundText,
-  CANCELLED,
-  COMPLETED,
-  checkDelay,
-  describe,
-  HANDED_BACK,
-  type Outcome,
-  requestedOutcome,
-} from "./outcomes.js";
+import type { Settings } from "./options.js";
+import { CANCELLED, COMPLETED, describe, HANDED_BACK, type Outcome } from "./outcomes.js";
 import type { Pace } from "./pace.js";
 import { type DropLog, jobResults } from "./reports.js";
+import { fieldsOf, outcomeOfFailure } from "./rules.js";
 import type { Run } from "./run.js";
 
 /** How long the worker starts handlers before it lets the event loop send acks and renewals. */
@@ -130,7 +121,8 @@ export class Runner<T> {
 
   /** Finishes the run's first message, and returns the handler call if there was one. */
   async #process(run: Run, message: Message): Promise<Call<T> | undefined> {
-    const { queue, group, handlerTimeoutMs, logger } = this.#shared.settings;
+    const { queue, group, rulesOf, logger } = this.#shared.settings;
+    const rules = rulesOf?.(message.headers) ?? this.#shared.settings;
     const controller = new AbortController();
     const onProgress = (value: RawJson): void => run.lease.report(message, value);
     const origin = { queue, group, leaseId: run.lease.id, onProgress, dropLog: this.#shared.dropLog };
@@ -154,7 +146,7 @@ export class Runner<T> {
     });
 
     const began = performance.now();
-    const call = new Call(this.#handler, job, controller, handlerTimeoutMs);
+    const call = new Call(this.#handler, job, controller, rules.handlerTimeoutMs);
     this.#calls.add(call);
     run.lease.listeners.add(call.onLeaseLost);
 
@@ -178,43 +170,9 @@ export class Runner<T> {
     } else if (this.#isAborted || run.lease.isLost()) {
       this.handBack(run); // the message is not at fault
     } else {
-      this.#reject(run, withResult(this.#outcomeOfFailure(message, call, ending), job));
+      this.#reject(run, withResult(outcomeOfFailure(message, ending, call.timeout, rules), job));
     }
     return call;
-  }
-
-  #outcomeOfFailure(message: Message, call: Call<T>, ending: Ending): Outcome {
-    if (ending.kind !== "threw") {
-      const error = "handler timeout exceeded, and the handler ignored job.signal";
-      return { status: "failed", ...this.#backoff(message), error };
-    }
-
-    const { thrown } = ending;
-    const requested = requestedOutcome(thrown);
-    if (requested?.status !== "retry") {
-      this.#shared.settings.logger.warn("handler failed", { ...fieldsOf(message), error: thrown });
-    }
-    if (requested !== undefined) {
-      return requested;
-    }
-
-    const text = describe(thrown);
-    const hidesTimeout = call.timeout !== undefined && !text.includes(call.timeout.message);
-    const error = hidesTimeout ? boundText(`handler timeout exceeded: ${text}`) : text;
-    return { status: "failed", ...this.#backoff(message), error };
-  }
-
-  #backoff(message: Message): Pick<Outcome, "delayMs" | "preferQueueBackoff"> {
-    const { backoffMs, logger } = this.#shared.settings;
-    const attempt = message.attempt - (message.uncountedAttempts ?? 0);
-    if (backoffMs !== defaultBackoffMs) {
-      try {
-        return { delayMs: checkDelay(backoffMs(attempt)) };
-      } catch (error) {
-        logger.error("backoffMs failed; using the default", { error });
-      }
-    }
-    return { delayMs: checkDelay(defaultBackoffMs(attempt)), preferQueueBackoff: true };
   }
 
   /**
@@ -290,8 +248,4 @@ function withResult(outcome: Outcome, job: object): Outcome {
   const result = jobResults.get(job)?.json;
   const settles = outcome.status === "completed" || outcome.status === "dlq";
   return result !== undefined && settles ? { ...outcome, result } : outcome;
-}
-
-function fieldsOf(message: Message): LogFields {
-  return { partition: message.partition, transactionId: message.transactionId, attempt: message.attempt };
 }

@@ -1,0 +1,15 @@
+/** Runs named functions as jobs, alone or in flows. Start with `App`. */
+export { App } from "./tasks/app.js";
+export type { ArgsSchema } from "./tasks/args.js";
+export type { AppOptions } from "./tasks/core.js";
+export type { RemoteTaskOptions, TaskHandler, TaskJob, TaskOptions } from "./tasks/definition.js";
+export type { Flow, FlowJob, FlowOptions } from "./tasks/flow.js";
+export type { FlowHandle, FlowWaitOptions } from "./tasks/flow-handle.js";
+export type { FlowState, FlowStatus, StageStatus } from "./tasks/flow-status.js";
+export type { TaskHandle } from "./tasks/handle.js";
+export type { Middleware, OutgoingJob } from "./tasks/middleware.js";
+export type { Priority } from "./tasks/names.js";
+export { JobFailedError, type JobOutcome, type Outcomes } from "./tasks/outcomes.js";
+export type { Task, TaskJobOptions, TaskSubmitOptions } from "./tasks/task.js";
+export type { NoArgs } from "./tasks/types.js";
+export type { TaskWorker, TaskWorkerOptions } from "./tasks/worker.js";

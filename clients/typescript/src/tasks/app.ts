@@ -1,0 +1,104 @@
+import { checkOptions } from "../check.js";
+import { InvalidRequestError } from "../errors.js";
+import { checkHandler } from "../worker/options.js";
+import type { ArgsSchema } from "./args.js";
+import { AppCore, type AppOptions, cores } from "./core.js";
+import { define, type RemoteTaskOptions, type TaskHandler, type TaskOptions } from "./definition.js";
+import { Flow, type JobResult, type StageJobs, type StageResult } from "./flow.js";
+import { FlowApi } from "./flow-api.js";
+import { FlowHandle } from "./flow-handle.js";
+import type { Middleware } from "./middleware.js";
+import { Task } from "./task.js";
+import type { NoArgs, ResultOf, Unchanged } from "./types.js";
+import { TaskWorker, type TaskWorkerOptions } from "./worker.js";
+
+type AnyHandler = TaskHandler<never, unknown>;
+
+/**
+ * A set of tasks that share the queues `NAME.high`, `NAME.normal` and `NAME.low`. It needs no closing.
+ *
+ * ```ts
+ * const app = new App("shop");
+ * const resize = app.task("resize", { retries: 5 }, (args: { photo: string }) => args.photo.toUpperCase());
+ *
+ * await resize.submit({ photo: "a" }); // in the sender
+ * await app.worker().run(); // in the worker
+ * ```
+ */
+export class App {
+  /** The app's name. */
+  readonly name: string;
+  readonly #core: AppCore;
+
+  /** Checks the arguments. It does not connect: the first submit or worker creates the queues. */
+  constructor(name: string, options: AppOptions = {}) {
+    this.name = name;
+    this.#core = new AppCore(name, options);
+    cores.set(this, this.#core);
+  }
+
+  /** Defines a task whose types are those of its handler. */
+  task<Args extends object | NoArgs = NoArgs, Result = void>(
+    name: string,
+    handler: TaskHandler<Args, Result>,
+  ): Task<Unchanged<Args>, ResultOf<Awaited<Result>>>;
+  /** Defines a task with a schema. Senders pass the schema's input, and the handler gets its output. */
+  task<Input, Args, Result>(
+    name: string,
+    options: TaskOptions & { args: ArgsSchema<Input, Args> },
+    handler: TaskHandler<Args, Result>,
+  ): Task<Input, ResultOf<Awaited<Result>>>;
+  /** Defines a task with options, whose types are those of its handler. */
+  task<Args extends object | NoArgs = NoArgs, Result = void>(
+    name: string,
+    options: TaskOptions & { args?: undefined },
+    handler: TaskHandler<Args, Result>,
+  ): Task<Unchanged<Args>, ResultOf<Awaited<Result>>>;
+  task(name: string, ...rest: [AnyHandler] | [TaskOptions, AnyHandler]): Task<never, unknown> {
+    const [options, handler] = rest.length === 2 ? rest : [{}, rest[0]];
+    const definition = define(name, options, this.#core.logger);
+    if (typeof handler !== "function") {
+      throw new InvalidRequestError(`task ${name} has no handler; pass it last, or use app.remoteTask`);
+    }
+    checkHandler(handler);
+    if (this.#core.tasks.has(name)) {
+      throw new InvalidRequestError(`app ${this.name} already has a task ${name}; give each task its own name`);
+    }
+
+    this.#core.tasks.set(name, { ...definition, handler });
+    return new Task(this.#core, definition);
+  }
+
+  /** Describes a task whose handler is in another program, in any language. This app's workers leave its jobs alone. */
+  remoteTask<Args extends object | NoArgs = NoArgs, Result = unknown>(
+    name: string,
+    options: RemoteTaskOptions<Args> = {},
+  ): Task<Args, Result> {
+    checkOptions(options, ["args", "priority"]);
+    return new Task(this.#core, define(name, options, this.#core.logger));
+  }
+
+  /** Begins a flow with one job or a collection. The jobs may be of any app on the same brokers and tenant. */
+  flow<Jobs extends StageJobs>(jobs: Jobs): Flow<StageResult<Jobs>, JobResult<Jobs>> {
+    return new Flow(this.#core, []).andThen(jobs);
+  }
+
+  /** Restores the handle of a flow from its ID, without a request. */
+  flowHandle<Result = unknown, Item = unknown>(id: string): FlowHandle<Result, Item> {
+    return new FlowHandle(new FlowApi(this.#core.connection.transport, id), false);
+  }
+
+  /** Adds middleware for all tasks, inside any that was added before. */
+  use(middleware: Middleware): void {
+    const methods = [middleware?.send, middleware?.handle].filter((method) => method !== undefined);
+    if (methods.length === 0 || methods.some((method) => typeof method !== "function")) {
+      throw new InvalidRequestError("middleware must be an object with send(job, next), handle(job, next) or both");
+    }
+    this.#core.middleware.push(middleware);
+  }
+
+  /** Returns a worker for the tasks that are defined so far. Nothing happens until its `run`. */
+  worker(options: TaskWorkerOptions = {}): TaskWorker {
+    return new TaskWorker(this.#core, options);
+  }
+}

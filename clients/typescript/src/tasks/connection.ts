@@ -1,0 +1,75 @@
+import { randomUUID } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { Client } from "../client.js";
+import { type RawJson, stringifyJson } from "../json.js";
+import { Outbox, type OutboxTarget } from "../outbox.js";
+import { type CallOptions, type Transport, transportOf } from "../transport.js";
+import type { Logger } from "../worker/log.js";
+import { Declaration } from "./declaration.js";
+import { GROUP } from "./names.js";
+import { callRoute } from "./request.js";
+
+/** A job as the broker takes it. */
+export interface EncodedJob {
+  readonly queue: string;
+  readonly key: string | undefined;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly payload: RawJson;
+}
+
+/** The checked options of a submit that are not part of its job. */
+export interface Admission extends CallOptions {
+  readonly unique?: string | undefined;
+  readonly delayMs?: number | undefined;
+  readonly debounceMs?: number | undefined;
+}
+
+/** The response to a submit. */
+export interface Submitted {
+  /** The text of the job's handle. */
+  readonly job: string;
+  readonly duplicate: boolean;
+}
+
+/** Takes the jobs of one app to the brokers. The testing module replaces it. */
+export class Connection {
+  readonly transport: Transport;
+  readonly declaration: Declaration;
+  readonly #client: Client;
+
+  constructor(app: string, client: Client, logger: Logger) {
+    this.#client = client;
+    this.transport = transportOf(client);
+    this.declaration = new Declaration(app, this.transport, logger);
+  }
+
+  /** Sends a job: a unique one with its own request, and any other through the client's producer. */
+  async submit(job: EncodedJob, { unique, delayMs, debounceMs, signal }: Admission): Promise<Submitted> {
+    const { queue, key, headers, payload } = job;
+    if (unique === undefined) {
+      const handle = await this.#client.queue(queue).submit(payload, { group: GROUP, key, headers, delayMs, signal });
+      return { job: handle.toString(), duplicate: false };
+    }
+
+    const body = stringifyJson({ ...job, unique, delayMs, debounceMs, transactionId: randomUUID() });
+    const request = { method: "POST", path: "/api/v1/tasks/submit", body, affinity: queue, signal };
+    return callRoute<Submitted>(this.transport, request, (reply) => typeof reply.job === "string");
+  }
+
+  /** Inserts a job into the outbox, and returns its transaction ID. */
+  insert(job: EncodedJob, tx: OutboxTarget, schema: string | undefined): Promise<string> {
+    return new Outbox(job.queue, { schema }).send(tx, job.payload, { key: job.key, headers: job.headers });
+  }
+}
+
+/** Returns a client for the variables of the `waggle` command. A token file is read again after a 401. */
+export function clientOfEnvironment(): Client {
+  const { WAGGLE_URL, WAGGLE_TOKEN, WAGGLE_TOKEN_FILE, WAGGLE_TENANT } = process.env;
+  const readToken = WAGGLE_TOKEN_FILE ? () => readFile(WAGGLE_TOKEN_FILE, "utf8") : undefined;
+
+  return new Client({
+    urls: WAGGLE_URL || undefined,
+    token: WAGGLE_TOKEN || readToken,
+    tenant: WAGGLE_TENANT || undefined,
+  });
+}

@@ -1,0 +1,109 @@
+import { WaggleError } from "../errors.js";
+import { printable } from "../refusal.js";
+import { ResponseTimeout } from "../timeout.js";
+import type { Transport } from "../transport.js";
+import { backoffMs, sleep } from "../wait.js";
+import { isPermanent } from "../worker/api.js";
+import type { Logger } from "../worker/log.js";
+import type { TaskSchedule } from "./definition.js";
+import { callRoute } from "./request.js";
+
+/** How long the first plain sends wait for the declaration. */
+const WAIT_MS = 3000;
+/** The longest pause between a worker's attempts, and the shortest between those of plain sends. */
+const RETRY_MS = 5000;
+
+/** Has the broker create an app's queues, groups and schedules. */
+export class Declaration {
+  readonly #app: string;
+  readonly #transport: Transport;
+  readonly #logger: Logger;
+  /** The senders' request, while it runs and once it has succeeded. */
+  #request: Promise<void> | undefined;
+  /** What plain sends wait for. They share one promise, which keeps them in order. */
+  #gate: Promise<void> | undefined;
+  #retryAt = 0;
+
+  constructor(app: string, transport: Transport, logger: Logger) {
+    this.#app = app;
+    this.#transport = transport;
+    this.#logger = logger;
+  }
+
+  /** Resolves once the app is declared. Concurrent callers share a request, and a failure is not cached. */
+  require(): Promise<void> {
+    this.#request ??= this.#send(undefined, undefined).catch((error: unknown) => {
+      this.#request = undefined;
+      this.#retryAt = performance.now() + RETRY_MS;
+      if (!isOutage(error)) {
+        this.#gate = undefined;
+      }
+      throw error;
+    });
+    return this.#request;
+  }
+
+  /** Is `require` for a send that can be spooled. It waits briefly and once, and rejects only for a refusal. */
+  attempt(): Promise<void> {
+    this.#gate ??= this.#waitBriefly();
+    if (this.#request === undefined && performance.now() >= this.#retryAt) {
+      this.require().catch((error: unknown) => this.#warn(error));
+    }
+    return this.#gate;
+  }
+
+  /** Declares the app with its schedules, and outlasts outages. It resolves early if the worker stops. */
+  async forWorker(schedules: TaskSchedule[], stopping: AbortSignal): Promise<void> {
+    for (let retry = 0; !stopping.aborted; retry++) {
+      try {
+        return await this.#send(schedules, stopping);
+      } catch (error) {
+        if (stopping.aborted) {
+          return;
+        }
+        if (isPermanent(error)) {
+          throw error;
+        }
+        this.#warn(error);
+      }
+      await Promise.allSettled([sleep(backoffMs(retry, 100, RETRY_MS), stopping)]);
+    }
+  }
+
+  async #waitBriefly(): Promise<void> {
+    let timeout: ResponseTimeout | undefined;
+    const expired = new Promise<void>((resolve) => {
+      timeout = new ResponseTimeout(resolve, WAIT_MS);
+    });
+
+    try {
+      await Promise.race([this.require(), expired]);
+    } catch (error) {
+      if (!isOutage(error)) {
+        throw error;
+      }
+      this.#warn(error);
+    } finally {
+      timeout?.clear();
+    }
+  }
+
+  async #send(schedules: TaskSchedule[] | undefined, signal: AbortSignal | undefined): Promise<void> {
+    const body = JSON.stringify({ app: this.#app, schedules });
+    const request = { method: "POST", path: "/api/v1/tasks/declare", body, signal };
+    const isValid = (reply: { warnings: string[] }): boolean => Array.isArray(reply.warnings);
+
+    const { warnings } = await callRoute(this.#transport, request, isValid);
+    for (const warning of warnings) {
+      this.#logger.warn("app declared with a warning", { warning: printable(String(warning)) });
+    }
+  }
+
+  #warn(error: unknown): void {
+    this.#logger.warn("app not declared; retrying later", { error });
+  }
+}
+
+function isOutage(error: unknown): boolean {
+  return error instanceof WaggleError && error.retryable;
+}

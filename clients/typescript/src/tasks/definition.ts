@@ -1,0 +1,105 @@
+// The options and the handler of a task.
+import { checkName, checkOptions, checkPositive } from "../check.js";
+import { InvalidRequestError } from "../errors.js";
+import type { ActiveJob } from "../worker/job.js";
+import { type Logger, safeLogger } from "../worker/log.js";
+import { defaultBackoffMs, type JobRules, MAX_DURATION_MS } from "../worker/options.js";
+import { ArgsCodec, type ArgsSchema } from "./args.js";
+import { checkPriority, checkShortName, type Priority } from "./names.js";
+import type { Outcomes } from "./outcomes.js";
+import { describeWithStack } from "./stack.js";
+import type { Task } from "./task.js";
+
+const OPTIONS = ["args", "retries", "backoffMs", "timeoutMs", "priority", "cron", "timezone"];
+const DEFAULT_TIMEOUT_MS = 600_000;
+const MAX_RETRIES = 2 ** 31 - 1;
+
+/** The options of a task that runs in another program. */
+export interface RemoteTaskOptions<Input = unknown, Args = unknown> {
+  /** Validates the arguments after JSON has encoded and decoded them. By default, only the compiler checks them. */
+  args?: ArgsSchema<Input, Args> | undefined;
+  /** The priority of jobs that are given none. The default is "normal". */
+  priority?: Priority | undefined;
+}
+
+/** The options of a task. */
+export interface TaskOptions<Input = unknown, Args = unknown> extends RemoteTaskOptions<Input, Args> {
+  /** How often a failed job is tried again. The default is the queue's `retryLimit`, which an app sets to 19. */
+  retries?: number | undefined;
+  /** Returns the delay after a failed attempt, counted from 1. The default is the queue's: 1 s doubling to 4 hours. */
+  backoffMs?: ((attempt: number) => number) | undefined;
+  /** Aborts `job.signal` after this time, as a worker's `handlerTimeoutMs` does. The default is 10 minutes. */
+  timeoutMs?: number | undefined;
+  /** Runs the task without arguments on this schedule, which a worker stores when it starts. The default is none. */
+  cron?: string | undefined;
+  /** The IANA time zone of `cron`. The default is UTC. */
+  timezone?: string | undefined;
+}
+
+/** The job that a task's handler works on. */
+export interface TaskJob extends ActiveJob {
+  /** The task's name. */
+  readonly task: string;
+  /**
+   * Fetches the outcomes of the flow's previous stage. There are none in a first stage or outside a flow. Pass that
+   * stage's task to get its result type; the job is then dead-lettered if the stage has any other task.
+   */
+  outcomes<Result = unknown>(task?: Task<never, Result>): Promise<Outcomes<Result>>;
+}
+
+/** Runs a task. Its return value is the job's result. It may throw RetryAfter, Snooze and DeadLetter. */
+export type TaskHandler<Args, Result> = (args: Args, job: TaskJob) => Result;
+
+/** A schedule as the broker takes it. */
+export interface TaskSchedule {
+  task: string;
+  cron: string;
+  timezone: string | undefined;
+  priority: Priority;
+}
+
+/** A task's checked options. */
+export interface Definition {
+  readonly name: string;
+  readonly args: ArgsCodec;
+  readonly priority: Priority;
+  readonly schedule: TaskSchedule | undefined;
+  readonly rules: JobRules & { readonly handlerTimeoutMs: number };
+}
+
+/** A task that runs in this program. */
+export interface LocalTask extends Definition {
+  readonly handler: TaskHandler<never, unknown>;
+}
+
+/** Applies the defaults. Throws an InvalidRequestError for an invalid or unknown option. */
+export function define(name: string, options: TaskOptions, logger: Logger): Definition {
+  checkShortName("a task's name", name);
+  checkOptions(options, OPTIONS);
+
+  const { retries, backoffMs = defaultBackoffMs, timeoutMs = DEFAULT_TIMEOUT_MS, cron, timezone } = options;
+  const priority = checkPriority(options.priority ?? "normal");
+  if (retries !== undefined && !(Number.isInteger(retries) && retries >= 0 && retries <= MAX_RETRIES)) {
+    throw new InvalidRequestError(`retries must be an integer from 0 to ${MAX_RETRIES}`);
+  }
+  if (typeof backoffMs !== "function") {
+    throw new InvalidRequestError("backoffMs must be a function of the attempt, such as () => 1000");
+  }
+  if (timezone !== undefined && cron === undefined) {
+    throw new InvalidRequestError("timezone applies to a schedule; give cron too");
+  }
+
+  return {
+    name,
+    args: new ArgsCodec(name, options.args),
+    priority,
+    schedule: cron === undefined ? undefined : { task: name, cron: checkName("cron", cron), timezone, priority },
+    rules: {
+      handlerTimeoutMs: checkPositive("timeoutMs", timeoutMs, MAX_DURATION_MS),
+      backoffMs,
+      retryLimit: retries,
+      describeFailure: describeWithStack,
+      logger: safeLogger(logger, { task: name }),
+    },
+  };
+}

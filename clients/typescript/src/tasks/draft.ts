@@ -1,0 +1,56 @@
+import { parseJson } from "../json.js";
+import { encodeMetadata } from "../message.js";
+import type { EncodedJob } from "./connection.js";
+import type { AppCore } from "./core.js";
+import type { Definition } from "./definition.js";
+import { type OutgoingJob, wrapSend } from "./middleware.js";
+import { FLOW_HEADER, TASK_HEADER } from "./names.js";
+import type { TaskJobOptions } from "./task.js";
+import { injectTrace, loadTracing } from "./tracing.js";
+
+/** A job that has not been sent. Submits, flows and the outbox all check and send their jobs through it. */
+export class Draft {
+  readonly app: AppCore;
+  readonly task: Definition;
+  readonly #job: EncodedJob;
+
+  /** Copies the arguments and options. */
+  constructor(app: AppCore, task: Definition, args: unknown, options: TaskJobOptions) {
+    const { key, headers = {} } = encodeMetadata(options);
+    const queue = app.queue(options.priority ?? task.priority);
+
+    this.app = app;
+    this.task = task;
+    this.#job = { queue, key, headers, payload: task.args.encode(args) };
+  }
+
+  /** Validates the arguments. */
+  check(): void | Promise<void> {
+    return this.task.args.check(this.#job.payload);
+  }
+
+  /** Passes the job through the app's middleware to `deliver`. */
+  async send<T>(deliver: (job: EncodedJob) => Promise<T>): Promise<T> {
+    await loadTracing();
+
+    const { queue, key, headers, payload } = this.#job;
+    const { middleware } = this.app;
+    if (middleware.length === 0) {
+      return deliver(this.#withHeaders(headers));
+    }
+
+    const args = parseJson(payload.text);
+    const outgoing: OutgoingJob = { task: this.task.name, queue, key, args, headers: { ...headers } };
+    return wrapSend(middleware, outgoing, async () => {
+      const checked = encodeMetadata({ headers: outgoing.headers });
+      return deliver(this.#withHeaders(checked.headers));
+    });
+  }
+
+  #withHeaders(given: TaskJobOptions["headers"]): EncodedJob {
+    const headers: Record<string, string> = { ...given, [TASK_HEADER]: this.task.name };
+    delete headers[FLOW_HEADER]; // a handler may pass its own headers on
+    injectTrace(headers);
+    return { ...this.#job, headers };
+  }
+}

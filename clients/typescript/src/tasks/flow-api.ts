@@ -1,0 +1,126 @@
+// The requests about one flow.
+import { WaggleError } from "../errors.js";
+import { RESPONSE_MS } from "../handle/api.js";
+import { POLL_INTERVAL_MS } from "../handle/waiter.js";
+import { stringifyJson } from "../json.js";
+import type { Transport, TransportRequest } from "../transport.js";
+import { sleep } from "../wait.js";
+import type { EncodedJob } from "./connection.js";
+import { checkFlowId } from "./flow-id.js";
+import {
+  type FlowState,
+  type FlowStatus,
+  flowStatusOf,
+  outcomeOf,
+  type WireFlowJob,
+  type WireFlowStatus,
+} from "./flow-status.js";
+import { type JobOutcome, Outcomes } from "./outcomes.js";
+import { callRoute } from "./request.js";
+
+const PAGE_SIZE = 1000;
+
+/** A stage as the broker takes it. */
+export interface EncodedStage {
+  readonly jobs: readonly EncodedJob[];
+  readonly single: boolean;
+}
+
+/** A flow as the broker takes it, without its ID. */
+export interface EncodedFlow {
+  readonly name: string;
+  readonly onFailure: "stop" | "continue";
+  readonly stages: readonly EncodedStage[];
+}
+
+interface Page {
+  rows: WireFlowJob[];
+  truncated: boolean;
+  nextAfter?: string | number;
+}
+
+type Signal = AbortSignal | undefined;
+
+/** Makes the requests about one flow, and checks their responses. */
+export class FlowApi {
+  readonly kind = "flow";
+  readonly transport: Transport;
+  readonly id: string;
+  readonly #path: string;
+
+  constructor(transport: Transport, id: string) {
+    this.transport = transport;
+    this.id = checkFlowId(id);
+    this.#path = `/api/v1/flows/${id}`;
+  }
+
+  /** Submits the flow, and reports whether it existed. */
+  async submit(flow: EncodedFlow, signal: Signal): Promise<boolean> {
+    const request = { method: "POST", path: "/api/v1/flows", body: stringifyJson({ id: this.id, ...flow }), signal };
+    const isValid = (reply: { id: string; duplicate: boolean }): boolean => reply.id === this.id;
+
+    const { duplicate } = await callRoute(this.transport, request, isValid);
+    return duplicate;
+  }
+
+  /** Returns the status once it is final, or after `waitMs`, which may be 0. */
+  async status(waitMs: number, signal: Signal): Promise<FlowStatus> {
+    const query = waitMs > 0 ? { wait: true, timeout: waitMs } : undefined;
+    const request = { method: "GET", path: this.#path, query, timeoutMs: query && waitMs + RESPONSE_MS, signal };
+
+    const status = await callRoute<WireFlowStatus>(this.transport, request, (reply) => Array.isArray(reply.stages));
+    return flowStatusOf(status);
+  }
+
+  /** Reports whether the status ends a wait. */
+  isFinal(status: FlowStatus): boolean {
+    return status.state !== "running";
+  }
+
+  /** Cancels the flow. */
+  async cancel(signal: Signal): Promise<FlowState> {
+    const request = { method: "POST", path: `${this.#path}/cancel`, signal };
+    const isValid = (reply: { state: FlowState }): boolean => typeof reply.state === "string";
+
+    const { state } = await callRoute(this.transport, request, isValid);
+    return state;
+  }
+
+  /** Lists the jobs of a stage. */
+  jobs<Result>(stage: number, signal: Signal): Promise<Outcomes<Result>> {
+    return this.#list("jobs", { stage }, signal);
+  }
+
+  /** Lists the stage before that of a leased job. It outlasts outages, so that they cost the job no attempt. */
+  async inputs(position: number, leaseId: string, signal: AbortSignal): Promise<Outcomes> {
+    for (;;) {
+      try {
+        return await this.#list("inputs", { position, leaseId }, signal);
+      } catch (error) {
+        if (!(error instanceof WaggleError && error.retryable)) {
+          throw error;
+        }
+        await sleep(Math.max(POLL_INTERVAL_MS, error.retryAfterMs ?? 0), signal);
+      }
+    }
+  }
+
+  async #list<Result>(route: string, selector: TransportRequest["query"], signal: Signal): Promise<Outcomes<Result>> {
+    const jobs: JobOutcome<Result>[] = [];
+    let after: Page["nextAfter"];
+    const advances = (page: Page): boolean => (page.nextAfter ?? after) !== after;
+    const isValid = (page: Page): boolean => Array.isArray(page.rows) && (!page.truncated || advances(page));
+
+    for (;;) {
+      const query = { ...selector, limit: PAGE_SIZE, after };
+      const request = { method: "GET", path: `${this.#path}/${route}`, query, signal };
+      const page = await callRoute(this.transport, request, isValid);
+
+      jobs.push(...page.rows.map(outcomeOf<Result>));
+      if (!page.truncated) {
+        return new Outcomes(jobs);
+      }
+      after = page.nextAfter;
+    }
+  }
+}

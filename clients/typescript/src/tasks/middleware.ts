@@ -1,0 +1,73 @@
+import { InvalidRequestError } from "../errors.js";
+import type { TaskJob } from "./definition.js";
+
+/** A job that is about to be sent. */
+export interface OutgoingJob {
+  /** The task's name. */
+  readonly task: string;
+  /** The queue's name. */
+  readonly queue: string;
+  /** The key, if the job has one. */
+  readonly key: string | undefined;
+  /** A copy of the arguments. Changing it has no effect. */
+  readonly args: unknown;
+  /** The headers, which middleware may change before it calls `next`. */
+  headers: Record<string, string>;
+}
+
+/** Wraps an app's sends, its handlers, or both. */
+export interface Middleware {
+  /** Must call `next` or throw. In a flow, `next` adds the job to a request that is sent after the last job's call. */
+  send?(job: OutgoingJob, next: () => Promise<void>): unknown;
+  /** `next` validates the arguments and calls the handler. What this returns, unless undefined, replaces the result. */
+  handle?(job: TaskJob, next: () => Promise<unknown>): unknown;
+}
+
+type Next = () => Promise<unknown>;
+
+/** Runs a send inside the middleware. A failed send has no handle, so it rejects even if its error was caught. */
+export async function wrapSend<T>(
+  middleware: readonly Middleware[],
+  job: OutgoingJob,
+  send: () => Promise<T>,
+): Promise<T> {
+  let sending: Promise<T> | undefined;
+  let next = async (): Promise<void> => {
+    sending = send();
+    await sending;
+  };
+
+  for (const layer of middleware.filter((layer) => layer.send).reverse()) {
+    const inner = next;
+    next = async () => {
+      await layer.send?.(job, inner);
+    };
+  }
+
+  await next();
+  if (sending === undefined) {
+    throw new InvalidRequestError(
+      `a middleware did not send the job of task ${job.task}; it must await next() or throw`,
+    );
+  }
+  return sending;
+}
+
+/** Runs a handler inside the middleware, and returns the result. */
+export function wrapHandler(middleware: readonly Middleware[], job: TaskJob, handler: Next): Promise<unknown> {
+  let next = handler;
+  for (const layer of middleware.filter((layer) => layer.handle).reverse()) {
+    const inner = next;
+    next = () => handleIn(layer, job, inner);
+  }
+  return next();
+}
+
+async function handleIn(layer: Middleware, job: TaskJob, next: Next): Promise<unknown> {
+  let result: unknown;
+  const replacement = await layer.handle?.(job, async () => {
+    result = await next();
+    return result;
+  });
+  return replacement === undefined ? result : replacement;
+}

@@ -1,0 +1,86 @@
+// Runs one job of a known task, for workers and the testing module.
+import { WaggleError } from "../errors.js";
+import type { ActiveJob } from "../worker/job.js";
+import { DeadLetter } from "../worker/outcomes.js";
+import type { AppCore } from "./core.js";
+import type { LocalTask, TaskJob } from "./definition.js";
+import { FlowApi } from "./flow-api.js";
+import { inAttempt } from "./flow-id.js";
+import { wrapHandler } from "./middleware.js";
+import { FLOW_HEADER } from "./names.js";
+import { Outcomes } from "./outcomes.js";
+import { inSpan } from "./tracing.js";
+
+/** Calls the middleware and the handler, and sets the job's result. */
+export function runTask(app: AppCore, task: LocalTask, delivered: ActiveJob): Promise<void> {
+  const job = extendJob(app, task, delivered);
+
+  async function callHandler(): Promise<unknown> {
+    const args = await task.args.decode(job.data);
+    return task.handler(args as never, job);
+  }
+
+  async function run(): Promise<void> {
+    const result = await wrapHandler(app.middleware, job, callHandler);
+    storeResult(job, result);
+  }
+
+  return inAttempt(job, () => inSpan(job, run));
+}
+
+function storeResult(job: TaskJob, result: unknown): void {
+  if (result === undefined) {
+    return;
+  }
+
+  try {
+    job.setResult(result);
+  } catch (cause) {
+    // A retry would repeat the handler's work, only to fail in the same way.
+    throw new DeadLetter(new WaggleError(`the result of task ${job.task} cannot be stored`, { cause }));
+  }
+}
+
+/** Extends the job in place, because transactions and results know it by its identity. */
+function extendJob(app: AppCore, task: LocalTask, job: ActiveJob): TaskJob {
+  let fetched: Outcomes | undefined;
+
+  async function outcomes(expected?: { name: string }): Promise<Outcomes> {
+    fetched ??= await fetchInputs(app, job);
+
+    const other = expected && fetched.jobs.find((outcome) => outcome.task !== expected.name);
+    if (other !== undefined) {
+      const problem = `the previous stage has a job of task ${other.task}, and the handler expects ${expected?.name}`;
+      throw new DeadLetter(`${problem}; change the flow, or call job.outcomes() without a task`);
+    }
+    return fetched;
+  }
+
+  Object.assign(job, { task: task.name });
+  Object.defineProperty(job, "outcomes", { value: outcomes, writable: true, configurable: true });
+  return job as TaskJob;
+}
+
+async function fetchInputs(app: AppCore, job: ActiveJob): Promise<Outcomes> {
+  const header = job.headers[FLOW_HEADER];
+  if (header === undefined) {
+    return new Outcomes([]);
+  }
+
+  const [, id, stage, position] = /^([^/]+)\/(\d+)\/(\d+)$/.exec(header) ?? [];
+  if (id === undefined) {
+    throw new DeadLetter(`the header ${FLOW_HEADER} is not ID/STAGE/POSITION; leave it to the broker to set`);
+  }
+  if (stage === "0") {
+    return new Outcomes([]);
+  }
+
+  try {
+    return await new FlowApi(app.connection.transport, id).inputs(Number(position), job.leaseId, job.signal);
+  } catch (error) {
+    if (error instanceof WaggleError && error.code === "flow_not_found") {
+      throw new DeadLetter(`flow ${id} has expired or never existed, so it has no outcomes; submit the flow again`);
+    }
+    throw error;
+  }
+}

@@ -1,0 +1,29 @@
+import { types } from "node:util";
+import { boundText, DeadLetter, describe, RetryAfter } from "../worker/outcomes.js";
+
+/** Returns `Type: message` and the stack, innermost frame first, within the size of a stored error. It never throws. */
+export function describeWithStack(thrown: unknown): string {
+  try {
+    const isVerdict = thrown instanceof DeadLetter || thrown instanceof RetryAfter;
+    const error = isVerdict && isError(thrown.cause) ? thrown.cause : thrown;
+    if (!isError(error)) {
+      return boundText(`Error: ${describe(error)}`);
+    }
+
+    // A subclass has the name "Error" unless it sets another.
+    const type = error.name === "Error" ? error.constructor.name || error.name : error.name;
+    const cause = error.cause === undefined ? "" : describe(error.cause);
+    const message = error.message.includes(cause) ? error.message : `${error.message}: ${cause}`;
+
+    // The stack repeats the message, which may quote the frames of another error.
+    const lines = String(error.stack).replace(`: ${error.message}`, "").split("\n");
+    const frames = lines.filter((line) => /^\s+at /.test(line));
+    return boundText([`${type}: ${message}`, ...frames].join("\n"));
+  } catch {
+    return describe(thrown);
+  }
+}
+
+function isError(value: unknown): value is Error {
+  return value instanceof Error || types.isNativeError(value);
+}

@@ -1,0 +1,123 @@
+import { checkName, checkOptions, checkPositive } from "../check.js";
+import { InvalidRequestError } from "../errors.js";
+import { encodeTime } from "../message.js";
+import type { OutboxTarget } from "../outbox.js";
+import type { CallOptions } from "../transport.js";
+import { abortable } from "../wait.js";
+import type { Admission } from "./connection.js";
+import type { AppCore } from "./core.js";
+import type { Definition } from "./definition.js";
+import { Draft } from "./draft.js";
+import { FlowJob } from "./flow.js";
+import { TaskHandle } from "./handle.js";
+import type { Priority } from "./names.js";
+
+const JOB_OPTIONS = ["key", "priority", "headers"];
+const ADMISSION_OPTIONS = ["delayMs", "unique", "debounceMs"];
+const SUBMIT_OPTIONS = [...JOB_OPTIONS, ...ADMISSION_OPTIONS, "signal"];
+const MAX_UNIQUE_BYTES = 1024;
+const MAX_DEBOUNCE_MS = 90 * 24 * 60 * 60 * 1000;
+
+/** The options of any job, also in a flow or in the application's transaction. */
+export interface TaskJobOptions {
+  /** Jobs with the same key and priority run in order. Up to 1,024 bytes. The default is no key. */
+  key?: string | undefined;
+  /** The default is the task's priority. */
+  priority?: Priority | undefined;
+  /** Further headers. The default is none. */
+  headers?: Readonly<Record<string, string>> | undefined;
+}
+
+/** The options of `Task.submit`. */
+export interface TaskSubmitOptions extends TaskJobOptions, CallOptions {
+  /** Starts the job after this time, up to 90 days. The default is no delay. */
+  delayMs?: number | undefined;
+  /** While a job of this task and value is unfinished, `submit` returns its handle. Up to 1,024 bytes. */
+  unique?: string | undefined;
+  /** With `unique`, starts the job this long after the last submit, with the last arguments. Up to 90 days. */
+  debounceMs?: number | undefined;
+}
+
+/** A named function that runs as a job. Get one from `app.task` or `app.remoteTask`. */
+export class Task<in Args, out Result> {
+  /** The task's name. */
+  readonly name: string;
+  readonly #app: AppCore;
+  readonly #definition: Definition;
+
+  constructor(app: AppCore, definition: Definition) {
+    this.name = definition.name;
+    this.#app = app;
+    this.#definition = definition;
+  }
+
+  /**
+   * Sends a job, and resolves when it is durable. Concurrent submits share requests and keep their order, unless they
+   * are unique, or a validator or middleware waits before the send.
+   */
+  async submit(args: Args, options: TaskSubmitOptions = {}): Promise<TaskHandle<Result>> {
+    checkOptions(options, SUBMIT_OPTIONS);
+    const admission = admissionOf(options);
+    const draft = new Draft(this.#app, this.#definition, args, options);
+    const { connection } = this.#app;
+    await draft.check();
+
+    const { declaration } = connection;
+    const declared = admission.unique === undefined ? declaration.attempt() : declaration.require();
+    await abortable(declared, admission.signal);
+
+    const submitted = await draft.send((job) => connection.submit(job, admission));
+    return new TaskHandle(connection.transport, submitted.job, submitted.duplicate);
+  }
+
+  /** Sends a job through the outbox if the application's transaction commits. Resolves to its transaction ID. */
+  async submitIn(tx: OutboxTarget, args: Args, options: TaskJobOptions = {}): Promise<string> {
+    checkJobOptions(options, "the application's transaction");
+    const draft = new Draft(this.#app, this.#definition, args, options);
+    const { connection, outboxSchema } = this.#app;
+    await draft.check();
+
+    await connection.declaration.attempt();
+    return draft.send((job) => connection.insert(job, tx, outboxSchema));
+  }
+
+  /** Describes a job for `app.flow` or `flow.andThen`. It sends nothing. */
+  job(args: Args, options: TaskJobOptions = {}): FlowJob<Result> {
+    checkJobOptions(options, "a flow");
+    return new FlowJob(new Draft(this.#app, this.#definition, args, options));
+  }
+
+  /** Restores the handle of one of this task's jobs from its text, without a request. */
+  handle(text: string): TaskHandle<Result> {
+    return new TaskHandle(this.#app.connection.transport, text, false);
+  }
+}
+
+function checkJobOptions(options: TaskJobOptions, place: string): void {
+  const refused = ADMISSION_OPTIONS.find((name) => name in Object(options));
+  if (refused !== undefined) {
+    throw new InvalidRequestError(`${refused} cannot be used in ${place}; leave it out, or use task.submit`);
+  }
+  checkOptions(options, JOB_OPTIONS);
+}
+
+function admissionOf(options: TaskSubmitOptions): Admission {
+  const { unique, debounceMs, signal } = options;
+  if (unique !== undefined && Buffer.byteLength(checkName("unique", unique)) > MAX_UNIQUE_BYTES) {
+    throw new InvalidRequestError(`unique must have at most ${MAX_UNIQUE_BYTES} bytes; use a hash of a longer value`);
+  }
+
+  if (debounceMs === undefined) {
+    const { delayMs = 0 } = encodeTime(options);
+    return { unique, delayMs: delayMs > 0 ? delayMs : undefined, signal };
+  }
+
+  if (unique === undefined) {
+    throw new InvalidRequestError("debounceMs needs unique, which says which submits belong together");
+  }
+  if (options.delayMs !== undefined) {
+    throw new InvalidRequestError("give either delayMs or debounceMs, not both");
+  }
+  checkPositive("debounceMs", debounceMs, MAX_DEBOUNCE_MS);
+  return { unique, debounceMs: Math.ceil(debounceMs), signal };
+}

@@ -1,0 +1,94 @@
+import { checkOptions } from "../check.js";
+import { onAbort } from "../wait.js";
+import { GroupApi } from "../worker/api.js";
+import { Engine } from "../worker/engine.js";
+import type { ActiveJob } from "../worker/job.js";
+import { check, DEFAULT_CONCURRENCY, type Settings, settingsOf, type WorkerOptions } from "../worker/options.js";
+import { DeadLetter } from "../worker/outcomes.js";
+import type { RunOptions } from "../worker/worker.js";
+import type { AppCore } from "./core.js";
+import type { LocalTask } from "./definition.js";
+import { GROUP, TASK_HEADER, WEIGHTS } from "./names.js";
+import { runTask } from "./run.js";
+import { loadTracing } from "./tracing.js";
+import { UnknownTasks } from "./unknown.js";
+
+/** The options of `App.worker`. The three queues share `concurrency`, and each has its own `maxBytes`. */
+export type TaskWorkerOptions = Pick<WorkerOptions, "concurrency" | "maxBytes" | "leaseMs" | "stopTimeoutMs">;
+
+/** Runs the tasks of an app, with one pool for its three queues. Get one from `app.worker`. */
+export class TaskWorker {
+  readonly #app: AppCore;
+  readonly #tasks: ReadonlyMap<string, LocalTask>;
+  readonly #unknown: UnknownTasks;
+  readonly #engine: Engine;
+  readonly #stop = new AbortController();
+  #running: Promise<void> | undefined;
+
+  constructor(app: AppCore, options: TaskWorkerOptions) {
+    checkOptions(options, ["concurrency", "maxBytes", "leaseMs", "stopTimeoutMs"]);
+    check(app.tasks.size > 0, `app ${app.name} has no task with a handler; define or import its tasks first`);
+
+    this.#app = app;
+    this.#tasks = new Map(app.tasks);
+    this.#unknown = new UnknownTasks(app.logger);
+    this.#engine = new Engine(options.concurrency ?? DEFAULT_CONCURRENCY);
+
+    const handler = (job: ActiveJob): Promise<void> => this.#dispatch(job);
+    for (const [priority, weight] of WEIGHTS) {
+      const settings = this.#settingsOf(app.queue(priority), options);
+      const api = new GroupApi(app.connection.transport, settings);
+      this.#engine.queues.push({ api, settings, handler, priority: 0, weight });
+    }
+  }
+
+  /** Creates the app's queues and schedules, and then works as `Worker.run` does. It outlasts outages in both. */
+  async run(options: RunOptions = {}): Promise<void> {
+    checkOptions(options, ["signal"]);
+    check(this.#running === undefined, "run has already been called; create another worker with app.worker()");
+
+    const stopListening = onAbort(options.signal, () => this.#stop.abort());
+    if (options.signal?.aborted) {
+      this.#stop.abort();
+    }
+
+    this.#running = this.#work().finally(stopListening);
+    await this.#running;
+  }
+
+  /** Stops as `Worker.stop` does. It never rejects, and a handler must not await it. */
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await Promise.allSettled([this.#running]);
+  }
+
+  #settingsOf(queue: string, options: TaskWorkerOptions): Settings {
+    const timeouts = [...this.#tasks.values()].map((task) => task.rules.handlerTimeoutMs);
+    return {
+      ...settingsOf(queue, { ...options, group: GROUP, logger: this.#app.logger }),
+      // The thread that renews leases cannot tell which handler holds the event loop.
+      handlerTimeoutMs: Math.max(...timeouts),
+      rulesOf: (headers) => this.#tasks.get(headers[TASK_HEADER] ?? "")?.rules,
+    };
+  }
+
+  async #work(): Promise<void> {
+    const schedules = [...this.#tasks.values()].flatMap((task) => task.schedule ?? []);
+    await loadTracing();
+    await this.#app.connection.declaration.forWorker(schedules, this.#stop.signal);
+    await this.#engine.run(this.#stop.signal);
+  }
+
+  #dispatch(job: ActiveJob): Promise<void> {
+    const name = job.headers[TASK_HEADER];
+    if (!name) {
+      throw new DeadLetter(`the message names no task; send it with task.submit, or set the header ${TASK_HEADER}`);
+    }
+
+    const task = this.#tasks.get(name);
+    if (task === undefined) {
+      throw this.#unknown.verdict(name, job, Date.now());
+    }
+    return runTask(this.#app, task, job);
+  }
+}

@@ -1,0 +1,122 @@
+import { Client } from "../client.js";
+import { NotFoundError, UnsupportedError } from "../errors.js";
+import { formatName, parseName } from "../handle/name.js";
+import { parseJson } from "../json.js";
+import type { OutboxTarget } from "../outbox.js";
+import { type Admission, Connection, type EncodedJob, type Submitted } from "../tasks/connection.js";
+import type { AppCore } from "../tasks/core.js";
+import { GROUP } from "../tasks/names.js";
+import { type TransportRequest, transportOf } from "../transport.js";
+import { type FlowRequest, MemoryFlow } from "./memory-flow.js";
+import type { MemoryJob } from "./memory-job.js";
+import type { MemoryQueues } from "./memory-queues.js";
+import { responseOf } from "./recording-client.js";
+
+/** Responds to the requests of apps and their handles from memory. A request that waits runs the jobs. */
+export class MemoryBroker {
+  readonly #client = new Client();
+  readonly #queues: MemoryQueues;
+  readonly #flows = new Map<string, MemoryFlow>();
+
+  constructor(queues: MemoryQueues) {
+    this.#queues = queues;
+    transportOf(this.#client).divert(async (request) => responseOf(await this.#respond(request)));
+  }
+
+  /** Returns a connection that leads an app's jobs here. */
+  connect(app: AppCore): Connection {
+    return new MemoryConnection(app, this.#client, this.#queues);
+  }
+
+  /** Cancels all work, and refuses further requests. */
+  close(): void {
+    transportOf(this.#client).close();
+    for (const work of [...this.#flows.values(), ...this.#queues.jobs.values()]) {
+      work.cancel();
+    }
+  }
+
+  async #respond({ method, path, query = {}, body = "" }: TransportRequest): Promise<unknown> {
+    switch (path) {
+      case "/api/v1/tasks/declare":
+        return { warnings: [] };
+      case "/api/v1/tasks/cancel": {
+        const { id } = parseName(JSON.parse(body).job);
+        return { state: this.#job(id).cancel() };
+      }
+      case "/api/v1/flows":
+        return this.#submitFlow(parseJson(body) as FlowRequest);
+    }
+
+    if (path.endsWith("/messages/status")) {
+      const job = this.#job(query.id);
+      if (query.wait) {
+        await this.#queues.runUntil(() => job.hasEnded);
+      }
+      return job.status();
+    }
+
+    const [, id, route] = /^\/api\/v1\/flows\/([^/]+)\/?(.*)$/.exec(path) ?? [];
+    if (id === undefined) {
+      throw new UnsupportedError(`${method} ${path} needs a broker; in place of a worker, use tester.drain()`);
+    }
+    return this.#respondForFlow(id, route, query);
+  }
+
+  #submitFlow(request: FlowRequest): unknown {
+    const duplicate = this.#flows.has(request.id);
+    if (!duplicate) {
+      this.#flows.set(request.id, new MemoryFlow(request, this.#queues));
+    }
+    return { id: request.id, duplicate };
+  }
+
+  async #respondForFlow(id: string, route: string | undefined, query: Record<string, unknown>): Promise<unknown> {
+    const flow = this.#flows.get(id);
+    if (flow === undefined) {
+      throw new NotFoundError(`flow ${id} was not submitted to this TaskTester`, { code: "flow_not_found" });
+    }
+
+    switch (route) {
+      case "cancel":
+        return { state: flow.cancel() };
+      case "jobs":
+        return { rows: flow.jobs(Number(query.stage)) };
+      case "inputs":
+        return { rows: flow.inputs() };
+    }
+
+    if (query.wait) {
+      await this.#queues.runUntil(() => flow.state !== "running");
+    }
+    return flow.status();
+  }
+
+  #job(id: unknown): MemoryJob {
+    const job = this.#queues.jobs.get(String(id));
+    if (job === undefined) {
+      throw new NotFoundError("the job was not submitted to this TaskTester", { code: "message_not_found" });
+    }
+    return job;
+  }
+}
+
+/** Bypasses the producer, whose timers a test may have replaced, and the application's database. */
+class MemoryConnection extends Connection {
+  readonly #queues: MemoryQueues;
+
+  constructor(app: AppCore, client: Client, queues: MemoryQueues) {
+    super(app.name, client, app.logger);
+    this.#queues = queues;
+  }
+
+  override async submit(content: EncodedJob, admission: Admission): Promise<Submitted> {
+    const { job, duplicate } = this.#queues.submit(content, admission);
+    return { job: formatName({ queue: job.content.queue, group: GROUP, id: job.id }), duplicate };
+  }
+
+  override async insert(content: EncodedJob, _tx: OutboxTarget, schema: string | undefined): Promise<string> {
+    await super.insert(content, async () => {}, schema); // for the outbox's checks
+    return this.#queues.add(content).transactionId;
+  }
+}

@@ -1,0 +1,170 @@
+import { randomUUID } from "node:crypto";
+import { JobCancelledError } from "../errors.js";
+import { type CancelState, isFinal, type JobState, type WireStatus } from "../handle/status.js";
+import type { RawJson } from "../json.js";
+import type { EncodedJob } from "../tasks/connection.js";
+import type { AppCore } from "../tasks/core.js";
+import type { LocalTask } from "../tasks/definition.js";
+import { GROUP, TASK_HEADER } from "../tasks/names.js";
+import { runTask } from "../tasks/run.js";
+import { Call } from "../worker/call.js";
+import type { Message } from "../worker/compact.js";
+import { createJob } from "../worker/job.js";
+import { COMPLETED, type Outcome } from "../worker/outcomes.js";
+import { jobResults } from "../worker/reports.js";
+import { outcomeOfFailure } from "../worker/rules.js";
+
+// The defaults that a broker gives the queues of an app, and the limits of its history.
+const RETRY_LIMIT = 19;
+const FIRST_BACKOFF_MS = 1000;
+const MAX_BACKOFF_MS = 4 * 60 * 60 * 1000;
+const MAX_ERROR_LENGTH = 1024;
+const MAX_ATTEMPTS_SHOWN = 100;
+
+/** The simulated time, in milliseconds since the epoch. */
+export interface Clock {
+  now: number;
+}
+
+/** A job of a TaskTester. It goes through the states that a broker would give it. */
+export class MemoryJob {
+  readonly id: string = randomUUID();
+  readonly transactionId: string = randomUUID();
+  readonly task: string;
+  readonly attempts: WireStatus["attempts"] = [];
+  /** A debounced submit replaces this and `dueAt`. */
+  content: EncodedJob;
+  dueAt: number;
+  state: JobState;
+  result: RawJson | undefined;
+  /** The last error, unless the job has completed since. */
+  error: string | undefined;
+  /** Called when the state becomes final. */
+  onEnd = (): void => {};
+
+  readonly #clock: Clock;
+  readonly #createdAt: number;
+  #progress: RawJson | undefined;
+  #failures = 0;
+  #isCancelled = false;
+  #controller: AbortController | undefined;
+
+  constructor(content: EncodedJob, delayMs: number, clock: Clock) {
+    this.task = content.headers[TASK_HEADER] ?? "";
+    this.content = content;
+    this.dueAt = clock.now + delayMs;
+    this.state = delayMs > 0 ? "delayed" : "ready";
+    this.#clock = clock;
+    this.#createdAt = clock.now;
+  }
+
+  /** Whether the state is final. */
+  get hasEnded(): boolean {
+    return isFinal(this.state);
+  }
+
+  /** Makes one attempt, as a worker does. */
+  async run(app: AppCore, task: LocalTask): Promise<void> {
+    const controller = new AbortController();
+    this.#controller = controller;
+    this.state = "leased";
+
+    const onProgress = (value: RawJson): void => {
+      this.#progress = value;
+    };
+    const message = this.#message();
+    const origin = { queue: this.content.queue, group: GROUP, leaseId: randomUUID(), onProgress };
+    const job = createJob(message, origin, controller.signal);
+    const call = new Call(() => runTask(app, task, job), job, controller, task.rules.handlerTimeoutMs);
+    const ending = await call.ending;
+
+    if (ending.kind === "returned") {
+      this.result = jobResults.get(job)?.json;
+      this.#apply(COMPLETED);
+    } else if (this.#isCancelled) {
+      this.#record("cancelled", undefined);
+      this.#end("cancelled");
+    } else {
+      this.#apply(outcomeOfFailure(message, ending, call.timeout, task.rules));
+    }
+  }
+
+  /** Ends a waiting job, or aborts the handler of a running one. */
+  cancel(): CancelState {
+    if (this.hasEnded) {
+      return "settled";
+    }
+    if (this.state !== "leased") {
+      this.#end("cancelled");
+      return "cancelled";
+    }
+
+    this.#isCancelled = true;
+    this.#controller?.abort(new JobCancelledError("the job was cancelled"));
+    return "cancelling";
+  }
+
+  /** Returns the status as a broker sends it. */
+  status(): Partial<WireStatus> {
+    const attempts = this.attempts.slice(-MAX_ATTEMPTS_SHOWN);
+    const status = { state: this.state, result: this.result, progress: this.#progress, attempts };
+    if (this.hasEnded) {
+      return status;
+    }
+
+    const deliveries = this.attempts.length + (this.state === "leased" ? 1 : 0);
+    const dueAt = new Date(this.dueAt).toISOString();
+    return { ...status, attempt: deliveries || undefined, dueAt, cancelling: this.#isCancelled, lastError: this.error };
+  }
+
+  #apply({ status, error, delayMs = 0, preferQueueBackoff, retryLimit = RETRY_LIMIT }: Outcome): void {
+    this.#record(status, error?.slice(0, MAX_ERROR_LENGTH));
+    if (status === "failed") {
+      this.#failures++;
+    }
+
+    if (status === "completed") {
+      this.error = undefined;
+      this.#end("completed");
+    } else if (status === "dlq" || (status === "failed" && this.#failures > retryLimit)) {
+      this.#end("dead_lettered");
+    } else {
+      const queueDelayMs = Math.min(FIRST_BACKOFF_MS * 2 ** (this.#failures - 1), MAX_BACKOFF_MS);
+      this.state = "retry_wait";
+      this.dueAt = this.#clock.now + (preferQueueBackoff ? queueDelayMs : delayMs);
+    }
+  }
+
+  #record(outcome: Outcome["status"] | "cancelled", error: string | undefined): void {
+    const now = new Date(this.#clock.now).toISOString();
+    this.attempts.push({ attempt: this.attempts.length + 1, startedAt: now, endedAt: now, outcome, error });
+    this.error = error ?? this.error;
+  }
+
+  #end(state: JobState): void {
+    this.state = state;
+    this.onEnd();
+  }
+
+  #message(): Message {
+    const { key, headers } = this.content;
+    const payload = new TextEncoder().encode(this.content.payload.text);
+    return {
+      id: this.id,
+      transactionId: this.transactionId,
+      partition: "0",
+      partitionId: this.id,
+      offset: 0,
+      createdAtMs: this.#createdAt,
+      attempt: this.attempts.length + 1,
+      uncountedAttempts: this.attempts.length - this.#failures,
+      schemaVersion: undefined,
+      key,
+      orderingKey: key,
+      headers: { ...headers },
+      encoding: "json",
+      payload,
+      size: payload.length,
+    };
+  }
+}

@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { App } from "waggle/tasks";
+import { RecordingClient, TaskTester } from "waggle/testing";
+import { HOUR_MS, resultOf, testFlows, testTasks } from "./task-cases.js";
+
+function setUp(t, ...others) {
+  const client = new RecordingClient();
+  const app = new App("shop", { client, logger: { warn() {}, error() {} } });
+  const tester = new TaskTester(app, ...others);
+  t.after(() => tester.close());
+  return { app, client, tester, start() {} };
+}
+
+testTasks(setUp);
+testFlows(setUp);
+
+test("the simulated clock decides about debounces and the default retries", async (t) => {
+  const { app, tester } = setUp(t);
+  const task = app.task("failing", () => Promise.reject("no"));
+  const attempts = () => tester.jobs(task).map((job) => `${job.args.n}: ${job.attempts}`);
+
+  for (const n of [1, 2]) {
+    await task.submit({ n }, { unique: "a", debounceMs: HOUR_MS });
+    await tester.advance(HOUR_MS - 1);
+  }
+  assert.deepEqual(attempts(), ["2: 0"]);
+  await tester.advance(3001);
+  assert.deepEqual(attempts(), ["2: 3"]);
+
+  await task.submit({ n: 3 }, { unique: "a", debounceMs: HOUR_MS });
+  await tester.drain();
+  assert.deepEqual(attempts(), ["2: 20", "3: 20"]);
+  assert.equal(tester.jobs()[0].error, "Error: no");
+});
+
+test("jobs run by priority, and a key waits for its retry", async (t) => {
+  const { app, tester } = setUp(t);
+  const seen = [];
+  const task = app.task("note", ({ name }, job) => {
+    assert.ok(name !== "retried" || job.attempt > 1);
+    seen.push(name);
+  });
+
+  await task.submit({ name: "delayed" }, { key: "k", delayMs: 1 });
+  await task.submit({ name: "retried" }, { key: "k" });
+  await task.submitIn(assert.fail, { name: "outbox" });
+  await task.submit({ name: "urgent" }, { priority: "high" });
+  await tester.drain();
+  assert.deepEqual(seen, ["urgent", "outbox", "retried", "delayed"]);
+});
+
+test("a remote task needs an app with its handler, and close restores the client", async (t) => {
+  const double = new App("shop");
+  double.task("known", () => 1);
+  const { app, client, tester } = setUp(t, double);
+
+  assert.equal(await resultOf(app.remoteTask("known").submit()), 1);
+  await assert.rejects(resultOf(app.remoteTask("absent").submit()), /without a handler for absent/);
+  assert.throws(() => new TaskTester(app), /already has/);
+
+  tester.close();
+  await app.remoteTask("later").submit({ n: 1 });
+  assert.deepEqual(
+    client.sent("shop.normal").map(({ data }) => data),
+    [{ n: 1 }],
+  );
+});
+
+test("invalid definitions and submits are refused, and nothing is sent", async (t) => {
+  const { app, tester } = setUp(t);
+  const handler = () => {};
+  const task = app.task("a", handler);
+  app.use({ send() {} });
+
+  const refusals = [
+    [() => new App("my shop"), /spaces/],
+    [() => app.task("a", handler), /already has/],
+    [() => app.task("b", {}), /remoteTask/],
+    [() => app.task("b", { timeout: 1 }, handler), /unknown option/],
+    [() => app.task("b", { retries: -1 }, handler), /retries/],
+    [() => app.task("b", { timezone: "UTC" }, handler), /cron/],
+    [() => app.task("b", { args: {} }, handler), /Standard Schema/],
+    [() => app.use(handler), /middleware/],
+    [() => app.worker({ concurrency: 0 }), /concurrency/],
+    [() => task.submit([1]), /JSON object/],
+    [() => task.submit({}, { priority: "urgent" }), /priority/],
+    [() => task.submit({}, { unique: "" }), /empty/],
+    [() => task.submit({}, { debounceMs: 1 }), /needs unique/],
+    [() => task.submit({}, { unique: "a", debounceMs: 1, delayMs: 1 }), /not both/],
+    [() => task.submit(), /did not send/],
+    [() => task.submitIn(handler, {}, { unique: "a" }), /unique cannot/],
+    [() => task.job({}, { delayMs: 1 }), /delayMs cannot/],
+    [() => app.flow(task), /task\.job/],
+    [() => app.flow(Array(10_000).fill(task.job())).andThen(task.job()), /10000 jobs/],
+    [() => app.flow([]).submit({ onFailure: "skip" }), /onFailure/],
+    [() => app.flowHandle("a/b"), /id must/],
+  ];
+  for (const [call, message] of refusals) {
+    await assert.rejects(async () => call(), { name: "InvalidRequestError", message });
+  }
+  assert.deepEqual(tester.jobs(), []);
+});
