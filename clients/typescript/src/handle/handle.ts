@@ -23,6 +23,11 @@ export class JobHandle<Result = unknown, Progress = unknown> {
     this.#api = api;
   }
 
+  /** Returns the name of a handle's job. It is static, which keeps it out of the public type. */
+  static nameOf(handle: JobHandle): JobName {
+    return handle.#api.name;
+  }
+
   /** Returns the job's status now. Throws a NotFoundError if the job or its group does not exist. */
   async status(options: CallOptions = {}): Promise<JobStatus<Result, Progress>> {
     return this.#outlastSpool((signal) => this.#api.status(0, signal), options);

@@ -1,6 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { Client } from "../client.js";
+import { JobHandle } from "../handle/handle.js";
+import { type JobName, parseName } from "../handle/name.js";
 import { type RawJson, stringifyJson } from "../json.js";
 import { Outbox, type OutboxTarget } from "../outbox.js";
 import { type CallOptions, type Transport, transportOf } from "../transport.js";
@@ -26,8 +28,7 @@ export interface Admission extends CallOptions {
 
 /** The response to a submit. */
 export interface Submitted {
-  /** The text of the job's handle. */
-  readonly job: string;
+  readonly job: JobName;
   readonly duplicate: boolean;
 }
 
@@ -48,12 +49,15 @@ export class Connection {
     const { queue, key, headers, payload } = job;
     if (unique === undefined) {
       const handle = await this.#client.queue(queue).submit(payload, { group: GROUP, key, headers, delayMs, signal });
-      return { job: handle.toString(), duplicate: false };
+      return { job: JobHandle.nameOf(handle), duplicate: false };
     }
 
     const body = stringifyJson({ ...job, unique, delayMs, debounceMs, transactionId: randomUUID() });
     const request = { method: "POST", path: "/api/v1/tasks/submit", body, affinity: queue, signal };
-    return callRoute<Submitted>(this.transport, request, (reply) => typeof reply.job === "string");
+    const isValid = (reply: { job: string; duplicate: boolean }): boolean => typeof reply.job === "string";
+
+    const reply = await callRoute(this.transport, request, isValid);
+    return { job: parseName(reply.job), duplicate: reply.duplicate };
   }
 
   /** Inserts a job into the outbox, and returns its transaction ID. */

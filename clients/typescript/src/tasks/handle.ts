@@ -1,6 +1,6 @@
 import { JobApi } from "../handle/api.js";
 import { JobHandle } from "../handle/handle.js";
-import { formatName, parseName } from "../handle/name.js";
+import { formatName, type JobName } from "../handle/name.js";
 import type { CancelState, JobStatus } from "../handle/status.js";
 import type { WaitOptions } from "../handle/waiter.js";
 import type { Transport } from "../transport.js";
@@ -12,8 +12,7 @@ export class TaskHandle<Result = unknown> extends JobHandle<Result> {
   /** Whether the submit found an unfinished job with its `unique` value. This is then that job's handle. */
   readonly duplicate: boolean;
 
-  constructor(transport: Transport, text: string, duplicate: boolean) {
-    const name = parseName(text);
+  constructor(transport: Transport, name: JobName, duplicate: boolean) {
     super(transport, name, new TaskJobApi(transport, name));
     this.duplicate = duplicate;
   }

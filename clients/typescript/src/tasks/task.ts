@@ -1,5 +1,6 @@
 import { checkName, checkOptions, checkPositive } from "../check.js";
 import { InvalidRequestError } from "../errors.js";
+import { parseName } from "../handle/name.js";
 import { encodeTime } from "../message.js";
 import type { OutboxTarget } from "../outbox.js";
 import type { CallOptions } from "../transport.js";
@@ -89,7 +90,7 @@ export class Task<in Args, out Result> {
 
   /** Restores the handle of one of this task's jobs from its text, without a request. */
   handle(text: string): TaskHandle<Result> {
-    return new TaskHandle(this.#app.connection.transport, text, false);
+    return new TaskHandle(this.#app.connection.transport, parseName(text), false);
   }
 }
 

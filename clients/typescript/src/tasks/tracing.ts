@@ -26,11 +26,11 @@ export function injectTrace(headers: Record<string, string>): void {
 }
 
 /** Runs a handler in a consumer span that continues the sender's trace. */
-export async function inSpan(job: TaskJob, run: () => Promise<void>): Promise<void> {
-  if (api === undefined) {
-    return run();
-  }
+export function inSpan(job: TaskJob, run: () => Promise<void>): Promise<void> {
+  return api === undefined ? run() : runTraced(api, job, run);
+}
 
+async function runTraced(api: typeof OpenTelemetry, job: TaskJob, run: () => Promise<void>): Promise<void> {
   const attributes = {
     "messaging.system": "waggle",
     "messaging.operation.type": "process",

@@ -1,6 +1,6 @@
 import { Client } from "../client.js";
 import { NotFoundError, UnsupportedError } from "../errors.js";
-import { formatName, parseName } from "../handle/name.js";
+import { parseName } from "../handle/name.js";
 import { parseJson } from "../json.js";
 import type { OutboxTarget } from "../outbox.js";
 import { type Admission, Connection, type EncodedJob, type Submitted } from "../tasks/connection.js";
@@ -112,7 +112,7 @@ class MemoryConnection extends Connection {
 
   override async submit(content: EncodedJob, admission: Admission): Promise<Submitted> {
     const { job, duplicate } = this.#queues.submit(content, admission);
-    return { job: formatName({ queue: job.content.queue, group: GROUP, id: job.id }), duplicate };
+    return { job: { queue: job.content.queue, group: GROUP, id: job.id }, duplicate };
   }
 
   override async insert(content: EncodedJob, _tx: OutboxTarget, schema: string | undefined): Promise<string> {
