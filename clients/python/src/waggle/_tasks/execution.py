@@ -1,10 +1,8 @@
 """Calls a task's function for a job, in the same way in a worker, a child process and the test harness."""
 
 import asyncio
-import contextlib
 import inspect
 import logging
-from collections.abc import Iterator
 from typing import Any
 
 from .._client import AsyncClient
@@ -14,6 +12,7 @@ from ..errors import InvalidRequestError, TooLargeError, WaggleError
 from . import api, codec
 from .context import Attempt, current_attempt
 from .flow_handle import check_flow_id
+from .middleware import HandlerMiddleware
 from .options import FLOW_HEADER
 from .outcomes import Outcomes, read_outcome
 from .stack import describe
@@ -25,45 +24,54 @@ _INPUTS_RETRY_FOR = 2.0
 
 def run(task: Definition, job: Job[Any]) -> None:
     """Call a plain function, and set the job's result. Raises a verdict, which holds only text and numbers."""
-    with _attempt(task, job) as stack:
-        _enter_middleware(stack, task, job)
-        rows = []
-        if _needs_inputs(task, job):
-            rows = task.app._connection.call(lambda client: _read_inputs(client, job))
-
-        result = task.function(**_arguments(task, job, rows))
-        if inspect.iscoroutine(result):  # A plain decorator hides an async function.
-            result = asyncio.run(result)
-        _set_result(job, result)
-
-
-async def run_async(task: Definition, job: Job[Any]) -> None:
-    """Do the same for an async function. A cancellation of its asyncio task is passed on."""
-    with _attempt(task, job) as stack:
-        _enter_middleware(stack, task, job)
-        rows = []
-        if _needs_inputs(task, job):
-            rows = await task.app._connection.call_async(lambda client: _read_inputs(client, job))
-
-        result = await task.function(**_arguments(task, job, rows))
-        _set_result(job, result)
-
-
-@contextlib.contextmanager
-def _attempt(task: Definition, job: Job[Any]) -> Iterator[contextlib.ExitStack]:
     token = current_attempt.set(Attempt(job))
     try:
-        with contextlib.ExitStack() as stack:
-            yield stack
+        _call(task, job, task.app._handler_middleware)
     except (Exception, SystemExit) as error:
         raise _verdict(task, job, error) from None
     finally:
         current_attempt.reset(token)
 
 
-def _enter_middleware(stack: contextlib.ExitStack, task: Definition, job: Job[Any]) -> None:
-    for wrap in task.app._handler_middleware:
-        stack.enter_context(wrap(job))
+async def run_async(task: Definition, job: Job[Any]) -> None:
+    """Do the same for an async function. A cancellation of its asyncio task is passed on."""
+    token = current_attempt.set(Attempt(job))
+    try:
+        await _call_async(task, job, task.app._handler_middleware)
+    except (Exception, SystemExit) as error:
+        raise _verdict(task, job, error) from None
+    finally:
+        current_attempt.reset(token)
+
+
+def _call(task: Definition, job: Job[Any], middleware: list[HandlerMiddleware]) -> None:
+    if middleware:
+        with middleware[0](job):
+            _call(task, job, middleware[1:])
+        return
+
+    rows = []
+    if _needs_inputs(task, job):
+        rows = task.app._connection.call(lambda client: _read_inputs(client, job))
+
+    result = task.function(**_arguments(task, job, rows))
+    if inspect.iscoroutine(result):  # A plain decorator hides an async function.
+        result = asyncio.run(result)
+    _set_result(job, result)
+
+
+async def _call_async(task: Definition, job: Job[Any], middleware: list[HandlerMiddleware]) -> None:
+    if middleware:
+        with middleware[0](job):
+            await _call_async(task, job, middleware[1:])
+        return
+
+    rows = []
+    if _needs_inputs(task, job):
+        rows = await task.app._connection.call_async(lambda client: _read_inputs(client, job))
+
+    result = await task.function(**_arguments(task, job, rows))
+    _set_result(job, result)
 
 
 def _verdict(task: Definition, job: Job[Any], error: BaseException) -> Exception:

@@ -6,7 +6,7 @@ from typing import Any
 
 from .._worker.job import Job, Snooze
 from .middleware import Send
-from .options import TASK_HEADER
+from .options import FLOW_HEADER, TASK_HEADER
 
 try:
     from opentelemetry import context, propagate, trace
@@ -26,9 +26,17 @@ def trace_send(send: Send) -> Iterator[None]:
         yield
 
 
-@contextlib.contextmanager
-def trace_handler(job: Job[Any]) -> Iterator[None]:
+def trace_handler(job: Job[Any]) -> contextlib.AbstractContextManager[None]:
     """Run the handler in a consumer span, with the sender's baggage."""
+    # The API is often installed only as another library's dependency.
+    has_no_context = job.headers.keys() <= {TASK_HEADER, FLOW_HEADER}
+    if has_no_context and isinstance(trace.get_tracer_provider(), trace.ProxyTracerProvider):
+        return contextlib.nullcontext()
+    return _consumer_span(job)
+
+
+@contextlib.contextmanager
+def _consumer_span(job: Job[Any]) -> Iterator[None]:
     parent = propagate.extract(job.headers, context.Context())
     attributes = {**_attributes("process", job.queue), "messaging.message.id": job.id}
     span = _tracer.start_span(f"process {job.headers[TASK_HEADER]}", parent, trace.SpanKind.CONSUMER, attributes)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import logging
+import time
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -24,6 +25,7 @@ from .unknown import UnknownJobs
 if TYPE_CHECKING:
     from .app import App
 
+# Python handles a signal only when the main thread wakes, and the system may deliver it to another thread.
 _STOP_CHECK_INTERVAL = 0.1
 
 
@@ -45,7 +47,7 @@ class TaskWorker(Consumer[Client]):
 
         Outages are logged and outlasted. It raises only for a refusal that cannot pass, such as a missing grant.
         """
-        asyncio.run(self.run_async())
+        asyncio.run(self._run_on_own_loop())
 
     async def run_async(self) -> None:
         """Do the same as `run`, with async handlers on the caller's event loop. A cancellation begins a stop."""
@@ -58,7 +60,15 @@ class TaskWorker(Consumer[Client]):
         """Run all handlers with one runner. The caller handles the signals."""
         router = _Router(self._apps, runner, runner)
         task = self._client._submit(lambda client: self._declare_and_work(client._transport, router))
-        task.supervise_blocking(self.stop)
+        while not task.done:
+            time.sleep(_STOP_CHECK_INTERVAL)
+        task.client_result()
+
+    async def _run_on_own_loop(self) -> None:
+        running = asyncio.create_task(self.run_async())
+        while not running.done():
+            await asyncio.wait([running], timeout=_STOP_CHECK_INTERVAL)
+        running.result()
 
     async def _declare_and_work(self, transport: Transport, runner: Runner) -> None:
         for app in self._apps:

@@ -2,6 +2,7 @@
 
 import contextlib
 import inspect
+import itertools
 from collections.abc import Callable
 from functools import partial
 from typing import Generic, TypeVar
@@ -35,7 +36,7 @@ class Consumer(Generic[ClientT]):
         self._queues: list[Options] = []
         self._has_started = False
         self._stop_requested = False
-        self._signalled = False
+        self._signal_count = itertools.count(1)  # One signal handler can interrupt another.
         self._scheduler: Scheduler | None = None
 
     def stop(self) -> None:
@@ -93,7 +94,6 @@ class Consumer(Generic[ClientT]):
         return on_stop_signal(self._on_signal) if self._handle_signals else contextlib.nullcontext()
 
     def _on_signal(self) -> None:
-        if self._signalled:
+        if next(self._signal_count) > 1:
             self._tell(Scheduler.abort)
-        self._signalled = True
         self.stop()
