@@ -16,7 +16,7 @@ check-clients: client-tools ## Check the TypeScript client with tsc and Biome, a
 test-clients: build postgres client-tools ## Test the TypeScript and Python clients, their packages, and the workers of all three languages.
 	cd clients/typescript && $(WITH_BROKERS) npm test --silent
 	cd clients/python && $(WITH_BROKERS) $(PYTHON_TOOLS)/pytest -q
-	cd clients/python && $(WITH_BROKERS) ../../bin/clients/oldest/bin/pytest -q
+	cd clients/python && $(WITH_BROKERS) ../../bin/clients/oldest/bin/pytest -q -m 'not slow'
 	$(WITH_BROKERS) deploy/test/install-clients.sh
 	WAGGLE_TEST_CLIENTS=1 $(GO) test -C test -vet=off -count=1 -timeout 15m ./clienttest
 

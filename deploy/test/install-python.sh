@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # install-python.sh DIRECTORY: installs the Python client outside the checkout, from the wheel in that directory, from a
-# clone and from a git URL. It runs the programs that open the README, and type-checks all its code blocks. Run it
+# clone and from a git URL. It runs the README's complete programs, and type-checks all its code blocks. Run it
 # through with-brokers.sh.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -22,6 +22,14 @@ check_files() {
 	split_blocks python py <"$1"/waggle-*.dist-info/METADATA
 }
 
+# run_tasks PYTHON runs shop.py beside its worker.
+run_tasks() (
+	"$1" -W error -m waggle.tasks shop:app --processes 1 &
+	worker=$!
+	trap 'kill "$worker" && wait "$worker"' EXIT
+	run_example "$1" -W error shop.py
+)
+
 test_wheel() (
 	mkdir "$work/wheel" && cd "$work/wheel"
 	python=$root/bin/clients/current/bin/python
@@ -30,16 +38,18 @@ test_wheel() (
 	"${pip[@]}" --no-deps --target site "$packages"/waggle-*.whl
 	export PYTHONPATH=$PWD/site
 	check_files site
+	cp block1.py shop.py
+	run_tasks "$python"
 
 	for environment in current oldest; do
-		run_example "$root/bin/clients/$environment/bin/python" -W error block1.py
-		run_example "$root/bin/clients/$environment/bin/python" -W error block2.py
+		run_example "$root/bin/clients/$environment/bin/python" -W error block4.py
+		run_example "$root/bin/clients/$environment/bin/python" -W error block5.py
 	done
 
 	# The other blocks may use a blocking client, and frameworks that are not installed here.
 	for block in block*.py; do
 		case $block in
-		block[12].py) ;;
+		block[1-5].py) ;;
 		*) perl -pi -e 'print "import waggle; client: waggle.Client\n" if $. == 1' "$block" ;;
 		esac
 	done
@@ -65,9 +75,9 @@ test_source() (
 	venv/bin/pip install --quiet "$2"
 	check_files venv/lib/python*/site-packages
 
-	venv/bin/python -c 'import waggle.outbox, waggle.testing'
-	run_example venv/bin/python -W error block1.py
-	run_example venv/bin/python -W error block2.py
+	venv/bin/python -c 'import waggle.outbox, waggle.tasks, waggle.testing'
+	run_example venv/bin/python -W error block4.py
+	run_example venv/bin/python -W error block5.py
 	echo "ok: pip install $2"
 )
 

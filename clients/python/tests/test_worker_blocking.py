@@ -227,7 +227,7 @@ def test_a_loop_that_shuts_down_hands_the_jobs_back(rig):
     assert rig.remaining() == [(1, 1)]
 
 
-@pytest.mark.parametrize("index", [0, 1])
+@pytest.mark.parametrize("index", [3, 4])
 def test_the_readme_programs(urls, name, index):
     program = re.findall(r"```python\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)[index]
 

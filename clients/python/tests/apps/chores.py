@@ -1,0 +1,67 @@
+"""Handlers that misbehave, for the tests of the worker command."""
+
+import asyncio
+import ctypes
+import os
+import socket
+import subprocess
+import sys
+import time
+from pathlib import Path
+from types import SimpleNamespace
+
+from waggle import Snooze
+from waggle.tasks import App, current_job
+
+
+def pid():
+    return os.getpid()
+
+
+def hang():
+    time.sleep(3600)
+
+
+def hold(port):
+    """Share a connection with a subprocess, and block. The test sees it close when both have ended."""
+    connection = socket.create_connection(("127.0.0.1", port))
+    subprocess.Popen(["sleep", "600"], pass_fds=[connection.fileno()])
+    connection.sendall(b"holding\n")
+    # PyDLL keeps the global interpreter lock.
+    (ctypes.PyDLL if sys.platform == "linux" else ctypes.CDLL)(None).sleep(600)
+
+
+def echo(port):
+    with socket.create_connection(("127.0.0.1", port)) as connection:
+        connection.sendall(b"%d\n" % os.getpid())
+        return connection.recv(1).decode()
+
+
+async def tick():
+    while True:
+        current_job().progress("ticking")
+        await asyncio.sleep(0.05)
+
+
+def stumble():
+    match current_job().attempt:
+        case 1:
+            os._exit(3)
+        case 2:
+            raise Snooze(0)
+        case 3:
+            raise KeyError(lambda: "cannot be pickled")
+    app.client.transaction().ack(current_job()).commit()
+
+
+def define(app):
+    tasks = {each.__name__: app.task(backoff=0)(each) for each in (pid, hold, echo, tick, stumble)}
+    return SimpleNamespace(**tasks, hang=app.task(timeout=0.05, retries=0)(hang))
+
+
+app = App(os.environ.get("CHORES_APP", "chores"))
+define(app)
+
+if "CHORES_BROKEN" in os.environ and Path(os.environ["CHORES_BROKEN"]).exists():
+    os.remove(os.environ["CHORES_BROKEN"])
+    raise SystemExit(9)

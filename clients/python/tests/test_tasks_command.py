@@ -1,0 +1,130 @@
+import contextlib
+import os
+import signal
+import socket
+import sys
+
+import pytest
+from apps import chores
+from tasks_support import ROOT, WAIT, python, until
+
+from waggle import Client
+from waggle._tasks.command import main
+from waggle.tasks import App, JobFailedError
+
+
+@pytest.fixture
+def tasks(urls, name):
+    with Client(urls) as client:
+        yield chores.define(App(name, client))
+
+
+@pytest.fixture
+def worker(name, tmp_path):
+    variables = {"CHORES_APP": name, "CHORES_BROKEN": str(tmp_path / "broken")}
+    with python("-m", "waggle.tasks", "chores:app", "--processes", "1", **variables) as process:
+        yield process
+
+
+@contextlib.contextmanager
+def started(task):
+    """Yield a job's handle, and a stream to its running handler."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(WAIT)
+        handle = task.submit(listener.getsockname()[1])
+        with listener.accept()[0] as connection:
+            connection.settimeout(WAIT)
+            with connection.makefile("rwb", buffering=0) as stream:
+                yield handle, stream
+
+
+@pytest.mark.slow
+def test_children_that_hang_crash_or_cannot_start_are_replaced(worker, tasks, tmp_path):
+    first = tasks.pid.submit().result(WAIT)
+    assert first != worker.pid
+
+    (tmp_path / "broken").touch()
+    with pytest.raises(JobFailedError, match="HandlerTimeoutError"):
+        tasks.hang.submit().result(WAIT)
+
+    attempts = tasks.stumble.submit().wait(WAIT).attempts
+    assert [attempt.outcome for attempt in attempts] == ["failed", "retry", "failed", "completed"]
+    assert "exited with status 3" in attempts[0].error
+    assert "in stumble" in attempts[2].error
+    assert not (tmp_path / "broken").exists()
+    with pytest.raises(ProcessLookupError):
+        os.kill(first, 0)
+
+
+@pytest.mark.slow
+def test_a_cancellation_ends_a_handler_and_a_killed_worker_leaves_no_process(worker, tasks):
+    handle = tasks.tick.submit()
+    until(lambda: handle.status().progress == "ticking")
+    assert handle.cancel() == "cancelling"
+    assert handle.wait(WAIT).state == "cancelled"
+
+    with started(tasks.hold) as (_, stream):
+        stream.readline()
+        worker.kill()
+        assert stream.read() == b""
+
+
+@pytest.mark.slow
+def test_ctrl_c_lets_the_running_job_finish(worker, tasks):
+    with started(tasks.echo) as (handle, stream):
+        os.kill(int(stream.readline()), signal.SIGTERM)  # as systemd does
+        os.killpg(worker.pid, signal.SIGINT)
+        stream.write(b"x")
+        assert worker.wait(WAIT) == 0
+    assert handle.result(WAIT) == "x"
+
+
+@pytest.mark.slow
+def test_a_second_signal_kills_the_handler_and_hands_its_job_back(worker, tasks):
+    with started(tasks.hold) as (handle, stream):
+        stream.readline()
+        worker.send_signal(signal.SIGINT)
+        worker.terminate()
+        assert stream.read() == b""
+
+    assert worker.wait(WAIT) == 0
+    assert (handle.status().state, handle.status().attempts) == ("ready", ())
+
+
+def test_the_shop_example_is_short_and_runs(urls, capfd):
+    examples = ROOT / "examples"
+    lines = [line.strip() for line in (examples / "shop.py").read_text().splitlines()]
+    assert len([line for line in lines if line and not line.startswith("#")]) <= 35
+
+    with python("-m", "waggle.tasks", "shop:app", cwd=examples) as worker, python("shop.py", cwd=examples) as sender:
+        assert sender.wait(WAIT) == 0
+        worker.terminate()
+        assert worker.wait(WAIT) == 0
+
+    output = capfd.readouterr()
+    assert "Traceback" not in output.err
+    assert output.out.splitlines() == [
+        "sent to ana@example.com",
+        "sent to ben@example.com",
+        "indexed 7 at version 2",
+        "['summer', 'A', 'B', 'C']",
+    ]
+    with Client(urls) as client:
+        assert client.schedules.get("shop.digest").cron == "0 6 * * *"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "problem"),
+    [
+        ("shop", "is not MODULE:APP"),
+        ("no.such:app", "there is no module"),
+        ("os:path", "is not a waggle.tasks.App"),
+        ("a:b --processes -1", "--processes must be"),
+        ("a:b --concurrency 5", "one job at a time"),
+    ],
+)
+def test_bad_arguments_are_explained(arguments, problem, monkeypatch, capsys):
+    monkeypatch.setattr(sys, "argv", ["waggle.tasks", *arguments.split()])
+    with pytest.raises(SystemExit) as caught:
+        main()
+    assert problem in f"{caught.value} {capsys.readouterr().err}"
