@@ -8,6 +8,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"waggle/client"
+	"waggle/client/internal/jobrules"
 )
 
 // HandleWithCodec is Handle for payloads that the codec decodes. Unless the codec is a client.JSONWriter, read the
@@ -21,7 +22,8 @@ func HandleWithCodec[T any](codec client.Codec[T], handle func(context.Context, 
 		}
 		return handle(ctx, Message[T]{Message: messages[0], Value: value, reporter: reporterOf(ctx)})
 	}
-	return Handler{versions: []int64{0, 1}, call: call, readsBytes: !d.readsJSON}
+	ruleSource, _ := codec.(jobrules.Source)
+	return Handler{versions: []int64{0, 1}, call: call, readsBytes: !d.readsJSON, ruleSource: ruleSource}
 }
 
 // HandleBatchWithCodec is HandleBatch for payloads that the codec decodes; see HandleWithCodec.

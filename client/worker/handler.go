@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 
 	"waggle/client"
+	"waggle/client/internal/jobrules"
 )
 
 // Message is a delivery with its decoded payload.
@@ -37,6 +38,9 @@ type Handler struct {
 	versions []int64
 	// readsBytes is set if the handler does not need Data.
 	readsBytes bool
+	// ruleSource is nil except for tasks. rules are those of one call, in that call's copy of the handler.
+	ruleSource jobrules.Source
+	rules      jobrules.Rules
 }
 
 // otherVersions is the key of the fallback handler.
@@ -119,6 +123,8 @@ type verdict struct {
 	delay  time.Duration
 	// isDefault says that the application did not choose the delay, so the queue's back-off replaces it.
 	isDefault bool
+	// retryLimit, if not nil, replaces the queue's.
+	retryLimit *int
 }
 
 func (v verdict) Unwrap() error { return v.error }

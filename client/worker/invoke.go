@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ func (w *worker) invoke(
 		return nil, verdict{error: errStillRunning, status: client.Retry, delay: delay}
 	}
 
-	if w.HandlerTimeout > 0 {
+	if w.HandlerTimeout > 0 || h.rules.Timeout > 0 {
 		return w.invokeWithTimeout(ctx, h, messages, append([]subject(nil), subjects...))
 	}
 	defer handling.leave(subjects)
@@ -48,7 +49,7 @@ func (w *worker) invoke(
 func (w *worker) invokeWithTimeout(
 	ctx context.Context, h Handler, messages []client.Message, subjects []subject,
 ) (abandoned <-chan struct{}, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, w.HandlerTimeout, ErrHandlerTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, cmp.Or(h.rules.Timeout, w.HandlerTimeout), ErrHandlerTimeout)
 	defer cancel()
 
 	first := messages[0]

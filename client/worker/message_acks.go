@@ -56,6 +56,7 @@ func (s *source) reject(r *run, v verdict) {
 	ack.Status = v.status
 	ack.DelayMs = new(min(max(v.delay, 0), maxDelay).Milliseconds())
 	ack.PreferQueueBackoff = v.isDefault
+	ack.RetryLimit = v.retryLimit
 	ack.Sequential = errors.Is(v.error, errHandedBack)
 	if v.status != client.Retry { // a failure may be the last
 		ack.Result = r.results[placeOf(&r.messages[0])]

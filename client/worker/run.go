@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/client/internal/jobrules"
 )
 
 // run is messages of one lease that one slot processes in order: a single message, consecutive messages of a key, or
@@ -96,6 +97,9 @@ func (s *source) step(r *run, h Handler) {
 
 	call := s.newCall(r.lease, h.call, r.messages[:n])
 	h.call = call.run
+	if h.ruleSource != nil {
+		h.rules = h.ruleSource.RulesFor(&r.messages[0])
+	}
 
 	began := time.Now()
 	abandoned, err := s.invoke(r.lease.ctx, h, r.messages[:n:n])
@@ -113,7 +117,7 @@ func (s *source) step(r *run, h Handler) {
 	case r.lease.cancellations.affect(call):
 		s.endCancelled(r, call)
 	default:
-		s.fail(r, n, err)
+		s.fail(r, n, err, h.rules)
 	}
 
 	s.pool.mu.Lock()
@@ -130,9 +134,10 @@ func (s *source) step(r *run, h Handler) {
 }
 
 // fail ends a run whose first n messages were passed to a handler that returned err.
-func (s *source) fail(r *run, n int, err error) {
+func (s *source) fail(r *run, n int, err error, rules jobrules.Rules) {
 	m := &r.messages[0]
 	v, chosen := errors.AsType[verdict](err)
+	handBack, isHandBack := errors.AsType[jobrules.HandBack](err)
 	// The error may concern only some of the messages.
 	divided := n > 1 && v.status != client.Retry && v.status != client.AckFailed
 
@@ -141,11 +146,14 @@ func (s *source) fail(r *run, n int, err error) {
 		v, divided = verdict{error: errHandedBack, status: client.Retry}, false
 	case r.mixed && errors.Is(err, errStillRunning):
 		divided = true
+	case isHandBack:
+		v = verdict{error: errHandedBack, status: client.Retry, delay: handBack.Delay}
 	case !chosen:
 		v = s.failure(err, m.DeliveryAttempt-m.UncountedAttempts)
 	}
 	if !errors.Is(v.error, errHandedBack) {
 		v.error = errors.New(err.Error()) // with the handler's wrapping, and without calling its code under the mutex
+		v = v.withRules(rules, err, m.DeliveryAttempt-m.UncountedAttempts)
 	}
 	if !divided && v.status != client.Retry {
 		s.Logger.WarnContext(r.lease.ctx, "handler failed",
@@ -164,6 +172,21 @@ func (s *source) fail(r *run, n int, err error) {
 		return
 	}
 	s.reject(r, v)
+}
+
+// withRules applies a job's own rules to the verdict on a handler's error.
+func (v verdict) withRules(rules jobrules.Rules, err error, attempt int) verdict {
+	if v.status == client.AckFailed {
+		v.retryLimit = rules.RetryLimit
+	}
+	if v.isDefault && rules.Backoff != nil {
+		v.delay = rules.Backoff(attempt)
+		v.isDefault = false
+	}
+	if v.status != client.Retry && rules.Describe != nil {
+		v.error = errors.New(rules.Describe(err))
+	}
+	return v
 }
 
 // rejectFirst applies the verdict to the keys of a mixed run's first n messages, and hands the other keys back.

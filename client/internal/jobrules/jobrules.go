@@ -1,0 +1,35 @@
+// Package jobrules lets package task give the jobs of one queue different timeouts and retries. Package worker applies
+// the rules with key and message delivery.
+package jobrules
+
+import (
+	"time"
+
+	"waggle/client"
+)
+
+// Rules replace a worker's and a queue's settings for one job. The zero value replaces nothing.
+type Rules struct {
+	// Timeout replaces the worker's HandlerTimeout.
+	Timeout time.Duration
+	// RetryLimit replaces the queue's retryLimit.
+	RetryLimit *int
+	// Backoff replaces the queue's back-off.
+	Backoff func(attempt int) time.Duration
+	// Describe returns the text to store for a failure.
+	Describe func(error) string
+}
+
+// Source is an optional interface of the codec that worker.HandleWithCodec takes.
+type Source interface {
+	// RulesFor is called before the message's handler.
+	RulesFor(*client.Message) Rules
+}
+
+// HandBack is a handler's result that returns the job without counting an attempt.
+type HandBack struct {
+	// Delay is the time until the next delivery.
+	Delay time.Duration
+}
+
+func (HandBack) Error() string { return "left to another worker" }
