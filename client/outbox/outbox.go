@@ -3,7 +3,7 @@
 //	orders := outbox.NewStream[Order]("orders")
 //	err := orders.Send(ctx, tx, order, client.WithKey(order.Customer))
 //
-// For brokers that run with --schema, see [Stream.InSchema].
+// For brokers that run with --schema, see [Stream.InSchema]. For the jobs of a task, see [ForTask].
 package outbox
 
 import (

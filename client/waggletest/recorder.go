@@ -5,7 +5,8 @@
 //	sent := recorder.Sent("emails")
 //	outcome := waggletest.RunHandler(ctx, worker.Handle(sendEmail), sent[0], 1)
 //
-// To test ordering, deduplication, retries or a broker's limits, use package enginetest.
+// For package task, see [Tasks]. To test other ordering, deduplication or retries, or a broker's limits, use package
+// enginetest.
 package waggletest
 
 import (

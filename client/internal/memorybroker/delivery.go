@@ -1,0 +1,138 @@
+package memorybroker
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"waggle/client"
+	"waggle/client/worker"
+	"waggle/internal/domain/taskinfo"
+)
+
+// The defaults of an app's queues, and a broker's limits.
+const (
+	defaultRetryLimit = 19
+	maxQueueBackoff   = 4 * time.Hour
+	maxRetryDelay     = 24 * time.Hour
+	maxErrorBytes     = 1024
+)
+
+// next returns the job to deliver, or nil: the earliest, and among those that are due, that of the highest priority.
+func (b *Broker) next() *job {
+	type queueKey struct{ queue, key string }
+	heads := map[queueKey]*job{}
+	for _, j := range b.open {
+		key := queueKey{j.item.Queue, j.item.Key}
+		if key.key != "" && (heads[key] == nil || j.arrival < heads[key].arrival) {
+			heads[key] = j
+		}
+	}
+
+	var first *job
+	for _, j := range b.open {
+		isBehindKey := j.item.Key != "" && heads[queueKey{j.item.Queue, j.item.Key}] != j
+		if j.interrupt == nil && !isBehindKey && (first == nil || b.precedes(j, first)) && b.findHandler(j) {
+			first = j
+		}
+	}
+	return first
+}
+
+func (b *Broker) precedes(j, other *job) bool {
+	due, otherDue := max(j.due, b.now), max(other.due, b.now)
+	if due != otherDue {
+		return due < otherDue
+	}
+	return j.rank < other.rank
+}
+
+func (b *Broker) findHandler(j *job) bool {
+	if j.handler != nil {
+		return true
+	}
+
+	for _, app := range b.apps {
+		if handler, rules, found := app.Handler(j.item.Queue, j.task()); found {
+			j.handler, j.rules = &handler, rules
+			return true
+		}
+	}
+	return false
+}
+
+// deliver runs one attempt, and acts on its outcome.
+func (b *Broker) deliver(j *job) {
+	outcome := b.callHandler(j)
+	j.record(outcome)
+
+	retryLimit := defaultRetryLimit
+	if j.rules.RetryLimit != nil {
+		retryLimit = *j.rules.RetryLimit
+	}
+
+	switch {
+	case outcome.Status == client.Completed:
+		b.end(j, client.JobCompleted)
+	case j.isCancelled:
+		b.end(j, client.JobCancelled)
+	case outcome.Status == client.DeadLetter, j.failures > retryLimit:
+		b.end(j, client.JobDeadLettered)
+	case outcome.HasDelay:
+		j.due = b.now + max(outcome.Delay, time.Millisecond) // a job that polls must let others run
+	case j.rules.Backoff != nil:
+		j.due = b.now + min(max(j.rules.Backoff(j.failures), 0), maxRetryDelay)
+	default:
+		j.due = b.now + min(time.Second<<min(j.failures-1, defaultRetryLimit), maxQueueBackoff)
+	}
+}
+
+// callHandler releases the mutex meanwhile.
+func (b *Broker) callHandler(j *job) worker.Outcome {
+	message := client.Message{
+		ID: j.id, TransactionID: j.id, Group: taskinfo.Group, CreatedAt: time.Now(), Key: j.item.Key,
+		Data: bytes.Clone(j.item.Payload), Headers: maps.Clone(j.item.Headers), DeliveryAttempt: len(j.attempts) + 1,
+	}
+	ctx, cancel := context.WithTimeoutCause(b.handlerContext(), j.rules.Timeout, worker.ErrHandlerTimeout)
+	defer cancel()
+	ctx, j.interrupt = context.WithCancelCause(ctx)
+
+	b.running++
+	b.mu.Unlock()
+	defer func() {
+		b.mu.Lock()
+		b.running--
+		j.interrupt = nil
+		b.notify()
+	}()
+
+	outcome := j.handler.Try(ctx, message)
+	timedOut := errors.Is(context.Cause(ctx), worker.ErrHandlerTimeout)
+	if timedOut && outcome.Err != nil && !errors.Is(outcome.Err, worker.ErrHandlerTimeout) {
+		outcome.Err = fmt.Errorf("%w: %w", worker.ErrHandlerTimeout, outcome.Err)
+	}
+	return outcome
+}
+
+// record adds an attempt to the job's history.
+func (j *job) record(outcome worker.Outcome) {
+	attempt := client.JobAttempt{Attempt: len(j.attempts) + 1, EndedAt: time.Now(), Outcome: string(outcome.Status)}
+	if outcome.Err != nil && outcome.Status != client.Retry {
+		j.failures++
+		text := j.rules.Describe(outcome.Err)
+		attempt.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
+	}
+	j.attempts = append(j.attempts, attempt)
+
+	if outcome.Err == nil && outcome.Result != "" {
+		j.result = json.RawMessage(outcome.Result)
+	}
+	if outcome.Progress != "" {
+		j.progress = json.RawMessage(outcome.Progress)
+	}
+}

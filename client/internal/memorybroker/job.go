@@ -1,0 +1,161 @@
+package memorybroker
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/client"
+	"waggle/client/internal/jobrules"
+	"waggle/client/worker"
+	"waggle/internal/domain/taskinfo"
+)
+
+// job is a message and its state in the group of tasks.
+type job struct {
+	// id is both the message ID and the transaction ID.
+	id   string
+	item client.Item
+	// rank is the index of the job's priority.
+	rank int
+	// arrival is the end of its delay, which gives it its place among the jobs of its key. due is its next delivery.
+	arrival, due time.Duration
+	// flow may be nil.
+	flow *flow
+
+	// handler is nil until an app is found that has the task.
+	handler *worker.Handler
+	rules   jobrules.Rules
+	// interrupt is set while the handler runs.
+	interrupt   context.CancelCauseFunc
+	isCancelled bool
+
+	failures         int
+	attempts         []client.JobAttempt
+	result, progress json.RawMessage
+	// ending is empty for an open job.
+	ending client.JobState
+}
+
+// Snapshot has the fields of waggletest.TaskJob, which describes them.
+type Snapshot struct {
+	Task, Queue, Key string
+	Args             json.RawMessage
+	Headers          map[string]string
+	State            client.JobState
+	Attempts         int
+	Error            string
+}
+
+type uniqueValue struct{ app, task, value string }
+
+func (j *job) task() string { return j.item.Headers[taskinfo.TaskHeader] }
+
+func (j *job) hasEnded() bool { return j.ending != "" }
+
+func (j *job) lastError() string {
+	if len(j.attempts) == 0 {
+		return ""
+	}
+	return j.attempts[len(j.attempts)-1].Error
+}
+
+func (j *job) state(now time.Duration) client.JobState {
+	switch {
+	case j.hasEnded():
+		return j.ending
+	case j.interrupt != nil:
+		return client.JobLeased
+	case j.arrival > now:
+		return client.JobDelayed
+	case j.due > now:
+		return client.JobRetryWait
+	}
+	return client.JobReady
+}
+
+func (j *job) snapshot(now time.Duration) Snapshot {
+	return Snapshot{
+		Task: j.task(), Queue: j.item.Queue, Key: j.item.Key,
+		Args: bytes.Clone(j.item.Payload), Headers: maps.Clone(j.item.Headers),
+		State: j.state(now), Attempts: len(j.attempts), Error: j.lastError(),
+	}
+}
+
+// push adds a job, unless its transaction ID is known.
+func (b *Broker) push(item client.Item) *job {
+	if j := b.byID[item.TransactionID]; j != nil {
+		return j
+	}
+
+	j := &job{id: cmp.Or(item.TransactionID, uuid.NewString()), item: item, arrival: b.now + item.Delay}
+	j.due = j.arrival
+	app, _ := taskinfo.AppOf(item.Queue)
+	j.rank = slices.Index(taskinfo.Priorities, strings.TrimPrefix(item.Queue, app+"."))
+
+	b.byID[j.id] = j
+	b.sent = append(b.sent, j)
+	b.open = append(b.open, j)
+	b.notify()
+	return j
+}
+
+func (b *Broker) submitUnique(request client.UniqueJob) (_ *job, duplicate bool) {
+	item := client.Item{
+		Queue: request.Queue, Key: request.Key, Headers: request.Headers, Payload: request.Payload,
+		TransactionID: request.TransactionID,
+		Delay:         time.Duration(request.DelayMs+request.DebounceMs) * time.Millisecond,
+	}
+	app, _ := taskinfo.AppOf(item.Queue)
+	value := uniqueValue{app: app, task: item.Headers[taskinfo.TaskHeader], value: request.Unique}
+
+	holder := b.unique[value]
+	switch {
+	case holder == nil, holder.hasEnded():
+	case request.DebounceMs == 0:
+		return holder, true
+	case holder.arrival <= b.now: // the new job is its successor
+	case holder.item.Queue != item.Queue, holder.item.Key != item.Key:
+		b.cancel(holder)
+	default:
+		holder.item = item
+		holder.arrival = b.now + item.Delay
+		holder.due = holder.arrival
+		return holder, true
+	}
+
+	b.unique[value] = b.push(item)
+	return b.unique[value], false
+}
+
+func (b *Broker) cancel(j *job) client.JobState {
+	switch {
+	case j.hasEnded():
+		return client.JobSettled
+	case j.interrupt != nil:
+		j.isCancelled = true
+		j.interrupt(worker.ErrJobCancelled)
+		return client.JobCancelling
+	}
+
+	b.end(j, client.JobCancelled)
+	return client.JobCancelled
+}
+
+func (b *Broker) end(j *job, ending client.JobState) {
+	j.ending = ending
+	at := slices.Index(b.open, j)
+	b.open = slices.Delete(b.open, at, at+1)
+
+	if j.flow != nil {
+		b.noteEnding(j.flow, ending)
+	}
+	b.notify()
+}

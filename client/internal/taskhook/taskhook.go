@@ -1,0 +1,26 @@
+// Package taskhook gives the packages outbox and waggletest the parts of package task that applications do not need.
+// Package task sets the variables when it is initialized.
+package taskhook
+
+import (
+	"context"
+
+	"waggle/client"
+	"waggle/client/internal/jobrules"
+	"waggle/client/worker"
+)
+
+var (
+	// SendToOutbox checks a task.Job[json.RawMessage], and calls insert inside its app's middleware.
+	SendToOutbox func(ctx context.Context, job any, insert func(context.Context, client.Item) error) error
+	// Attach makes a *task.App use a test's client. It fails if another test has the app.
+	Attach func(app any, c *client.Client) (App, error)
+)
+
+// App is an app that is attached to a test.
+type App interface {
+	// Handler returns what the app's worker would run for a task of a queue.
+	Handler(queue, task string) (handler worker.Handler, rules jobrules.Rules, found bool)
+	// Detach gives the app its previous client back.
+	Detach()
+}

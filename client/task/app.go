@@ -1,0 +1,103 @@
+package task
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"waggle/client"
+	"waggle/internal/domain/taskinfo"
+)
+
+// Config configures an app. Every field is optional.
+type Config struct {
+	// Client may be that of an embedded engine; see also App.SetClient. The default reads WAGGLE_URL, WAGGLE_TOKEN or
+	// WAGGLE_TOKEN_FILE, and WAGGLE_TENANT at the app's first use.
+	Client *client.Client
+	// Concurrency is the number of handlers that Run may call at once. The default is 16.
+	Concurrency int
+	// Lease is how long the jobs of a crashed worker wait, in whole seconds. The default is 30 s.
+	Lease time.Duration
+	// StopTimeout is how long handlers may continue after Run's context ends. The default is 30 s.
+	StopTimeout time.Duration
+	// SendMiddleware wraps every send. The first is the outermost.
+	SendMiddleware []SendMiddleware
+	// HandlerMiddleware wraps every handler call. The first is the outermost.
+	HandlerMiddleware []HandlerMiddleware
+	// Logger defaults to slog.Default().
+	Logger *slog.Logger
+}
+
+// App is a set of tasks that share three queues. It is safe for concurrent use.
+type App struct {
+	name   string
+	config Config
+	// connection is nil until the app has a client.
+	connection atomic.Pointer[connection]
+	// inTest is set while package waggletest has replaced the connection.
+	inTest atomic.Bool
+
+	mu    sync.Mutex // guards tasks
+	tasks map[string]*definition
+}
+
+// NewApp returns an app without tasks. It does no I/O, so it can initialize a package variable. It panics unless the
+// name has 1 to 120 bytes, without spaces or control characters.
+func NewApp(name string, config Config) *App {
+	if err := taskinfo.CheckName("the name", name); err != nil {
+		panic(fmt.Errorf("create app %q: %w", name, err))
+	}
+
+	config.SendMiddleware = slices.Clone(config.SendMiddleware)
+	config.HandlerMiddleware = slices.Clone(config.HandlerMiddleware)
+	a := &App{name: name, config: config, tasks: map[string]*definition{}}
+	a.SetClient(config.Client)
+	return a
+}
+
+// SetClient replaces Config.Client, for an app that is created before its client. Running workers and existing handles
+// keep the previous one.
+func (a *App) SetClient(c *client.Client) {
+	if c == nil {
+		a.connection.Store(nil)
+		return
+	}
+	a.connection.Store(newConnection(c, a.name))
+}
+
+func (a *App) connect() (*connection, error) {
+	for {
+		if conn := a.connection.Load(); conn != nil {
+			return conn, nil
+		}
+
+		c, err := clientFromEnvironment()
+		if err != nil {
+			return nil, err
+		}
+		a.connection.CompareAndSwap(nil, newConnection(c, a.name))
+	}
+}
+
+func (a *App) logger() *slog.Logger {
+	return cmp.Or(a.config.Logger, slog.Default()).With("app", a.name)
+}
+
+// add panics if the definition is invalid, or its name is taken.
+func (a *App) add(d *definition) {
+	if err := d.check(); err != nil {
+		panic(fmt.Errorf("define task %q: %w", d.name, err))
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	if a.tasks[d.name] != nil {
+		panic(fmt.Errorf("define task %q: app %q already has it; choose another name", d.name, a.name))
+	}
+	a.tasks[d.name] = d
+}

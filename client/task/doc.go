@@ -1,0 +1,22 @@
+// Package task runs named functions as jobs, with typed arguments and results.
+//
+//	var app = task.NewApp("shop", task.Config{})
+//
+//	var resize = task.Define(app, "resize", func(ctx context.Context, p Photo) (string, error) {
+//		return thumbnail(ctx, p.Name)
+//	}, task.Retries(5), task.Timeout(time.Minute))
+//
+//	err := app.Run(ctx) // in the worker
+//
+//	job, err := resize.Submit(ctx, Photo{Name: "a"}) // in the sender
+//	file, err := job.Result(ctx)
+//
+// An app has the queues APP.high, APP.normal and APP.low, which it creates on first use. A job is a message with the
+// task's name in the header waggle-task and its arguments as a JSON object, so any SDK can send or run it. Delivery is
+// at least once.
+//
+// A [Flow] runs stages of jobs one after another. Package outbox sends jobs in the application's transaction, and
+// package waggletest runs them without a broker.
+//
+// The sender's OpenTelemetry trace continues in a consumer span around the handler, from the global tracer provider.
+package task

@@ -1,0 +1,125 @@
+package task
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/trace"
+
+	"waggle/client"
+	"waggle/client/internal/jobrules"
+	"waggle/client/worker"
+	"waggle/internal/domain/taskinfo"
+)
+
+var errNoTaskHeader = fmt.Errorf("the message has no header %s; send it with the name of its task in that header",
+	taskinfo.TaskHeader)
+
+// Run stores the app's schedules and runs its jobs until the context ends. It stops, and outlasts outages, as
+// worker.Run does. The error matches client.ErrUnsupported if the brokers need an upgrade.
+//
+// A job of a task without a handler here is left to other workers, and uses no attempt. It is dead-lettered after a
+// day.
+func (a *App) Run(ctx context.Context) error {
+	if a.inTest.Load() {
+		return fmt.Errorf("%w: waggletest.Tasks runs the jobs of app %q; call its Drain", client.ErrInvalid, a.name)
+	}
+
+	conn, err := a.connect()
+	if err != nil {
+		return err
+	}
+	d := a.newDispatcher(conn.client)
+	if len(d.tasks) == 0 {
+		return fmt.Errorf("%w: app %q has no handler; call task.Define before Run", client.ErrInvalid, a.name)
+	}
+	if err := conn.declarationOf(a).forWorker(ctx, a.schedules()); err != nil {
+		return err
+	}
+
+	var queues []worker.Queue
+	for _, priority := range taskinfo.Priorities {
+		config := worker.Config{
+			Queue: taskinfo.Queue(a.name, priority), Group: taskinfo.Group, Delivery: worker.PerKey,
+			Lease: a.config.Lease, StopTimeout: a.config.StopTimeout, Logger: a.logger(),
+		}
+		queues = append(queues, worker.Serve(config, d.handler(config.Queue)).WithWeight(weights[Priority(priority)]))
+	}
+	return worker.RunPool(ctx, conn.client, worker.PoolConfig{Concurrency: a.config.Concurrency}, queues...)
+}
+
+func (a *App) schedules() (schedules []client.TaskSchedule) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	for _, name := range slices.Sorted(maps.Keys(a.tasks)) {
+		if d := a.tasks[name]; d.cron != "" {
+			schedules = append(schedules, client.TaskSchedule{
+				Task: name, Cron: d.cron, Timezone: d.timezone, Priority: string(d.priority),
+			})
+		}
+	}
+	return schedules
+}
+
+// dispatcher passes each job to its task. It is also the worker's codec, which is how the worker finds a job's rules.
+type dispatcher struct {
+	encodedJSON
+	client *client.Client
+	// tasks holds only those with a handler.
+	tasks      map[string]*definition
+	middleware []HandlerMiddleware
+	tracer     trace.Tracer
+	unknown    *unknownTasks
+}
+
+var _ jobrules.Source = (*dispatcher)(nil)
+
+func (a *App) newDispatcher(c *client.Client) *dispatcher {
+	a.mu.Lock()
+	tasks := maps.Clone(a.tasks)
+	a.mu.Unlock()
+	maps.DeleteFunc(tasks, func(_ string, d *definition) bool { return d.run == nil })
+
+	return &dispatcher{
+		client: c, tasks: tasks, middleware: a.config.HandlerMiddleware,
+		tracer: otel.Tracer("waggle"), unknown: newUnknownTasks(a.logger()),
+	}
+}
+
+func (d *dispatcher) RulesFor(m *client.Message) jobrules.Rules {
+	if task := d.tasks[m.Headers[taskinfo.TaskHeader]]; task != nil {
+		return task.rules
+	}
+	return jobrules.Rules{}
+}
+
+func (d *dispatcher) handler(queue string) worker.Handler {
+	handle := func(ctx context.Context, m worker.Message[[]byte]) error { return d.dispatch(ctx, queue, &m) }
+	return worker.HandleWithCodec(d, handle).OtherVersions()
+}
+
+func (d *dispatcher) dispatch(ctx context.Context, queue string, m *worker.Message[[]byte]) (err error) {
+	name := m.Headers[taskinfo.TaskHeader]
+	if name == "" {
+		return worker.DeadLetter(errNoTaskHeader)
+	}
+	task := d.tasks[name]
+	if task == nil {
+		return d.unknown.verdict(ctx, name, &m.Message, time.Now())
+	}
+
+	job := &Delivery{
+		ID: m.ID, Task: name, Queue: queue, Key: m.Key, Args: m.Value, Headers: m.Headers, Attempt: m.DeliveryAttempt,
+		client: d.client, message: *m, flowHeader: m.Headers[taskinfo.FlowHeader],
+	}
+	ctx, span := startSpan(ctx, d.tracer, job)
+	defer func() { endSpan(span, err) }()
+	defer catchPanic(&err)
+
+	return through(context.WithValue(ctx, deliveryKey{}, job), d.middleware, job, task.run)
+}

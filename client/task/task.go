@@ -1,0 +1,117 @@
+package task
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"waggle/client/internal/jobrules"
+	"waggle/client/worker"
+	"waggle/internal/domain/taskinfo"
+)
+
+const defaultTimeout = 10 * time.Minute
+
+// None is the type of a task's arguments or result if it has none.
+type None = struct{}
+
+// Task is a named function with arguments A and result R. It is safe for concurrent use.
+//
+// Both follow the rules of encoding/json, and A must encode as an object. A worker ignores unknown fields, and leaves
+// missing ones zero. If A has the method Validate() error, senders and workers call it: invalid arguments are refused
+// or dead-lettered.
+type Task[A, R any] struct {
+	definition *definition
+}
+
+// definition is a task without its types.
+type definition struct {
+	app            *App
+	name           string
+	priority       Priority
+	cron, timezone string
+	rules          jobrules.Rules
+	// run is nil for a remote task.
+	run func(context.Context, *Delivery) error
+}
+
+// Define adds a task to an app, before App.Run. It panics if the name is invalid or taken, or an option is invalid.
+//
+// An error or a panic of the handler retries the job; see also worker.RetryAfter, worker.Snooze and worker.DeadLetter.
+// A result that cannot be encoded or exceeds 64 KiB dead-letters it. The context is for [Current] and [Previous], and
+// ends with the cause worker.ErrHandlerTimeout, worker.ErrJobCancelled or client.ErrLeaseLost.
+func Define[A, R any](
+	app *App, name string, handler func(context.Context, A) (R, error), options ...Option,
+) *Task[A, R] {
+	if handler == nil {
+		panic(fmt.Errorf("define task %q: the handler is nil; use task.Remote for a task that runs elsewhere", name))
+	}
+
+	d := newDefinition(app, name, options)
+	d.run = func(ctx context.Context, job *Delivery) error { return callHandler(ctx, job, handler) }
+	d.rules.Describe = func(err error) string { return describe(err, frameOf(handler)) }
+	app.add(d)
+	return &Task[A, R]{definition: d}
+}
+
+// Remote is Define for a task that another program runs, with that program's retries and timeout. This app's workers
+// leave its jobs to others.
+func Remote[A, R any](app *App, name string, options ...Option) *Task[A, R] {
+	d := newDefinition(app, name, options)
+	app.add(d)
+	return &Task[A, R]{definition: d}
+}
+
+// Name returns the task's name.
+func (t *Task[A, R]) Name() string { return t.definition.name }
+
+func newDefinition(app *App, name string, options []Option) *definition {
+	d := &definition{app: app, name: name, priority: Normal, rules: jobrules.Rules{Timeout: defaultTimeout}}
+	for _, option := range options {
+		option(d)
+	}
+	return d
+}
+
+func (d *definition) check() error {
+	if err := taskinfo.CheckName("the name", d.name); err != nil {
+		return err
+	}
+
+	retries := d.rules.RetryLimit
+	switch {
+	case retries != nil && (*retries < 0 || *retries > math.MaxInt32):
+		return fmt.Errorf("the retries must be between 0 and %d", math.MaxInt32)
+	case d.rules.Timeout <= 0:
+		return errors.New("the timeout must be positive")
+	case d.timezone != "" && d.cron == "":
+		return errors.New("a time zone applies to a schedule; add task.Cron")
+	}
+	return d.priority.check()
+}
+
+// callHandler decodes the arguments and stores the result. Middleware gets a panic as an error.
+func callHandler[A, R any](
+	ctx context.Context, job *Delivery, handler func(context.Context, A) (R, error),
+) (err error) {
+	defer catchPanic(&err)
+
+	args, err := decodeArgs[A](&job.message.Message)
+	if err != nil {
+		return worker.DeadLetter(fmt.Errorf("the arguments do not fit task %q: %w", job.Task, err))
+	}
+
+	result, err := handler(ctx, args)
+	if err != nil {
+		return err
+	}
+	if _, isNone := any(result).(None); isNone {
+		return nil
+	}
+	if err := job.message.SetResult(result); err != nil {
+		return worker.DeadLetter(err)
+	}
+	return nil
+}
