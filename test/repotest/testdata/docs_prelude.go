@@ -27,6 +27,7 @@ import (
 	"waggle/client"
 	"waggle/client/inbox"
 	"waggle/client/outbox"
+	"waggle/client/task"
 	"waggle/client/waggletest"
 	"waggle/client/worker"
 	"waggle/engine"
