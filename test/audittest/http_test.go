@@ -17,7 +17,7 @@ import (
 
 // exemptRoutes belong to the data plane, or change no state.
 var exemptRoutes = []string{
-	"POST pop/waits/{}/end",
+	"POST pop/waits/{}/end", "POST tasks/submit", "POST flows",
 	"POST push", "POST ack", "POST ack/batch", "POST transaction", "POST lease/{}/extend", "POST fetch",
 	"POST partitions/changed", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST traces",
 	"POST timers", "DELETE timers/{}/{}", "POST kv", "PUT kv/{}/{}", "DELETE kv/{}/{}", "POST resources/kv/list",
@@ -68,6 +68,7 @@ func (f *fixture) testHTTP(t *testing.T) {
 	w := &httpWalk{fixture: f, t: t}
 	w.queues()
 	w.jobs()
+	w.tasks()
 	w.groups()
 	w.features()
 	w.keys()
@@ -134,6 +135,19 @@ func (w *httpWalk) jobs() {
 		w.once("POST "+jobsGroup+"/messages/dead-letter", job, "job.dead-letter"+details)
 	}
 	w.deadLetters(failure.PartitionID)
+}
+
+func (w *httpWalk) tasks() {
+	w.records("POST configure", `{"queue":"app.low"}`, "queue.create .*")
+	w.once("POST tasks/declare", `{"app":"app"}`, `(?s).*queue.configure app.low.*retryLimit.*`)
+
+	const job = `"queue":"app.low","headers":{"waggle-task":"t"}`
+	var submitted struct{ Job string }
+	require.NoError(w.t, json.Unmarshal([]byte(w.send("POST tasks/submit", `{"unique":"u",`+job+`}`).Body), &submitted))
+	w.once("POST tasks/cancel", `{"job":"`+submitted.Job+`"}`, "job.cancel app.low/tasks jobs: 1.*")
+
+	w.records("POST flows", `{"id":"f","stages":[{"jobs":[{`+job+`}]}]}`, "")
+	w.once("POST flows/{f}/cancel", "", "flow.cancel /f flows: 1, jobs: 1")
 }
 
 func (w *httpWalk) deadLetters(partitionID string) {

@@ -29,6 +29,9 @@ var walks = []struct {
 		`POST dlq/{ownLetter}/replay {"queue":"{q}"}`,
 		"POST timers " + timerOf("b"), "DELETE timers/{q}/b", pushEphemeral,
 	}},
+	{"produce:{q}", "consume:{q} inspect:{q} kv:{q}", []string{
+		`POST flows {"id":"mine","stages":[{},{"jobs":[{"queue":"{q}","group":"jobs"}]}]}`, "POST flows/mine/cancel",
+	}},
 	{"consume:{q}@g", notConsume, []string{
 		"GET pop/queue/{q}?consumerGroup=g", "GET pop/queue/{q}/partition/p?consumerGroup=g",
 		`POST ack/batch {"consumerGroup":"g","acknowledgments":[],"pop":{"queue":"{q}"}}`,
@@ -65,6 +68,7 @@ var walks = []struct {
 		"GET resources/queues/{q}", "GET status/queues/{q}", "GET status/delivery?queue={q}&group=g",
 		"GET status/protocols?queue={q}&group=g", "GET status/versions?queue={q}", "GET status/size?queue={q}",
 		"GET analytics/group-activity?queue={q}&group=g", "GET resources/dead-letters?queue={q}",
+		"GET resources/dead-letters/by-task?queue={q}&task=t",
 		"GET analytics/dlq-signatures?queue={q}", "GET messages?queue={q}", "GET dlq?queue={q}",
 		"GET resources/messages/{message}", "GET status/message?partitionId={partition}&id=t0",
 		"GET messages/{partition}/t0", "GET dlq/{letter}", "GET traces/{partition}/t0",
@@ -112,7 +116,7 @@ var preparations = map[string]string{
 
 // lists name every queue or namespace that the credential may inspect.
 var lists = []string{
-	"GET status/pending", "GET resources/dead-letters",
+	"GET flows", "GET status/pending", "GET resources/dead-letters",
 	"GET resources/queues?brief=true&near=a", "GET resources/queues?brief=true&near=z",
 	"GET resources/queues", "GET resources/namespaces", "GET status/queues", "GET status/paused",
 	"GET status/dead-letters", "GET analytics/queue-lag", "GET analytics/queue-ops",

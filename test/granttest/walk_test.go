@@ -69,7 +69,7 @@ func checkOtherRoutes(t *testing.T, s site) {
 	require.NoError(t, json.Unmarshal([]byte(s.succeeds(t, everything, "GET openapi.json")), &document))
 	require.Greater(t, len(document.Paths), 100)
 
-	cases := slices.Concat(lists, open, slices.Collect(maps.Keys(sums)))
+	cases := slices.Concat(lists, open, taskRequests, slices.Collect(maps.Keys(sums)))
 	for _, walk := range walks {
 		cases = append(cases, walk.requests...)
 	}
@@ -103,6 +103,7 @@ func TestListsShowOnlyWhatIsGranted(t *testing.T) {
 	const mine, theirs = "team_a", "team-a" // the first is a LIKE pattern for the second
 	for _, queue := range []string{mine, theirs} {
 		s.succeeds(t, s.admin, s.newTeam(t, queue).fill(`POST configure {"queue":"{q}","paused":true}`))
+		s.succeeds(t, s.admin, `POST flows {"stages":[{"jobs":[{"queue":"`+queue+`","group":"jobs"}]}]}`)
 	}
 	s.succeeds(t, s.admin, "PUT consumer-groups/third/queues/"+theirs+" {}")
 	s.succeeds(t, s.admin, "POST stats/refresh")

@@ -24,6 +24,11 @@ var unmeasured = map[string][]string{
 		"waggle connector test", "GET /ui/sign-in", "GET /ui/sign-out", "GET /auth/login", "POST /auth/logout",
 		"POST /internal/api/notify", "POST /api/v1/ephemeral/ack",
 	},
+	"is measured by TestTasksAndFlows": {
+		"POST /api/v1/tasks/declare", "POST /api/v1/tasks/submit", "POST /api/v1/tasks/cancel", "POST /api/v1/flows",
+		"GET /api/v1/flows", "GET /api/v1/flows/:id", "GET /api/v1/flows/:id/jobs", "GET /api/v1/flows/:id/inputs",
+		"POST /api/v1/flows/:id/cancel",
+	},
 	"runs brokers or load": {"waggle serve", "waggle dev", "waggle bench"},
 	"is a message path": {
 		"POST /api/v1/pop/waits/:id/end",
@@ -35,6 +40,7 @@ var unmeasured = map[string][]string{
 	"runs the statements of `waggle api-key`": {
 		"POST /api/v1/api-keys", "POST /api/v1/api-keys/:name/rotate", "DELETE /api/v1/api-keys/:name",
 	},
+	"sends the requests of TestTasksAndFlows": {"waggle flow show", "waggle flow cancel", "GET /ui/flow"},
 	"needs an object store": {
 		"waggle objects adopt", "waggle objects accept-store",
 	},

@@ -58,7 +58,8 @@ var jobCases = map[string]jobCase{
 		insert into waggle.cancelled_timer select gen_random_uuid(), 'q', n, now(), :old from :rows;
 		insert into waggle.dropped_range select 1, 0, nextval('work_id'), 0, :old, false, 'retention' from :rows;
 		insert into waggle.deferred_job (tenant, queue, message_id, ending, expires_at)
-		select gen_random_uuid(), 'q', gen_random_uuid(), 'replaced', :old from :rows`},
+		select gen_random_uuid(), 'q', gen_random_uuid(), 'replaced', :old from :rows;
+		insert into waggle.unique_job select gen_random_uuid(), gen_random_uuid(), :old, '', '', '', '[]' from :rows`},
 	"source_keys": {sweeps: true, work: `insert into waggle.source_key select gen_random_uuid(), :old from :rows`},
 	"sqs_digests": {sweeps: true, work: `insert into waggle.sqs_digest
 		select 1, gen_random_uuid(), gen_random_uuid(), :old from :rows`},

@@ -28,6 +28,7 @@ const (
 var templates = []template{
 	{"broker/internal/delivery/store/", "/*skip*/", []string{"", "skip locked"}},
 	{"internal/feature/timer/store/", "/*except*/", []string{"", "<due_except.sql>"}},
+	{"internal/feature/job/store/", "/*flows*/", []string{"", "<expire_flows.sql>"}},
 
 	{outboxStore + "age_by_time", `"due" d`, []string{"<due_by_time.sql> d"}},
 	{outboxStore + "few_are_due", `"due" d`, []string{"<due_by_time.sql> d"}},

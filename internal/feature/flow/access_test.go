@@ -117,7 +117,7 @@ func TestWaitingStagesAndOutcomesAreEncrypted(t *testing.T) {
 	f.poll()
 	f.complete(secret, f.pop("b", secret)...)
 
-	_, err = keyless.poller.Poll(t.Context())
+	_, err = keyless.poller.poll(t.Context())
 	require.Error(t, err)
 	f.poll()
 	require.Equal(t, secret, string(f.outcomes(1)[0].Result))

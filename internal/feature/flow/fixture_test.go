@@ -3,6 +3,7 @@ package flow
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,7 +28,7 @@ type fixture struct {
 	*Service
 	*featuretest.Plane
 	t      *testing.T
-	poller *Poller
+	poller *poller
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -46,7 +47,7 @@ func openFixture(t *testing.T, url string, keys *seal.Keyring) *fixture {
 	timers := timer.New(plane.Env, 100)
 	service := New(plane.Env, job.New(plane.Env, timers), timers)
 	plane.Env.Broker.WatchJobs(service.noteSettled)
-	return &fixture{Service: service, Plane: plane, t: t, poller: &Poller{Service: service}}
+	return &fixture{Service: service, Plane: plane, t: t, poller: &poller{Service: service}}
 }
 
 // planOf takes for each stage a queue and the payloads of its jobs, such as "a 1 2".
@@ -76,7 +77,10 @@ func (f *fixture) submit(plan Plan) {
 
 func (f *fixture) follow() { f.must(f.followHints(f.t.Context())) }
 
-func (f *fixture) poll() { f.must(f.poller.Poll(f.t.Context())) }
+func (f *fixture) poll() {
+	f.poller.retryAt = time.Time{}
+	f.must(f.poller.poll(f.t.Context()))
+}
 
 func (f *fixture) pop(queue string, payloads ...string) []broker.AckItem {
 	f.t.Helper()

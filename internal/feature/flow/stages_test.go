@@ -344,10 +344,35 @@ func TestOnlyEndedFlowsExpire(t *testing.T) {
 
 	f.submit(planOf("a 1"))
 	f.complete("", f.pop("a", "1")...)
+	f.exec("update waggle.message_history set recorded_at = now() - interval '1 year'")
 	expire("30")
 	f.poll()
 	expire("6")
 	f.status(client.FlowCompleted)
 	expire("2")
-	require.Zero(t, f.count("flow")+f.count("flow_job"))
+	require.Zero(t, f.count("flow")+f.count("flow_job")+f.count("message_history"))
+}
+
+func TestAGroupKeepsItsModeWhileFlowsWaitForIt(t *testing.T) {
+	f := newFixture(t)
+	f.submit(planOf("a 1"))
+	change := broker.ConfigureGroupRequest{Tenant: tenant, Queue: "a", Group: "tasks"}
+	change.Delivery = new(broker.PerPartition)
+	_, err := f.env.Broker.ConfigureGroup(t.Context(), change)
+	require.ErrorIs(t, err, broker.ErrDeliveryChange)
+
+	f.complete("", f.pop("a", "1")...)
+	f.follow()
+	f.must(f.env.Broker.ConfigureGroup(t.Context(), change))
+}
+
+func TestAPollPassesOverThePartitionsOfEndedJobs(t *testing.T) {
+	f := newFixture(t)
+	f.submit(planOf("a 1"))
+	f.exec(`insert into waggle.flow_job
+		select gen_random_uuid(), group_id, partition_id + n, 0, 0, 0, 0, false, 'completed', '', '', '', ''
+		from waggle.flow_job, generate_series(1, 2000) n`)
+	f.complete("", f.pop("a", "1")...)
+	f.poll()
+	f.status(client.FlowCompleted)
 }

@@ -99,12 +99,7 @@ func appendOf(jobs []*pendingJob) broker.AppendRequest {
 func (s *Service) start(ctx context.Context, flows []*store.Flow) (blocked int, _ error) {
 	byCause := map[string][]*store.Flow{}
 	for len(flows) > 0 {
-		count, bytes := 1, flows[0].Bytes
-		for count < len(flows) && bytes+flows[count].Bytes <= startBytes {
-			bytes += flows[count].Bytes
-			count++
-		}
-
+		count := batchSize(flows)
 		if err := s.startBatch(ctx, flows[:count], byCause); err != nil {
 			return 0, err
 		}
@@ -123,6 +118,16 @@ func (s *Service) start(ctx context.Context, flows []*store.Flow) (blocked int, 
 		}
 	}
 	return blocked, nil
+}
+
+// batchSize returns how many of the flows start in the first transaction.
+func batchSize(flows []*store.Flow) int {
+	count, bytes := 1, flows[0].Bytes
+	for count < len(flows) && bytes+flows[count].Bytes <= startBytes {
+		bytes += flows[count].Bytes
+		count++
+	}
+	return count
 }
 
 // stage is the next stage of a flow.
@@ -157,6 +162,9 @@ func (s *Service) startBatch(ctx context.Context, flows []*store.Flow, blocked m
 			locked[queues] = err
 		}
 		cause := broker.CauseOf(err).Error()
+		if pg.Classify(err) == pg.Contended {
+			cause = "" // it need not wait behind the flows with lasting causes
+		}
 		blocked[cause] = append(blocked[cause], next.flow)
 	}
 	return nil

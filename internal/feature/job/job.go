@@ -137,7 +137,7 @@ func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, mo
 	if !s.env.DB.HasStep(migration.JobControl) {
 		return 0, false, nil
 	}
-	rows, more, err = store.Expire(ctx, fenced)
+	rows, more, err = store.Expire(ctx, s.env.DB, fenced)
 	if err != nil || !s.env.DB.HasStep(migration.JobEndings) {
 		return rows, more, err
 	}

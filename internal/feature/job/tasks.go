@@ -135,5 +135,10 @@ func (s *Service) checkTimerOwner(ctx context.Context, name Name, job located, s
 	case string(pending.ProducerSub) != subject:
 		return ErrNotOwned
 	}
-	return nil
+
+	message, err := s.timers.Unpack(pending)
+	if err == nil && taskinfo.TaskOf(message.Metadata.Headers()) == "" {
+		return ErrNotOwned
+	}
+	return err
 }

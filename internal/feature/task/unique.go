@@ -106,7 +106,7 @@ func (u *submission) admit(ctx context.Context) error {
 	return u.route(ctx)
 }
 
-// route gives the message its partition, so that the job can be named without storing its key, which may be secret.
+// route finds the partition of a key, so that the job can be named without storing its key, which may be secret.
 func (u *submission) route(ctx context.Context) error {
 	scope, err := jobstore.FindScope(ctx, u.env.DB, u.Tenant, u.Message.Queue, taskinfo.Group, "")
 	if err != nil {
@@ -116,12 +116,13 @@ func (u *submission) route(ctx context.Context) error {
 		return job.Invalid("queue %s has no group tasks with key delivery; declare the app first", u.Message.Queue)
 	}
 
-	if u.Message.ByKey {
-		options, _ := broker.ParseOptions(scope.Options) // unreadable options count as defaults, as in a push
-		key, _ := u.Message.Metadata.RawKey()
-		u.Message.Partition = strconv.Itoa(keyhash.Partition(key, options.KeyPartitions))
-		u.Message.ByKey = false
+	if !u.Message.ByKey {
+		return nil
 	}
+
+	options, _ := broker.ParseOptions(scope.Options) // unreadable options count as defaults, as in a push
+	key, _ := u.Message.Metadata.RawKey()
+	u.Message.Partition = strconv.Itoa(keyhash.Partition(key, options.KeyPartitions))
 	return nil
 }
 
@@ -183,12 +184,14 @@ func timerKeyOf(message *broker.PushItem) string {
 	return timer.KeyOfPush(false, []byte(message.Partition), message.TransactionID)
 }
 
-// take stores the new holders, or returns errRaced.
-func (u *submission) take(ctx context.Context, tx *pg.BundleTx, newest store.Holder, others []store.Holder) error {
+// take stores the new holders, or returns errRaced. lastRequest is nil if a debounce since the read does not matter.
+func (u *submission) take(
+	ctx context.Context, tx *pg.BundleTx, newest store.Holder, others []store.Holder, lastRequest *string,
+) error {
 	value := store.Value{Owner: []byte(u.Subject), Request: u.Message.TransactionID}
 	value.Jobs = append([]store.Holder{newest}, others[:min(len(others), maxHolders-1)]...)
 
-	taken, err := store.Replace(ctx, tx.Tx(), u.Tenant, u.digest, &u.held, &value)
+	taken, err := store.Replace(ctx, tx.Tx(), u.Tenant, u.digest, &u.held, &value, lastRequest)
 	if err == nil && !taken {
 		return errRaced
 	}
@@ -200,6 +203,6 @@ func (u *submission) push(ctx context.Context) (store.Holder, error) {
 	message := broker.Accepted{PushItem: u.Message, Tenant: u.Tenant, ID: holder.MessageID, ProducerSub: u.Subject}
 	return holder, u.env.Broker.Append(ctx, broker.AppendRequest{
 		Messages: []broker.Accepted{message}, RecordPlaces: true,
-		Claim: func(ctx context.Context, tx *pg.BundleTx) error { return u.take(ctx, tx, holder, nil) },
+		Claim: func(ctx context.Context, tx *pg.BundleTx) error { return u.take(ctx, tx, holder, nil, &u.held.Request) },
 	})
 }

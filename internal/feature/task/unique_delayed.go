@@ -24,7 +24,7 @@ func (u *submission) schedule(ctx context.Context, others []store.Holder) (store
 
 	holder := holderOf(&u.Message, timers.Results[0].MessageID)
 	return holder, u.commitTimers(ctx, timers, func(ctx context.Context, tx *pg.BundleTx) error {
-		return u.take(ctx, tx, holder, others)
+		return u.take(ctx, tx, holder, others, &u.held.Request)
 	})
 }
 
@@ -60,7 +60,7 @@ func (u *submission) debounce(ctx context.Context) (store.Holder, error) {
 		timers.Results[0].Continues = waiting.MessageID
 	}
 	return holder, u.commitTimers(ctx, timers, func(ctx context.Context, tx *pg.BundleTx) error {
-		if err := u.take(ctx, tx, holder, u.held.Jobs[1:]); err != nil {
+		if err := u.take(ctx, tx, holder, u.held.Jobs[1:], nil); err != nil {
 			return err
 		}
 		stillWaits, err := store.LockWaiting(ctx, tx.Tx(), u.Tenant, waiting)
@@ -77,12 +77,13 @@ func (u *submission) prepareTimers(
 ) (*timer.Request, error) {
 	lookup, err := u.env.Broker.StartLookup(ctx, u.Tenant, []broker.PushItem{message})
 	if err != nil {
-		return nil, err
-	}
-	if err := lookup.CheckRoom(); err != nil {
 		return nil, retryIfOutdated(err)
 	}
+	if err := lookup.CheckRoom(); err != nil {
+		return nil, err
+	}
 
+	message.ByKey = false // the timer's key must follow from the job's handle
 	first := timer.Operation{Key: timerKeyOf(&message), Message: message, Delay: u.Delay}
 	first.OwnOnly = !manages(ctx, message.Queue)
 	timers, err := u.timers.Prepare(ctx, u.Tenant, u.Subject, append([]timer.Operation{first}, more...))

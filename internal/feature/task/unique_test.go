@@ -35,6 +35,10 @@ func TestAValueIsTakenUntilItsJobEnds(t *testing.T) {
 	requireTaken()
 	f.fire()
 	requireTaken()
+	_, err := f.env.Broker.Configure(t.Context(), broker.ConfigureRequest{
+		Tenant: ana.Tenant, Queue: normal, Options: map[string]any{"keyPartitions": 3},
+	})
+	require.ErrorIs(t, err, broker.ErrKeyedMessages)
 	acks := f.PopTasks(t, normal, "1")
 	requireTaken()
 	f.AckTasks(t, broker.AckCompleted, "7", acks...)
@@ -122,6 +126,10 @@ func TestAnOvertakenSubmitIsRolledBack(t *testing.T) {
 	require.ErrorIs(t, err, errRaced)
 
 	slow = f.begin(debounced("3"))
+	f.submit(debounced("2"), true)
+	_, err = slow.schedule(t.Context(), nil)
+	require.ErrorIs(t, err, errRaced, "the job that it took for due has been postponed")
+
 	f.makeDue()
 	_, err = slow.debounce(t.Context())
 	require.ErrorIs(t, err, errDue)

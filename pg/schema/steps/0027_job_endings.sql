@@ -116,7 +116,9 @@ create index if not exists flow_order on waggle.flow (tenant, ref) where bytes >
 
 create index if not exists flow_unfinished on waggle.flow (tenant, ref) where ended_at is null or failed > 0 and not continues;
 
-create index if not exists flow_ready on waggle.flow (ready_at) where ready_at is not null;
+create index if not exists flow_ready on waggle.flow (ready_at) where ready_at is not null and blocked = '';
+
+create index if not exists flow_blocked on waggle.flow (ready_at) where ready_at is not null and blocked <> '';
 
 create index if not exists flow_age on waggle.flow (ended_at) where ended_at is not null;
 
@@ -146,9 +148,6 @@ create index if not exists flow_job_place on waggle.flow_job (group_id, partitio
 create index if not exists flow_job_running on waggle.flow_job (partition_id, group_id, state, record_offset)
   where state in ('running', 'replayed');
 
--- The group has had a job of a flow, so its rounds write history whatever its history_seconds. It changes only with the generation.
-alter table waggle.consumer_group add column if not exists flows boolean not null default false;
-
 -- Brokers write these tables at once, so every role gets the privileges that it has on the cursors.
 do $$
 declare
@@ -174,3 +173,7 @@ where partition_id in (
   select s.partition_id from waggle.partition_stat s join waggle.queue q on q.id = s.queue_id
   where q.version > 1 and q.write_format < 5 and not q.options ? 'maxBytes' and s.start >= 0 and s.segments > s.gone_segments
   order by s.partition_id for update of s);
+
+-- The group has had a job of a flow, so its rounds write history whatever its history_seconds. It changes only with the generation.
+-- This is last, because its lock stops all rounds until the commit.
+alter table waggle.consumer_group add column if not exists flows boolean not null default false;

@@ -1,4 +1,4 @@
--- Block, under lock.sql: stores the cause $2 in those of the flows $1 that are ready, and moves them to the end of ready.sql's order.
+-- Block, under lock.sql: stores the cause $2 in those of the flows $1 that are ready, and moves them to the end of the polls' order.
 update waggle.flow f set blocked = $2, ready_at = now()
 where f.ctid = any (array(
   select f.ctid from unnest($1::uuid[]) as i (ref)

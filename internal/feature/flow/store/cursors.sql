@@ -1,7 +1,7 @@
--- Cursors: the $3 highest pairs of group and partition below ($1, $2) that have jobs of flows. These groups have negative IDs.
+-- Cursors: up to $1 pairs of group and partition that have jobs of flows. These groups have negative IDs.
 -- It finds each pair by its newest job, which is the last to expire. Locks nothing.
 with recursive pairs as (
-  select $1::bigint as group_id, $2::bigint as partition_id, false as found
+  select 0::bigint as group_id, 0::bigint as partition_id, false as found
   union all
   select j.group_id, j.partition_id, true
   from pairs p
@@ -11,4 +11,4 @@ with recursive pairs as (
     order by j.group_id desc, j.partition_id desc, j.record_offset desc limit 1
   ) j
 )
-select group_id, partition_id from pairs where found limit $3::int
+select group_id, partition_id from pairs where found limit $1::int

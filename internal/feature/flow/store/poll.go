@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -58,9 +59,16 @@ type Cursor struct {
 	Group, Partition int64
 }
 
-// Cursors returns a page of those that have jobs of flows. The zero Cursor precedes the first.
-func Cursors(ctx context.Context, db *pg.DB, after Cursor, limit int) ([]Cursor, error) {
-	return pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[Cursor], sql("cursors"), after.Group, after.Partition, limit)
+// Cursors returns up to limit of those that have jobs of flows.
+func Cursors(ctx context.Context, db *pg.DB, limit int) ([]Cursor, error) {
+	return pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[Cursor], sql("cursors"), limit)
+}
+
+// RunningCursors returns a page of those that have running jobs. The zero Cursor precedes the first. Unlike Cursors, it
+// passes the jobs that have ended since a snapshot was taken.
+func RunningCursors(ctx context.Context, db *pg.DB, after Cursor, limit int) ([]Cursor, error) {
+	return pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[Cursor], sql("running_cursors"),
+		after.Group, cmp.Or(after.Partition, math.MaxInt64), limit)
 }
 
 // Passed is the running jobs that a group has read in a partition, or never will.
@@ -83,9 +91,16 @@ func FindPassed(ctx context.Context, db *pg.DB, cursors []Cursor, from []int64) 
 		column(cursors, func(c Cursor) int64 { return c.Partition }), from, limit, int64(math.MaxInt64))
 }
 
-// Ready returns the flows that became ready from a time on, oldest first, and the database's time.
-func Ready(ctx context.Context, db *pg.DB, since time.Time, limit int) (flows []*Flow, now time.Time, err error) {
-	flows, err = pg.ReadIndexed(ctx, db, scanFlow, sql("ready"), since, limit)
+// Ready returns the flows that became ready, or were blocked, from a time on, oldest first. It also returns the
+// database's time.
+func Ready(
+	ctx context.Context, db *pg.DB, blocked bool, since time.Time, limit int,
+) (flows []*Flow, now time.Time, err error) {
+	query := sql("ready")
+	if blocked {
+		query = sql("blocked")
+	}
+	flows, err = pg.ReadIndexed(ctx, db, scanFlow, query, since, limit)
 	if err != nil {
 		return nil, now, err
 	}

@@ -9,7 +9,7 @@ with input as materialized (
   update waggle.flow_job j
   set state = i.state, sealed = i.sealed, body = i.body, group_id = nullif(i.group_id, 0), partition_id = nullif(i.partition_id, 0),
       record_offset = i.record_offset
-  from input i where j.ctid = any (array[i.place])
+  from input i where j.ctid = i.place
 ), counted as materialized (
   select f.place, n.stage, n.running, n.failed, (f.continues or n.failed = 0) and n.stage + 1 < cardinality(f.stage_sizes) as goes_on
   from (
@@ -24,4 +24,4 @@ update waggle.flow f
 set stage = c.stage, running = c.running, failed = c.failed, blocked = '',
     ready_at = case when c.running = 0 and c.goes_on then now() end,
     ended_at = case when c.running = 0 and not c.goes_on then now() end
-from counted c where f.ctid = any (array[c.place])
+from counted c where f.ctid = c.place

@@ -1,7 +1,6 @@
 -- Expire: deletes up to $1 rows from each table. That includes those of deleted groups, and of groups whose history was switched
 -- off. It visits a page of the groups that have history, and finds each by its newest row, which is the last to be dead.
 -- A group that has a position is visited without a search, because all its rows may be dead.
--- A group with jobs of flows keeps its rows for an hour at least, in which the flows copy them. That column came later.
 -- $2 and the result are those of package sweep. Skips locked rows.
 -- scans cancelled_message: it holds only the cancelled jobs that no group has reached yet
 with recursive swept as materialized (
@@ -23,9 +22,9 @@ with recursive swept as materialized (
     cross join lateral (
       select h.ctid from waggle.message_history h
       where h.group_id = r.group_id and h.recorded_at <= now() - interval '1 second' * coalesce((
-        select greatest(g.history_seconds, 3600 * (to_jsonb(g) ->> 'flows')::boolean::int)
-        from waggle.consumer_group g where g.id = r.group_id), 0)
+        select g.history_seconds from waggle.consumer_group g where g.id = r.group_id), 0)
         and h.recorded_at >= coalesce(($2::jsonb ->> r.group_id::text)::timestamptz, '-infinity')
+        /*flows*/
       order by h.recorded_at limit $1::int for update skip locked
     ) h
     limit $1::int))

@@ -54,8 +54,10 @@ func Find(ctx context.Context, db *pg.DB, tenant uuid.UUID, digest []byte) (Valu
 	return found[0], nil
 }
 
-// Replace stores next, unless the row has another newest job than old.
-func Replace(ctx context.Context, tx pg.Tx, tenant uuid.UUID, digest []byte, old, next *Value) (bool, error) {
+// Replace stores next, unless the row has another newest job than old, or another request than one that is given.
+func Replace(
+	ctx context.Context, tx pg.Tx, tenant uuid.UUID, digest []byte, old, next *Value, lastRequest *string,
+) (bool, error) {
 	var expected uuid.UUID
 	if len(old.Jobs) > 0 {
 		expected = old.Jobs[0].MessageID
@@ -66,7 +68,7 @@ func Replace(ctx context.Context, tx pg.Tx, tenant uuid.UUID, digest []byte, old
 	}
 
 	tag, err := tx.Exec(ctx, sql("replace"),
-		tenant, digest, expected, next.Jobs[0].MessageID, next.Owner, next.Request, string(jobs))
+		tenant, digest, expected, next.Jobs[0].MessageID, next.Owner, next.Request, string(jobs), lastRequest)
 	return tag.RowsAffected() > 0, err
 }
 

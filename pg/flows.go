@@ -2,6 +2,7 @@ package pg
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
@@ -36,4 +37,17 @@ func (d *DB) resumeFlows(
 	}
 	_, err = tx.Exec(ctx, statement("replay_resume_flows"), queue, groups, partitions, offsets, newPartition, newOffset)
 	return err
+}
+
+// refuseFlows keeps a group's mode while flows wait for its jobs, which they know by the group's ID.
+func refuseFlows(ctx context.Context, tx Tx, queue, group int64) error {
+	var has bool
+	err := tx.QueryRow(ctx, statement("settings_had_flows"), group).Scan(&has)
+	if err == nil && has {
+		err = tx.QueryRow(ctx, statement("settings_has_flows"), queue, group).Scan(&has)
+	}
+	if err != nil || !has {
+		return err
+	}
+	return fmt.Errorf("%w: flows wait for jobs of the group; let them end, or cancel them", ErrDeliveryChange)
 }

@@ -1,0 +1,53 @@
+package granttest
+
+import (
+	"testing"
+
+	"github.com/golang-jwt/jwt/v5"
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	taskJob     = `"queue":"app.low","headers":{"waggle-task":"t"}`
+	declareApp  = `POST tasks/declare {"app":"app"}`
+	submitTask  = `POST tasks/submit {"unique":"u",` + taskJob + `}`
+	cancelTask  = `POST tasks/cancel {"job":"{job}"}`
+	showFlow    = "GET flows/f"
+	listJobs    = "GET flows/f/jobs"
+	readInputs  = "GET flows/f/inputs?position=0&leaseId={lease}"
+	otherGrants = "manage:other.* kv:* "
+)
+
+// taskRequests are not part of a walk, because they need an app, or their refusals hide the queue's name.
+var taskRequests = []string{declareApp, submitTask, cancelTask, showFlow, listJobs, readInputs}
+
+func TestTasksNeedTheirGrants(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	sender := s.credential(t, otherGrants+"produce:app.*")
+	worker := s.credential(t, otherGrants+"consume:app.*@tasks")
+	reader := s.credential(t, otherGrants+"inspect:app.*")
+
+	require.Equal(t, "manage:app.high", s.refuses(t, sender, declareApp))
+	writeOnly := sign(t, jwt.MapClaims{"sub": "w", "role": "write-only"})
+	require.Equal(t, "manage:app.high", s.refuses(t, writeOnly, declareApp))
+	s.succeeds(t, s.admin, declareApp)
+	require.Equal(t, "produce:app.*", s.refuses(t, s.credential(t, otherGrants), declareApp))
+	s.succeeds(t, sender, declareApp)
+
+	s.succeeds(t, sender, `POST flows {"id":"f","stages":[{"jobs":[{`+taskJob+`}]}]}`)
+	popped := s.succeeds(t, worker, "GET pop/queue/app.low?consumerGroup=tasks&delivery=key&wait=true")
+	values := team{"lease": field(t, popped, "leaseId"), "job": field(t, s.succeeds(t, sender, submitTask), "job")}
+
+	require.Contains(t, s.call(t, writeOnly, values.fill(cancelTask)).Body, "not_owned")
+	for request, allowed := range map[string]string{
+		submitTask: sender, cancelTask: sender, showFlow: reader, listJobs: reader, readInputs: worker,
+	} {
+		for _, token := range []string{sender, worker, reader} {
+			if token != allowed {
+				s.refuses(t, token, values.fill(request))
+			}
+		}
+		s.succeeds(t, allowed, values.fill(request))
+	}
+}
