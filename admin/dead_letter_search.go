@@ -3,14 +3,14 @@ package admin
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/internal/domain/letterpos"
+	"waggle/internal/domain/taskinfo"
 	"waggle/pg"
 )
 
@@ -33,6 +33,8 @@ type DeadLetterSearch struct {
 	After string
 	// Limit is the most dead letters to return. Below 1 counts as 1.
 	Limit int
+	// Task, unless it is empty, is the value of the header waggle-task.
+	Task string
 }
 
 // FoundDeadLetters is what one scan found, and how far it came.
@@ -56,9 +58,10 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 
 	firstPage := min(max(search.Limit, 1), letterPageCount) + 1 // enough if all match
 	scan := pg.DeadLetterScan{Group: given(search.Group), Limit: firstPage, MaxBytes: letterPageBytes}
-	scan.FailedAt, scan.ID, err = parseLetterPosition(search.After)
-	if err != nil {
-		return found, err
+	var valid bool
+	scan.FailedAt, scan.ID, valid = letterpos.Parse(search.After)
+	if !valid {
+		return found, ErrBadAfter
 	}
 	scan.Queues, err = r.inspectableQueues(ctx, tenant, search.Queue)
 	if err != nil {
@@ -79,23 +82,24 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 		for i := range rows {
 			spent := found.Scanned >= letterScanCount || read >= letterScanBytes
 			if spent || len(found.Letters) >= max(search.Limit, 1) {
-				found.NextAfter = letterPosition(*scan.FailedAt, scan.ID)
+				found.NextAfter = letterpos.Format(*scan.FailedAt, scan.ID)
 				return found, nil
 			}
-			read += r.examineLetter(&rows[i], search.Contains, &found)
+			read += r.examineLetter(&rows[i], &search, &found)
 			scan.FailedAt, scan.ID = &rows[i].FailedAt, rows[i].ID
 		}
 
 		if time.Since(began) >= letterScanTime {
-			found.NextAfter = letterPosition(*scan.FailedAt, scan.ID)
+			found.NextAfter = letterpos.Format(*scan.FailedAt, scan.ID)
 			return found, nil
 		}
 	}
 }
 
 // examineLetter adds a dead letter to the result if it matches, and returns its size.
-func (r *Reader) examineLetter(row *pg.ListedDeadLetter, sought []byte, found *FoundDeadLetters) int {
+func (r *Reader) examineLetter(row *pg.ListedDeadLetter, search *DeadLetterSearch, found *FoundDeadLetters) int {
 	found.Scanned++
+	sought := search.Contains
 	matches := bytes.Contains(row.Error, sought) || strings.Contains(row.TransactionID, string(sought))
 
 	metadata, payload, err := r.openLetter(row)
@@ -103,7 +107,8 @@ func (r *Reader) examineLetter(row *pg.ListedDeadLetter, sought []byte, found *F
 		found.Unreadable++
 		payload = closedPayload
 	}
-	if matches || err == nil && contentContains(metadata, payload, sought) {
+	hasTask := search.Task == "" || taskinfo.TaskOf(metadata.Headers()) == search.Task
+	if hasTask && (matches || err == nil && contentContains(metadata, payload, sought)) {
 		found.Letters = append(found.Letters, r.letterOf(row, metadata, payload))
 	}
 	return len(row.Error) + max(len(row.Payload), len(payload))
@@ -126,24 +131,4 @@ func contentContains(metadata segment.Metadata, payload, sought []byte) bool {
 
 	filter := ContentFilter{Contains: sought}
 	return filter.matches(metadata, payload)
-}
-
-func letterPosition(failedAt time.Time, id int64) string {
-	return fmt.Sprintf("%d_%d", failedAt.UnixMicro(), id)
-}
-
-// parseLetterPosition reverses letterPosition. The time is nil for an empty text.
-func parseLetterPosition(text string) (*time.Time, int64, error) {
-	if text == "" {
-		return nil, 0, nil
-	}
-
-	const timeBits = 58 // within the range of PostgreSQL's timestamps
-	timeText, idText, _ := strings.Cut(text, "_")
-	micros, timeErr := strconv.ParseUint(timeText, 10, timeBits)
-	id, idErr := strconv.ParseInt(idText, 10, 64)
-	if timeErr != nil || idErr != nil {
-		return nil, 0, ErrBadAfter
-	}
-	return new(time.UnixMicro(int64(micros))), id, nil
 }

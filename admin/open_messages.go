@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
@@ -60,12 +61,16 @@ type OpenMessage struct {
 	Cancelling bool `json:"cancelling,omitempty"`
 	// ReadError says why the message cannot be read from the object store, or is empty.
 	ReadError string `json:"readError,omitempty"`
+	// Task is the value of the header waggle-task, or empty.
+	Task string `json:"task,omitempty"`
 }
 
 // maxShownKey bounds KeyBase64, because a key in its wire form can have megabytes.
 const maxShownKey = 1024
 
-func (m *OpenMessage) setKey(metadata segment.Metadata) {
+func (m *OpenMessage) setKeyAndTask(metadata segment.Metadata) {
+	m.Task = taskinfo.TaskOf(metadata.Headers())
+
 	key, _ := metadata.Key()
 	m.Key = string(key)
 
@@ -358,7 +363,7 @@ func (m *OpenMessage) identify(partition int64, stored *pg.Segment, opened *segm
 	if index := int(m.Offset - stored.Base); index < opened.Len() {
 		head := headOf(opened.Record(index), stored, m.Offset, partition)
 		m.ID, m.TransactionID = head.ID.String(), strings.Clone(head.TransactionID)
-		m.setKey(head.Metadata)
+		m.setKeyAndTask(head.Metadata)
 	}
 }
 

@@ -191,7 +191,7 @@ func (l *openLister) describeReplay(ctx context.Context, at pg.OffsetPlace, m *O
 		QueueID: l.queue, PartitionID: at.Partition, Offset: at.Offset, Group: replay.Group,
 	})
 	if err == nil {
-		m.setKey(metadata)
+		m.setKeyAndTask(metadata)
 	}
 	return nil
 }

@@ -27,6 +27,8 @@ func addBadReplayInputs(inputs map[string][]BadInput) {
 		`"group":"g"`:                        `unknown field "group"`,
 		`"scope":"all"`:                      badScope,
 		`"dryRun":"true"`:                    "dryRun must be true or false",
+		`"task":""`:                          "task must have 1 to 120 bytes",
+		`"task":"a","after":"1_1"`:           "after continues a replay by task",
 		`"limit":0`:                          "limit must be an integer from 1",
 		`"from":"yesterday"`:                 "from must be an RFC 3339 time",
 		`"to":"0001-01-01T00:00:00Z"`:        "to must be an RFC 3339 time",

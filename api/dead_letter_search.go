@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/admin"
+	"waggle/internal/domain/taskinfo"
 )
 
 // deadLetterSearcher is the optional part of DeadLetterStore. Without it, its route returns 404.
@@ -17,14 +18,34 @@ type deadLetterSearcher interface {
 
 var _ deadLetterSearcher = (*admin.Reader)(nil)
 
-func (s *Server) deadLetterSearchRoute() *route {
-	search := s.inTurn(s.searchDeadLetters)
-	methods := map[string]handler{http.MethodGet: search, http.MethodHead: search}
-	return &route{pattern: "/api/v1/resources/dead-letters", scoped: true, methods: methods}
+func (s *Server) deadLetterSearchRoutes() []*route {
+	read := func(serve handler) map[string]handler {
+		limited := s.inTurn(serve)
+		return map[string]handler{http.MethodGet: limited, http.MethodHead: limited}
+	}
+	return []*route{
+		{pattern: "/api/v1/resources/dead-letters", scoped: true, methods: read(s.searchDeadLetters)},
+		{pattern: "/api/v1/resources/dead-letters/by-task", scoped: true, methods: read(s.searchDeadLettersByTask)},
+	}
 }
 
 // searchDeadLetters is GET /api/v1/resources/dead-letters.
-func (s *Server) searchDeadLetters(x *exchange) {
+func (s *Server) searchDeadLetters(x *exchange) { s.serveDeadLetterSearch(x, "") }
+
+// searchDeadLettersByTask is GET /api/v1/resources/dead-letters/by-task. Brokers up to 0.5.0 would ignore a new
+// parameter of the other route, but they refuse this one.
+func (s *Server) searchDeadLettersByTask(x *exchange) {
+	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	task := parameters.text("task")
+	if err := errors.Join(parameters.err, taskinfo.CheckName("task", task)); err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+	s.serveDeadLetterSearch(x, task)
+}
+
+// serveDeadLetterSearch takes an empty task for all dead letters.
+func (s *Server) serveDeadLetterSearch(x *exchange, task string) {
 	search, err := readDeadLetterSearch(parseQuery(x.r.URL.RawQuery))
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
@@ -36,6 +57,7 @@ func (s *Server) searchDeadLetters(x *exchange) {
 		return
 	}
 
+	search.Task = task
 	found, err := searcher.SearchDeadLetters(x.r.Context(), x.tenant, search)
 	switch {
 	case errors.Is(err, admin.ErrBadAfter):

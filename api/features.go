@@ -58,7 +58,7 @@ func (s *Server) features() map[string][]*route {
 		present["worker_filters"] = s.workerFilterRoutes()
 	}
 	if s.parts.DeadLetters != nil {
-		present["dead_letter"] = append(s.deadLetterRoutes(), s.deadLetterSearchRoute())
+		present["dead_letter"] = append(s.deadLetterRoutes(), s.deadLetterSearchRoutes()...)
 	}
 	if s.parts.Messages != nil {
 		present["message_by_id"] = s.messageByIDRoutes()

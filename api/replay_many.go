@@ -16,12 +16,15 @@ import (
 	"waggle/admin"
 	"waggle/broker"
 	"waggle/internal/domain/grant"
+	"waggle/internal/domain/taskinfo"
 )
 
 // maxErrorContains bounds the text that a bulk replay searches for, in bytes.
 const maxErrorContains = 4096
 
-var bulkReplayFields = []string{"queue", "consumerGroup", "errorContains", "from", "to", "limit", "scope", "dryRun"}
+var bulkReplayFields = []string{
+	"queue", "consumerGroup", "errorContains", "from", "to", "limit", "scope", "dryRun", "task", "after",
+}
 
 // bulkReplayer is the optional part of a Broker that replays in bulk. Without it, the route returns 404.
 type bulkReplayer interface {
@@ -35,6 +38,9 @@ type bulkReplayResult struct {
 	Scope     broker.ReplayScope `json:"scope"`
 	// To is the bound that was applied. A client repeats it, so that a message that fails again is not selected again.
 	To time.Time `json:"to"`
+	// Unreadable and NextAfter belong to a replay by task.
+	Unreadable int    `json:"unreadable,omitempty"`
+	NextAfter  string `json:"nextAfter,omitempty"`
 }
 
 // replayMany is POST /api/v1/dlq/replay.
@@ -94,7 +100,11 @@ func (s *Server) replayBatch(
 	}
 
 	// Report the progress. A later request reaches the dead letter that caused the error, and reports that.
-	if err != nil && counts.Replayed > 0 {
+	switch {
+	case err == nil || counts.Replayed == 0:
+	case request.Task != "":
+		err = nil
+	default:
 		request.DryRun = true
 		var rest broker.ReplayCounts
 		rest, err = replayer.ReplayMany(ctx, request)
@@ -102,6 +112,7 @@ func (s *Server) replayBatch(
 	}
 	return bulkReplayResult{
 		Replayed: counts.Replayed, Remaining: counts.Remaining, Scope: request.Scope, To: request.To.UTC(),
+		Unreadable: counts.Unreadable, NextAfter: counts.NextAfter,
 	}, err
 }
 
@@ -138,6 +149,15 @@ func readReplayMany(query string, data []byte) (request broker.ReplayManyRequest
 	request.ErrorContains = r.text("errorContains", "")
 	if len(request.ErrorContains) > maxErrorContains {
 		r.note(fmt.Errorf("errorContains is longer than %d bytes", maxErrorContains))
+	}
+
+	request.Task = r.text("task", "")
+	request.After = r.text("after", "")
+	if _, given := fields["task"]; given {
+		r.note(taskinfo.CheckName("task", request.Task))
+	}
+	if request.After != "" && (request.Task == "" || request.To.IsZero()) {
+		r.note(errors.New("after continues a replay by task: also send task, and the to of the previous response"))
 	}
 
 	limit, err := fields.number("limit", broker.MaxReplayBatch, 1, math.MaxInt32)

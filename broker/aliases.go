@@ -686,13 +686,20 @@ type ReplayScope = manage.ReplayScope
 //	                               // mean MaxReplayBatch.
 //	Scope ReplayScope              // Scope defaults to ScopeGroup.
 //	DryRun bool                    // DryRun counts without replaying.
+//	Task string                    // Task selects dead letters by the header waggle-task. One call then scans only a
+//	                               // part of them.
+//	After string                   // After is the NextAfter of the previous call with this Task.
 type ReplayManyRequest = manage.ReplayManyRequest
 
 // ReplayCounts is the result of ReplayMany.
 //
 //	Replayed int                   // Replayed is the number of dead letters that were replayed. It is 0 for a dry
 //	                               // run.
-//	Remaining int                  // Remaining is the number of dead letters that still match.
+//	Remaining int                  // Remaining is the number of dead letters that still match. With a Task, it
+//	                               // covers only the scanned part.
+//	Unreadable int                 // Unreadable counts those in that part whose task is unknown, because they could
+//	                               // not be decrypted.
+//	NextAfter string               // NextAfter continues the scan for a Task. It is empty at the end.
 type ReplayCounts = manage.ReplayCounts
 
 // TraceRequest is an event that a client attaches to a message. Data is validated JSON.

@@ -18,6 +18,8 @@ type DeadLetterSearch struct {
 	After string
 	// Limit is the most dead letters to return. The default is 100.
 	Limit int
+	// Task, unless it is empty, is the value of the header waggle-task. It is not the queue's label of that name.
+	Task string
 }
 
 // FoundDeadLetters is what one scan found, and how far it came.
@@ -32,7 +34,8 @@ type FoundDeadLetters struct {
 	NextAfter string `json:"nextAfter"`
 }
 
-// SearchDeadLetters scans a bounded part of the dead letters. Brokers up to 0.4.0 return ErrNotFound.
+// SearchDeadLetters scans a bounded part of the dead letters. Brokers up to 0.4.0 return ErrNotFound. With a Task,
+// brokers up to 0.5.0 return ErrUnsupported.
 func (c *Client) SearchDeadLetters(ctx context.Context, search DeadLetterSearch) (FoundDeadLetters, error) {
 	query := url.Values{}
 	set(query, "queue", search.Queue)
@@ -43,8 +46,16 @@ func (c *Client) SearchDeadLetters(ctx context.Context, search DeadLetterSearch)
 		query.Set("limit", strconv.Itoa(search.Limit))
 	}
 
+	path := "/api/v1/resources/dead-letters"
+	if search.Task != "" {
+		path += "/by-task"
+		query.Set("task", search.Task)
+	}
+
 	var found FoundDeadLetters
-	path := "/api/v1/resources/dead-letters?" + query.Encode()
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &found)
+	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path + "?" + query.Encode()}, &found)
+	if search.Task != "" {
+		err = explainMissingRoute("listing dead letters by task", err)
+	}
 	return found, err
 }

@@ -73,6 +73,8 @@ type OpenMessage struct {
 	Replayed bool `json:"replayed,omitempty"`
 	// Cancelling says that it was cancelled during its lease.
 	Cancelling bool `json:"cancelling,omitempty"`
+	// Task is the value of the header waggle-task, or empty.
+	Task string `json:"task,omitempty"`
 }
 
 // OpenCounts are numbers of open messages by state.

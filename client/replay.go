@@ -40,6 +40,8 @@ type ReplayManyRequest struct {
 	DryRun bool `json:"dryRun,omitempty"`
 	// Progress, if not nil, is called with the totals after each request.
 	Progress func(ReplayCounts) `json:"-"`
+	// Task selects dead letters by the header waggle-task. It is not the queue's label of that name.
+	Task string `json:"task,omitempty"`
 }
 
 // ReplayCounts is the result of ReplayDeadLetters.
@@ -52,6 +54,8 @@ type ReplayCounts struct {
 	Scope ReplayScope `json:"scope"`
 	// To is the bound that was applied.
 	To time.Time `json:"to"`
+	// Unreadable counts the dead letters that may be of the Task, but that the broker could not decrypt. They are kept.
+	Unreadable int `json:"unreadable,omitempty"`
 }
 
 // maxIdleReplays is how many requests in a row may replay nothing although dead letters remain. That happens while
@@ -64,14 +68,15 @@ const maxIdleReplays = 3
 // The error matches ErrNotFound if the queue does not exist, ErrConflict if a group has been deleted or has too many
 // pending replays, and ErrUnsupported if the broker is too old or the database upgrade is not finalized.
 func (c *Client) ReplayDeadLetters(ctx context.Context, r ReplayManyRequest) (ReplayCounts, error) {
-	// Repeating a request whose response was lost could exceed the limit.
-	k := call{method: http.MethodPost, path: "/api/v1/dlq/replay", key: r.Queue, once: r.Limit > 0 && !r.DryRun}
+	if r.Task != "" {
+		return c.replayTask(ctx, r)
+	}
 	limit := r.Limit
 
 	var total ReplayCounts
 	for idle := 0; idle < maxIdleReplays; {
 		var batch ReplayCounts
-		if err := c.sendJSON(ctx, k, r, &batch); err != nil {
+		if err := c.sendJSON(ctx, r.call(), r, &batch); err != nil {
 			return total, explainMissingRoute("bulk replay", err)
 		}
 
@@ -93,6 +98,11 @@ func (c *Client) ReplayDeadLetters(ctx context.Context, r ReplayManyRequest) (Re
 	}
 	return total, fmt.Errorf("%w: no progress with %d dead letters left; check for another replay, and try again",
 		ErrUnavailable, total.Remaining)
+}
+
+func (r *ReplayManyRequest) call() call {
+	// Repeating a request whose response was lost could exceed the limit.
+	return call{method: http.MethodPost, path: "/api/v1/dlq/replay", key: r.Queue, once: r.Limit > 0 && !r.DryRun}
 }
 
 // replayPath returns the route for a scope. Brokers up to 0.3.0 ignore the field and would replay to every group, so

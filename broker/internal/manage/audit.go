@@ -84,6 +84,9 @@ func (r *ReplayRequest) change(letter *pg.ListedDeadLetter) audit.Change {
 // change leaves out ErrorContains, because error texts may quote payloads.
 func (r *ReplayManyRequest) change() audit.Change {
 	details := audit.Values{"group": r.Group, "scope": r.Scope}
+	if r.Task != "" {
+		details["task"] = r.Task
+	}
 	return audit.Change{Tenant: r.Tenant, Action: "dlq.replay", Queue: r.Queue, Details: details}
 }
 

@@ -67,14 +67,22 @@ type ReplayManyRequest struct {
 	Scope ReplayScope
 	// DryRun counts without replaying.
 	DryRun bool
+	// Task selects dead letters by the header waggle-task. One call then scans only a part of them.
+	Task string
+	// After is the NextAfter of the previous call with this Task.
+	After string
 }
 
 // ReplayCounts is the result of ReplayMany.
 type ReplayCounts struct {
 	// Replayed is the number of dead letters that were replayed. It is 0 for a dry run.
 	Replayed int
-	// Remaining is the number of dead letters that still match.
+	// Remaining is the number of dead letters that still match. With a Task, it covers only the scanned part.
 	Remaining int
+	// Unreadable counts those in that part whose task is unknown, because they could not be decrypted.
+	Unreadable int
+	// NextAfter continues the scan for a Task. It is empty at the end.
+	NextAfter string
 }
 
 func (s ReplayScope) check() error {
@@ -137,6 +145,9 @@ func (svc *Service) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts
 	if err != nil {
 		return counts, err
 	}
+	if r.Task != "" {
+		return svc.replayTask(ctx, &r, selection)
+	}
 
 	if !r.DryRun {
 		ctx, work := audit.Begin(ctx, r.change())
@@ -191,22 +202,29 @@ func (svc *Service) replaySelected(ctx context.Context, r *ReplayManyRequest, se
 		return 0, contract.MarkUnreachable(err)
 	}
 
-	replayed := 0
+	replayed, _, err := svc.replayIDs(ctx, r, selection.Queue, ids)
+	return replayed, err
+}
+
+// replayIDs replays dead letters in order, until an error or the time limit. The rest may not have been replayed.
+func (svc *Service) replayIDs(ctx context.Context, r *ReplayManyRequest, queue int64, ids []int64,
+) (replayed int, rest []int64, err error) {
+	key := catalog.QueueKey{Tenant: r.Tenant, Name: r.Queue}
 	for began := time.Now(); len(ids) > 0 && time.Since(began) < svc.timing.Replay; {
 		var count int
 		if r.Scope == ScopeGroup {
-			count, ids, err = svc.replayNextForGroups(ctx, catalog.QueueKey{Tenant: r.Tenant, Name: r.Queue},
-				selection.Queue, ids)
+			count, rest, err = svc.replayNextForGroups(ctx, key, queue, ids)
 		} else {
-			count, ids, err = svc.replayNextForQueue(ctx, r.Tenant, ids)
+			count, rest, err = svc.replayNextForQueue(ctx, r.Tenant, ids)
 		}
 
 		replayed += count
 		if err != nil {
-			return replayed, err
+			return replayed, ids, err
 		}
+		ids = rest
 	}
-	return replayed, nil
+	return replayed, ids, nil
 }
 
 // replayNextForQueue appends the first of the dead letters, unless it is gone.

@@ -1,4 +1,4 @@
-package admin
+package letterpos
 
 import (
 	"math/rand/v2"
@@ -12,8 +12,8 @@ func TestLetterPositionsRoundTrip(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
 		at, id := time.UnixMicro(random.Int64N(1<<55)), random.Int64()
-		gotAt, gotID, err := parseLetterPosition(letterPosition(at, id))
-		require.NoError(t, err)
+		gotAt, gotID, valid := Parse(Format(at, id))
+		require.True(t, valid)
 		require.Equal(t, at, *gotAt)
 		require.Equal(t, id, gotID)
 	}
@@ -24,10 +24,8 @@ func FuzzLetterPosition(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		at, _, err := parseLetterPosition(text)
-		if err != nil {
-			require.ErrorIs(t, err, ErrBadAfter)
-		} else if text != "" {
+		at, _, valid := Parse(text)
+		if valid && text != "" {
 			require.True(t, at.Year() >= 1969 && at.Year() < 20_000, "PostgreSQL must accept %v", at)
 		}
 	})
