@@ -229,7 +229,8 @@ func TestABrokerThatWasKilled(t *testing.T) {
 	// The others forget it after a minute. The database does not, and is asked alone here.
 	execute(t, db.URL, "update waggle.broker set seen_at = seen_at - interval '5 minutes' where name = 'victim'")
 	config = Config{DirectURL: db.URL}
-	require.Regexp(t, `victim \(`+address+`\) disappeared without a clean shutdown 5m\d+s ago`, requireFinding(t, examine(t, config), "broker-lost").Text)
+	require.Regexp(t, `victim \(`+address+`\) disappeared without a clean shutdown 5m(\d+s)? ago`,
+		requireFinding(t, examine(t, config), "broker-lost").Text)
 
 	startProcess(t, "victim", db.URL)
 	require.False(t, examine(t, config).Has("broker-lost"), "it came back")

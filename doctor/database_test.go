@@ -89,7 +89,7 @@ func TestWhatIsWrongInADatabase(t *testing.T) {
 		"clock-step": {[]string{
 			`insert into waggle.setting (name, value)
 			values ('clock:step', jsonb_build_object('at', now(), 'nanoseconds', -8 * 3600e9))`,
-		}, "stepped back by 8h0m0s"},
+		}, "stepped back by 8h"},
 		"costly-updates": {[]string{
 			"alter table waggle.cursor set (fillfactor = 100)",
 			"select setval('waggle.partition_id_seq', 10000), setval('waggle.consumer_group_id_seq', 1)",

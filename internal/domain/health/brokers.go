@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"time"
+
+	"waggle/internal/lib/readable"
 )
 
 const (
@@ -32,7 +34,7 @@ func (b Broker) Check() *Finding {
 
 	when := ""
 	if b.SeenAgo > 0 {
-		when = fmt.Sprintf(" %v ago", b.SeenAgo.Round(time.Second))
+		when = fmt.Sprintf(" %v ago", readable.Seconds(b.SeenAgo))
 	}
 	return finding("broker-lost", BrokerLostRemedy, "%s (%s) disappeared without a clean shutdown%s",
 		b.Name, b.Address, when)

@@ -1,6 +1,10 @@
 package health
 
-import "time"
+import (
+	"time"
+
+	"waggle/internal/lib/readable"
+)
 
 // ClockStepRemedy is the remedy for a step of the database's clock.
 const ClockStepRemedy = "Check the database server's time now: after a step forward, deletions by age wait for at " +
@@ -28,5 +32,5 @@ func (s ClockStep) Check() *Finding {
 		direction = "back"
 	}
 	return finding("clock-step", ClockStepRemedy, "the database's clock stepped %s by %v, %v ago",
-		direction, s.Size.Abs().Round(time.Second), max(s.Ago, 0).Round(time.Second))
+		direction, readable.Seconds(s.Size.Abs()), readable.Seconds(max(s.Ago, 0)))
 }

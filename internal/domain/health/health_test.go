@@ -31,8 +31,8 @@ func TestEachConditionHasItsThresholdAndSummary(t *testing.T) {
 	}
 
 	for summary, finding := range map[string]*health.Finding{
-		"group g of queue q has 1 message to consume; the oldest has waited 1m0s": lag(1, 60),
-		"group g of queue q of tenant t has 2 dead letters to replay or delete":   health.DeadLetters(&foreign, 2),
+		"group g of queue q has 1 message to consume; the oldest has waited 1m": lag(1, 60),
+		"group g of queue q of tenant t has 2 dead letters to replay or delete": health.DeadLetters(&foreign, 2),
 
 		"1 dead letter to replay or delete":    health.DeadLetters(nil, 1),
 		"at least 9 timers could not be fired": health.DeadTimers{Count: 9, MaxCount: 9}.Check(),

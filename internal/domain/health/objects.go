@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"waggle/internal/domain/queuesize"
+	"waggle/internal/lib/readable"
 )
 
 // MaxTieringLag is how long a body may stay in PostgreSQL after it was due to move.
@@ -48,7 +49,7 @@ func (o Objects) Check() (findings []*Finding) {
 		add("tiering-behind", TieringRemedy, "messages cannot be moved: %s", o.LastError)
 	} else if o.Lag > MaxTieringLag {
 		add("tiering-behind", TieringRemedy,
-			"messages that were due to move %s ago are still in PostgreSQL", o.Lag.Round(time.Second))
+			"messages that were due to move %s ago are still in PostgreSQL", readable.Seconds(o.Lag))
 	}
 	if o.DeletionStopped != "" {
 		add("object-deletion-stopped", DeletionRemedy, "unused objects are not being deleted: %s", o.DeletionStopped)

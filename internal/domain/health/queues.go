@@ -1,6 +1,10 @@
 package health
 
-import "time"
+import (
+	"time"
+
+	"waggle/internal/lib/readable"
+)
 
 // defaultTenant owns the queues of requests that name no tenant. Findings do not mention it.
 const defaultTenant = "00000000-0000-0000-0000-000000000001"
@@ -46,7 +50,8 @@ func (l Lag) Check(limit time.Duration) *Finding {
 		return nil
 	}
 	return finding("group-behind", asTenant(LagRemedy, l.Group.Tenant),
-		"%s has %s to consume; the oldest has waited %v", l.Group, Counted(l.Messages, "message"), waited)
+		"%s has %s to consume; the oldest has waited %v",
+		l.Group, Counted(l.Messages, "message"), readable.Duration(waited))
 }
 
 // DeadLetters returns a finding if there are any, and otherwise nil. A nil group stands for all groups.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"waggle/internal/domain/queuesize"
+	"waggle/internal/lib/readable"
 )
 
 const (
@@ -99,7 +100,7 @@ func (s Size) CheckHolders() (findings []*Finding) {
 		}
 		findings = append(findings, finding(name, s.remedy(remedy, h.Group),
 			"%s holds retention back in %s: it keeps %s, of which the oldest is %v old",
-			group, s.name(), Counted(h.Messages, "message"), age))
+			group, s.name(), Counted(h.Messages, "message"), readable.Duration(age)))
 	}
 	return findings
 }

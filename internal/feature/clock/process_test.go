@@ -261,7 +261,7 @@ func TestWaitsEndOnTimeAfterStepsOfARealClock(t *testing.T) {
 		}
 		assert.InDelta(t, -jump.Seconds(), s.broker.Metric(t, stepMetric), 300)
 	}
-	assert.Regexp(t, `clock stepped back by (7h5|8h0)`, restarted.doctor())
+	assert.Regexp(t, `clock stepped back by (7h5|8h)`, restarted.doctor())
 	restarted.broker.Kill()
 
 	t.Log("the clock steps back and stays")
