@@ -22,6 +22,7 @@ type CLI struct {
 	Queue     QueueCmd     `cmd:"" help:"Inspect, configure, pause, purge and delete queues."`
 	Group     GroupCmd     `cmd:"" help:"List, describe and delete consumer groups."`
 	Job       jobCmd       `cmd:"" help:"Show, wait for and cancel single jobs."`
+	Flow      flowCmd      `cmd:"" help:"List, show and cancel flows."`
 	Seek      SeekCmd      `cmd:"" help:"Move a consumer group backwards or forwards in a queue."`
 	DLQ       DLQCmd       `cmd:"" name:"dlq" help:"List, replay and delete dead letters."`
 	Timer     timerCmd     `cmd:"" help:"Inspect and cancel delayed messages."`
@@ -39,7 +40,7 @@ type CLI struct {
 	Objects   objectsCmd   `cmd:"" help:"Inspect, verify and adopt the messages in the object store."`
 	Migrate   MigrateCmd   `cmd:"" help:"Inspect and migrate the database schema."`
 	Leader    LeaderCmd    `cmd:"" help:"Inspect and control the leader and its maintenance jobs."`
-	Why       WhyCmd       `cmd:"" help:"Diagnose why a queue's messages are not being delivered."`
+	Why       WhyCmd       `cmd:"" help:"Diagnose why messages are not delivered, or what a flow waits for."`
 	Audit     auditCmd     `cmd:"" help:"List administrative changes and who made them."`
 	Health    HealthCmd    `cmd:"" help:"Check broker health."`
 	Doctor    DoctorCmd    `cmd:"" help:"Check the brokers and database for problems and suggest fixes."`

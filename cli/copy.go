@@ -33,7 +33,7 @@ type copyCmd struct {
 }
 
 const leftBehind = "not copied: dead letters, timers, schedules, key-value pairs, stream state, traces, " +
-	"leases, retry counts and delays; message IDs, creation times and producers are new"
+	"flows, unique values, leases, retry counts and delays; message IDs, creation times and producers are new"
 
 // Run implements the command.
 func (c *copyCmd) Run(ctx context.Context, s *Session) (err error) {

@@ -3,9 +3,12 @@ package cli
 import (
 	"context"
 	"io"
+	"slices"
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/lib/readable"
 )
 
 // DLQCmd groups the commands about dead letters.
@@ -27,12 +30,14 @@ type DLQListCmd struct {
 
 	// Contains makes the list a search.
 	Contains string `env:"-" help:"Search for this text in the error, payload, key, headers or transaction ID."`
+	// Task does so too.
+	Task string `env:"-" help:"Filter by task: the header waggle-task, not the queue's label."`
 }
 
 // Run implements the command.
 func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) ([]client.DeadLetterMessage, error) {
-		if c.Contains != "" {
+		if c.Contains != "" || c.Task != "" {
 			return c.search(ctx, cl, s)
 		}
 		letters, err := cl.DeadLetters(ctx, client.DeadLetterQuery{
@@ -40,16 +45,33 @@ func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 		})
 		return orEmpty(letters), named("list dead letters", err)
 	}
-	return request(c, s, send, func(w io.Writer, letters []client.DeadLetterMessage) {
-		rows := [][]string{{"ID", "FAILED", "QUEUE", "PARTITION", "GROUP", "TRANSACTION", "RETRIES", "ERROR"}}
-		for _, l := range letters {
-			rows = append(rows, []string{
-				l.ID, show.Time(l.FailedAt), l.Queue, l.Partition, l.Group, l.TransactionID,
-				number(int64(l.RetryCount)), show.OrDash(l.Error),
-			})
+	return request(c, s, send, writeDeadLetters)
+}
+
+// writeDeadLetters has a column for the task only if a dead letter has one.
+func writeDeadLetters(w io.Writer, letters []client.DeadLetterMessage) {
+	rows := [][]string{{"ID", "FAILED", "QUEUE", "PARTITION", "GROUP", "TRANSACTION", "RETRIES", "TASK", "ERROR"}}
+	hasTasks := false
+	for i := range letters {
+		l := &letters[i]
+		task, cause := l.Headers[taskinfo.TaskHeader], l.Error
+		if task != "" {
+			hasTasks = true
+			cause = readable.Headline(cause)
 		}
-		table(w, rows)
-	})
+		rows = append(rows, []string{
+			l.ID, show.Time(l.FailedAt), l.Queue, l.Partition, l.Group, l.TransactionID,
+			number(int64(l.RetryCount)), show.OrDash(task), show.OrDash(cause),
+		})
+	}
+
+	if !hasTasks {
+		column := slices.Index(rows[0], "TASK")
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], column, column+1)
+		}
+	}
+	table(w, rows)
 }
 
 type dlqGetCmd struct {

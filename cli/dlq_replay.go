@@ -35,6 +35,9 @@ type DLQReplayCmd struct {
 	To            string `env:"-" help:"Select failures before this date or age. Defaults to now."`
 	Limit         *int   `env:"-" help:"Replay at most this many, oldest failure first."`
 	DryRun        bool   `env:"-" help:"Show what would be replayed, and change nothing."`
+
+	// Task is a pointer, so that an empty value is refused and does not select every task.
+	Task *string `env:"-" help:"Select the dead letters of this task: the header waggle-task, not the queue's label."`
 }
 
 // Run implements the command.
@@ -68,13 +71,14 @@ func (c *DLQReplayCmd) scope() client.ReplayScope {
 // check does not let --queue alone select anything: a script whose list of IDs is empty must not replay a whole queue.
 func (c *DLQReplayCmd) check() error {
 	byID := len(c.IDs) > 0
-	selects := c.All || c.Limit != nil || cmp.Or(c.Group, c.ErrorContains, c.From, c.To) != ""
+	selects := c.All || c.Limit != nil || c.Task != nil || cmp.Or(c.Group, c.ErrorContains, c.From, c.To) != ""
 
 	switch {
 	case c.scope() != client.ScopeQueue && c.scope() != client.ScopeGroup:
 		return usageError("--scope %q: must be group or queue", c.Scope)
 	case byID && selects:
-		return usageError("IDs cannot be combined with --all, --group, --error-contains, --from, --to or --limit")
+		return usageError("IDs cannot be combined with --all, --group, --task, --error-contains, " +
+			"--from, --to or --limit")
 	case byID && c.scope() == client.ScopeGroup && cmp.Or(c.Queue, c.Partition) != "":
 		return usageError("--scope group keeps a message in its queue and partition: remove --queue and --partition")
 	case byID:
@@ -83,6 +87,8 @@ func (c *DLQReplayCmd) check() error {
 		return usageError("give dead letter IDs, or --queue with --all or a filter such as --group")
 	case c.Partition != "":
 		return usageError("--partition needs dead letter IDs: a bulk replay keeps each message in its partition")
+	case c.Task != nil && *c.Task == "":
+		return usageError("--task must not be empty")
 	case c.Limit != nil && *c.Limit < 1:
 		return usageError("--limit must be at least 1")
 	}
@@ -182,7 +188,7 @@ func (c *DLQReplayCmd) replaySelected(
 		return fmt.Errorf("replay dead letters (%d were replayed): %w", counts.Replayed, err)
 	}
 
-	return c.print(s.Stdout, counts, func(w io.Writer) {
+	err = c.print(s.Stdout, counts, func(w io.Writer) {
 		if c.DryRun {
 			printf(w, "would replay %d of %d matching dead letters of %s with scope %s\n",
 				replayTotal(counts, request.Limit), counts.Remaining, c.Queue, string(counts.Scope))
@@ -191,11 +197,19 @@ func (c *DLQReplayCmd) replaySelected(
 		printf(w, "replayed %d dead letters of %s with scope %s; %d remaining\n",
 			counts.Replayed, c.Queue, string(counts.Scope), counts.Remaining)
 	})
+	if err == nil && counts.Unreadable > 0 {
+		return fmt.Errorf("the task of %d dead letters is unknown, so they are kept; "+
+			"give the broker the key that encrypted them", counts.Unreadable)
+	}
+	return err
 }
 
 func (c *DLQReplayCmd) selection(ctx context.Context, cl *client.Client) (r client.ReplayManyRequest, err error) {
 	r = client.ReplayManyRequest{
 		Queue: c.Queue, Group: c.Group, ErrorContains: c.ErrorContains, Scope: c.scope(), DryRun: c.DryRun,
+	}
+	if c.Task != nil {
+		r.Task = *c.Task
 	}
 	if c.Limit != nil {
 		r.Limit = *c.Limit

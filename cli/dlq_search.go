@@ -10,7 +10,7 @@ import (
 
 // search continues the broker's bounded scans until it has enough matches, or has seen every dead letter.
 func (c *DLQListCmd) search(ctx context.Context, cl *client.Client, s *Session) ([]client.DeadLetterMessage, error) {
-	search := client.DeadLetterSearch{Queue: c.Queue, Group: c.Group, Contains: c.Contains}
+	search := client.DeadLetterSearch{Queue: c.Queue, Group: c.Group, Contains: c.Contains, Task: c.Task}
 	letters := []client.DeadLetterMessage{}
 	skip := max(c.Offset, 0)
 	limit := c.Limit
@@ -22,7 +22,7 @@ func (c *DLQListCmd) search(ctx context.Context, cl *client.Client, s *Session) 
 	for len(letters) < limit {
 		search.Limit = skip + limit - len(letters)
 		found, err := cl.SearchDeadLetters(ctx, search)
-		if errors.Is(err, client.ErrNotFound) {
+		if c.Task == "" && errors.Is(err, client.ErrUnsupported) {
 			return nil, fmt.Errorf("--contains needs a broker of release 0.5.0 or later: %w", err)
 		}
 		if err != nil {
@@ -41,7 +41,7 @@ func (c *DLQListCmd) search(ctx context.Context, cl *client.Client, s *Session) 
 	}
 
 	if unreadable > 0 {
-		printf(s.Stderr, "waggle: the payloads of %d dead letters were not searched; "+
+		printf(s.Stderr, "waggle: the payloads and headers of %d dead letters were not searched; "+
 			"give the broker the key that encrypted them\n", unreadable)
 	}
 	return letters, nil

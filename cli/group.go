@@ -12,6 +12,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/health"
+	"waggle/internal/lib/readable"
 )
 
 // GroupCmd groups the commands about consumer groups.
@@ -83,7 +84,7 @@ func summarizeSettings(settings client.GroupSettings) string {
 }
 
 func seconds(n float64) string {
-	return time.Duration(n * float64(time.Second)).Round(time.Second).String()
+	return readable.Seconds(time.Duration(n * float64(time.Second)))
 }
 
 // GroupLaggingCmd lists partitions that wait.
@@ -127,12 +128,14 @@ func (c *GroupDescribeCmd) Run(ctx context.Context, s *Session) error {
 	return request(c, s, send, func(w io.Writer, queues map[string]client.GroupQueue) {
 		rows := [][]string{{"QUEUE", "PARTITION", "CONSUMED", "PENDING", "WAITING", "LEASED"}}
 		for _, queue := range slices.Sorted(maps.Keys(queues)) {
+			first := len(rows)
 			for _, p := range queues[queue].Partitions {
 				rows = append(rows, []string{
 					queue, p.Partition, number(p.TotalConsumed), number(p.OffsetLag), seconds(p.TimeLagSeconds),
 					strconv.FormatBool(p.LeaseActive),
 				})
 			}
+			sortRows(rows[first:], 1)
 		}
 		table(w, rows)
 		c.writeSettings(w, queues)

@@ -75,6 +75,7 @@ func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) 
 			number(int64(m.Attempt)), waitsUntil(m), show.OrDash(show.ShortError(m.LastError)),
 		})
 	}
+	sortRows(rows[1:], 0)
 	printf(w, "\n")
 	table(w, rows)
 

@@ -10,6 +10,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
+	"waggle/internal/lib/readable"
 )
 
 // jobStatusCmd shows a job's status.
@@ -60,7 +61,8 @@ func (c *jobStatusCmd) Run(ctx context.Context, s *Session) error {
 	case status.State.Final():
 		return fmt.Errorf("the job ended as %s", status.State)
 	}
-	return fmt.Errorf("the job has not ended after %v: wait again, or find the cause with `waggle why`", c.Timeout)
+	return fmt.Errorf("the job has not ended after %v: wait again, or find the cause with `waggle why`",
+		readable.Duration(c.Timeout))
 }
 
 // read returns the current status if a wait times out.
@@ -99,7 +101,7 @@ func writeJobStatus(w io.Writer, status *client.JobStatus) {
 	}
 	add(status.Attempt > 0, "attempt", strconv.Itoa(status.Attempt))
 	add(!status.DueAt.IsZero(), "until", show.Time(status.DueAt))
-	add(status.LastError != "", "last error", status.LastError)
+	fields = append(fields, errorRows("last error", status.LastError)...)
 	add(string(status.Progress) != "null", "progress", string(status.Progress))
 	add(string(status.Result) != "null", "result", string(status.Result))
 	table(w, fields)

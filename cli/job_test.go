@@ -81,7 +81,7 @@ func TestAnOperatorFreesAStoppedPartitionAndCancelsAJob(t *testing.T) {
 
 	const flags = "--delivery key --fair --max-in-flight-per-partition 9 --max-open 6 --history 1d"
 	for _, command := range []string{"group configure g --queue q " + flags, "group list", "group describe g"} {
-		expect(ExitDone, command, "fair, at most 9 in flight per partition, at most 6 open, history for 24h")
+		expect(ExitDone, command, "fair, at most 9 in flight per partition, at most 6 open, history for 1d")
 	}
 
 	const pop = "pop --group g --delivery key --batch 5"

@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"waggle/cli/internal/show"
+	"waggle/internal/lib/readable"
 )
 
 // Output is the flag of every command that answers a question.
@@ -75,6 +77,20 @@ func table(w io.Writer, rows [][]string) {
 		fmt.Fprintln(columns, strings.Join(cells, "\t"))
 	}
 	columns.Flush()
+}
+
+// sortRows orders rows by the names in one column, with their numbers by value.
+func sortRows(rows [][]string, column int) {
+	slices.SortStableFunc(rows, func(a, b []string) int { return readable.Compare(a[column], b[column]) })
+}
+
+// errorRows returns a field for a table of two columns, with a row for each line of a stack trace.
+func errorRows(label, text string) (rows [][]string) {
+	for line := range strings.Lines(strings.ReplaceAll(text, "\t", "    ")) {
+		rows = append(rows, []string{label, strings.TrimRight(line, "\r\n")})
+		label = ""
+	}
+	return rows
 }
 
 func number(n int64) string { return fmt.Sprintf("%d", n) }

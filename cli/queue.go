@@ -115,6 +115,7 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 		for _, p := range q.Partitions {
 			rows = append(rows, append(countCells(p.Name, p.Stats), momentOrDash(p.NewestMessage)))
 		}
+		sortRows(rows[1:], 0)
 		table(w, append(rows, append(countCells("(all)", q.Totals), "")))
 		for _, note := range notes {
 			_, _ = fmt.Fprintln(w)

@@ -196,11 +196,11 @@ func TestWhySaysWhatHoldsMessages(t *testing.T) {
 	}
 	for name, text := range map[string]string{
 		"leased": `^2 messages in partition p: the consumer at 127\.0\.0\.1:\d+ \(forwarded for 203\.0\.113\.7, user agent Go-http-client/1\.1\) ` +
-			`holds the first 1 in p until 2\S+Z \(in [1-5]m\d+s\), with lease `,
+			`holds the first 1 in p until 2\S+Z \(in [1-5]m(\d+s)?\), with lease `,
 		"delayed": `3600 s after its push; the next one in p becomes ` +
-			`available at 2\S+Z \(in (1h0m0s|\d\dm\d+s)\)\.$`,
+			`available at 2\S+Z \(in (1h|\d\dm(\d+s)?)\)\.$`,
 		"buffered": `windowBuffer \(3600 s\) passes without a push; p becomes ` +
-			`available at 2\S+Z \(in (1h0m0s|\d\dm\d+s)\)\.$`,
+			`available at 2\S+Z \(in (1h|\d\dm(\d+s)?)\)\.$`,
 		"dead_lettered": `^group g dead-lettered 1 message, most recently t-0 in partition p at 2\S+Z after 0 retries: no such account$`,
 	} {
 		said := why(t, c[1], "why-"+name, "--group", "g")

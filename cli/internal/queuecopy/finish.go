@@ -47,6 +47,9 @@ func (q *Queue) Finish(ctx context.Context) (Report, error) {
 		report.Verified += result.verified
 	}
 	report.Checksum = fmt.Sprintf("%x", sum.Sum(nil))
+	if err := q.checkFlows(ctx); err != nil {
+		return report, err
+	}
 	if err := q.checkReplays(ctx); err != nil {
 		return report, err
 	}

@@ -32,6 +32,8 @@ func TestCopyOfGroups(t *testing.T) {
 		"pages":       func(p pair) { manyMessagesAreCopied(p, 2100, 2) },
 		"unsupported": aTargetWithoutSettingsIsRefused,
 		"cancelled":   cancelledJobsDoNotRunAtTheTarget,
+		"app.normal":  anAppMovesOnceItsFlowsHaveEnded,
+		"released":    aSourceWithoutFlowsIsCopied,
 		"long": func(p pair) {
 			longtest.Require(p.T)
 			manyMessagesAreCopied(p, 200_000, 1000)

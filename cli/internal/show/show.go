@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/readable"
 	"waggle/internal/lib/spelling"
 )
 
@@ -75,9 +76,17 @@ func JobSettings(settings client.GroupSettings) string {
 		parts = append(parts, fmt.Sprintf("at most %d open", settings.MaxOpen))
 	}
 	if settings.HistorySeconds > 0 {
-		parts = append(parts, fmt.Sprint("history for ", time.Duration(settings.HistorySeconds)*time.Second))
+		parts = append(parts, "history for "+readable.Duration(time.Duration(settings.HistorySeconds)*time.Second))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// FlowJob names a job of a flow in a sentence.
+func FlowJob(job *client.FlowJob) string {
+	if job.Task == "" {
+		return fmt.Sprintf("the job at position %d in %s", job.Position, job.Queue)
+	}
+	return fmt.Sprintf("%s at position %d in %s", job.Task, job.Position, job.Queue)
 }
 
 // Key returns an open message's key as text.
@@ -105,6 +114,9 @@ func StateEnd(m *client.OpenMessage) time.Time {
 
 // ShortError truncates a consumer's error.
 func ShortError(text string) string { return spelling.Clip(text, shownErrorRunes) }
+
+// TaskError is ShortError without the stack trace that a task's error has.
+func TaskError(text string) string { return ShortError(readable.Headline(text)) }
 
 // Alike returns up to three of the names that somebody may have meant, the nearest first.
 func Alike(name string, names []string) []string {

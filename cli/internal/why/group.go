@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"waggle/cli/internal/show"
+	"waggle/internal/lib/readable"
 )
 
 func (f *Facts) groupPaused() Reason {
@@ -43,7 +44,7 @@ func (f *Facts) throttle(ready Reason) Reason {
 		Name: "rate_limited", Messages: ready.Messages, Partition: ready.Partition,
 		Text: fmt.Sprintf("%s must wait: ratePerSecond of %s is %s, so delivering them takes about %s.",
 			show.Messages(ready.Messages), show.Group(d.Group), strconv.FormatFloat(rate, 'f', -1, 64),
-			timeAtRate(float64(ready.Messages)-*d.RateBalance, rate).Round(time.Second)),
+			readable.Seconds(timeAtRate(float64(ready.Messages)-*d.RateBalance, rate))),
 		Remedy: "`" + f.groupCommand("configure", "--rate N") + "` changes the limit, and 0 removes it.",
 	}
 	if *d.RateBalance < 1 {

@@ -3,10 +3,10 @@ package why
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/lib/readable"
 )
 
 // heldOpen says what holds the messages of a group with key or message delivery.
@@ -128,7 +128,7 @@ func (f *Facts) inFlight(count int64, next *client.OpenMessage) Reason {
 // stateOf completes a sentence about a message.
 func (f *Facts) stateOf(m *client.OpenMessage) string {
 	end := show.StateEnd(m)
-	until := fmt.Sprintf("%s (in %s)", show.Time(end), end.Sub(f.delivery.At).Round(time.Second))
+	until := fmt.Sprintf("%s (in %s)", show.Time(end), readable.Seconds(end.Sub(f.delivery.At)))
 
 	text := "is ready for the next pop"
 	switch m.State {

@@ -83,7 +83,7 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 		"rate of a partition group": {
 			factsOf(0, 5, rateLimit(0.5, 0)), "rate_limited", "is 0.5, so delivering them takes about 10s",
 		},
-		"tiny rate":        {factsOf(0, 5, rateLimit(1e-300, 0)), "rate_limited", "takes about 876000h"},
+		"tiny rate":        {factsOf(0, 5, rateLimit(1e-300, 0)), "rate_limited", "takes about 36500d"},
 		"rate not reached": {openFacts(counts{}, 5, rateLimit(100, 99)), "ready", "5 messages"},
 		"in flight":        {openFacts(counts{Leased: 2}, 5, maxInFlight(2)), "max_in_flight in_flight", "is 2."},
 		"room for one":     {openFacts(counts{Leased: 1}, 5, maxInFlight(2)), "ready in_flight", "1 message is leased"},

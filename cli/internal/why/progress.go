@@ -3,11 +3,11 @@ package why
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"waggle/client"
 	"waggle/fault"
 	"waggle/internal/domain/health"
+	"waggle/internal/lib/readable"
 )
 
 // leaseLength describes the lease itself. A pop's leaseSeconds and extensions make it differ from leaseTime.
@@ -19,7 +19,7 @@ func (f *Facts) leaseLength(lease *client.DeliveryLease) string {
 	age := max(f.delivery.At.Sub(lease.GrantedAt), 0)
 	length := age + lease.ExpiresAt.Sub(f.delivery.At)
 	return fmt.Sprintf(" It was granted %s ago and lasts %s, including any extensions so far.",
-		age.Round(time.Second), length.Round(time.Second))
+		readable.Seconds(age), readable.Seconds(length))
 }
 
 // IsRoutine reports whether a healthy group can have the reason at any time.

@@ -9,6 +9,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/lib/readable"
 )
 
 // Reason is one answer to why messages are not delivered. Name is stable; Text and Remedy are for people.
@@ -294,7 +295,7 @@ func (f *Facts) deadLettered() Reason {
 		Name: "dead_lettered", Messages: d.DeadLetters.Count, Partition: newest.Partition,
 		Text: fmt.Sprintf("%s dead-lettered %s, most recently %s in partition %s at %s after %d retries: %s",
 			show.Group(d.Group), show.Messages(d.DeadLetters.Count), newest.TransactionID, newest.Partition,
-			show.Time(newest.FailedAt), newest.RetryCount, show.OrDash(newest.Error)),
+			show.Time(newest.FailedAt), newest.RetryCount, show.OrDash(readable.Headline(newest.Error))),
 		Remedy: "Run `" + f.command("dlq list", []string{d.Queue}, f.groupFlag()) + "` to list them. " +
 			"Once the cause is fixed, `" + replay + "` delivers them again to this group only.",
 	}
@@ -514,7 +515,7 @@ func (f *Facts) describe(name string, h *hold) Reason {
 	ends := ""
 	if !h.until.IsZero() {
 		r.Until = &h.until
-		ends = fmt.Sprintf("%s (in %s)", show.Time(h.until), h.until.Sub(d.At).Round(time.Second))
+		ends = fmt.Sprintf("%s (in %s)", show.Time(h.until), readable.Seconds(h.until.Sub(d.At)))
 	}
 	switch name {
 	case "leased":
