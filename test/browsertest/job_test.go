@@ -48,7 +48,7 @@ func TestDashboardShowsRetriesAndCancelsAJob(t *testing.T) {
 	b.fill("new.fair", "true")
 	b.fill("new.historySeconds", "3600")
 	b.click("Save settings")
-	b.shows(`(?s)At most 2.*At most 4.*Between partitions.*1h0m0s`)
+	b.shows(`(?s)At most 2.*At most 4.*Between partitions.*\b1h\b`)
 
 	attempt(`"status":"failed","delayMs":3600000,"error"`)
 	b.open(group)

@@ -91,6 +91,10 @@ var actions = map[string]action{
 			"and may still complete it.",
 		run: func(v *visit) error { return v.actOnMessage(v.cancelJob) },
 	},
+	"cancel-flow": {
+		label: "Cancel flow", done: "The flow was cancelled.", destructive: true, run: (*visit).cancelFlow,
+		note: "Its running jobs are cancelled, and no further stage starts. A replay does not resume it.",
+	},
 	"retry-job": {
 		label: "Retry", note: "This replays the job's dead letter, for this group only.",
 		done: "The job will be delivered again.", fields: (*visit).showSelected, run: (*visit).replayLetters,
@@ -160,6 +164,7 @@ func (v *visit) target() string {
 	var parts []string
 	names := []string{
 		"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time", "tenant",
+		"task", "flow",
 	}
 	for _, name := range names {
 		if value := v.param(name); value != "" {

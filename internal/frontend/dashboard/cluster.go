@@ -128,6 +128,8 @@ func (v *visit) jobs() {
 	v.ok(err)
 	s := v.section("Leader jobs", "Job", "State", "Last success", "Next run", "#Rows", "Last error")
 	for _, j := range leader.Jobs {
-		s.add(text(j.Name), choose(j.Enabled, badge("on", "good"), badge("off", "warn")), moment(j.LastSuccess), moment(j.NextDue), number(j.RowsDone), text(*cmp.Or(j.LastError, new(""))))
+		s.add(text(j.Name), choose(j.Enabled, badge("on", "good"), badge("off", "warn")),
+			moment(j.LastSuccess), moment(j.NextDue), number(j.RowsDone),
+			prose(*cmp.Or(j.LastError, new(""))))
 	}
 }

@@ -35,12 +35,12 @@ func (v *visit) connectors() {
 			duplicates := choose(c.Kind == "source", number(c.Duplicates), text(""))
 			filtered := choose(c.Kind == "source", number(c.Filtered), text(""))
 			others.add(text(c.Name), text(c.Type+" "+c.Kind), text(c.Target), state,
-				number(c.Messages), duplicates, filtered, text(c.LastError))
+				number(c.Messages), duplicates, filtered, prose(c.LastError))
 			continue
 		}
 
 		outboxes.add(text(c.Name), text(c.Target), state, seconds(c.OldestSeconds), number(c.FailedRows),
-			text(c.LastError))
+			prose(c.LastError))
 		if c.FailedRows > 0 {
 			v.failedRows(c.Name)
 		}
@@ -55,6 +55,6 @@ func (v *visit) failedRows(outbox string) {
 	s := v.section("Failed rows of "+outbox, "ID", "Topic", "Error")
 	s.Links = []cell{v.button("retry-outbox", "name", outbox)}
 	for _, r := range paged(v, s, rows) {
-		s.add(text(r.ID), text(r.Topic), text(r.Error))
+		s.add(text(r.ID), text(r.Topic), prose(r.Error))
 	}
 }

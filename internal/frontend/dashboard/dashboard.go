@@ -28,7 +28,9 @@ const (
 //go:embed assets page.html
 var files embed.FS
 
-var layout = template.Must(template.ParseFS(files, "page.html"))
+var layout = template.Must(
+	template.New("page.html").Funcs(template.FuncMap{"phrases": phrases}).ParseFS(files, "page.html"),
+)
 
 // Reason is one cause of a backlog.
 type Reason struct {
@@ -67,6 +69,8 @@ var routes = []route{
 	{"groups", "Consumer groups", "", (*visit).groups},
 	{"group", "Consumer group", "groups", (*visit).group},
 	{"job", "Job", "groups", (*visit).job},
+	{"flows", "Flows", "", (*visit).flows},
+	{"flow", "Flow", "flows", (*visit).flow},
 	{"dead-letters", "Dead letters", "", (*visit).deadLetters},
 	{"dead-letter", "Dead letter", "dead-letters", (*visit).deadLetter},
 	{"timers", "Timers", "", (*visit).timers},

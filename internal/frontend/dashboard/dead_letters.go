@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"waggle/client"
+	"waggle/internal/domain/taskinfo"
 )
 
 // letterSample is how many dead letters are grouped at a time.
@@ -22,14 +23,17 @@ var digits = regexp.MustCompile(`[0-9a-f]{8}[0-9a-f-]*|\d{4,}`)
 
 // signature makes errors equal that differ only in IDs.
 func signature(l *client.DeadLetterMessage) string {
-	return cmp.Or(digits.ReplaceAllString(shorten(l.Error, 200), "#"), "(no error text)")
+	return cmp.Or(digits.ReplaceAllString(errorLine(l.Error), "#"), "(no error text)")
 }
 
 func (v *visit) deadLetters() {
 	skip, _ := strconv.Atoi(v.param("skip"))
 	query := client.DeadLetterQuery{Queue: v.filter("queue", "Queue"), Group: v.filter("group", "Group"), Limit: letterSample, Offset: max(skip, 0)}
-	if contains := v.filter("search", "Error or message contains"); contains != "" {
-		v.searchDeadLetters(query.Queue, query.Group, contains)
+	search := client.DeadLetterSearch{Queue: query.Queue, Group: query.Group}
+	search.Task = v.filter("task", "Task")
+	search.Contains = v.filter("search", "Error or message contains")
+	if search.Task != "" || search.Contains != "" || v.param("flow") != "" {
+		v.searchDeadLetters(search)
 		return
 	}
 
@@ -81,7 +85,8 @@ func (v *visit) sampleLinks(s *section, query client.DeadLetterQuery, shown int)
 }
 
 func (v *visit) letterTable(letters []client.DeadLetterMessage) *section {
-	s := v.section("Messages", "Select", "Failed", "Queue", "Group", "Error", "Payload").orElse("None has this error.", "")
+	s := v.section("Messages", "Select", "Failed", "Queue", "Group", "Task", "Error", "Payload").
+		orElse("None has this error.", "")
 	s.Back, s.Bulk = v.here(), []field{{Label: "Replay selected", Value: "replay"}, {Label: "Delete selected", Value: "delete-letters"}}
 	if len(letters) > pageSize {
 		var ids []string
@@ -94,9 +99,19 @@ func (v *visit) letterTable(letters []client.DeadLetterMessage) *section {
 		at := moment(&l.FailedAt)
 		at.Href = href("dead-letter", "id", l.ID)
 		s.add(cell{Text: "Select " + l.ID, Check: l.ID}, at, queueLink(l.Queue), groupLink(l.Queue, l.Group),
-			text(shorten(l.Error, 200)), payloadPreview(l.Data, l.Wire))
+			taskLink(&l), text(errorLine(l.Error)), payloadPreview(l.Data, l.Wire))
 	}
+	s.omitIfEmpty("Task")
 	return s
+}
+
+// taskLink leads to the dead letters of the same task and queue.
+func taskLink(l *client.DeadLetterMessage) cell {
+	task := l.Headers[taskinfo.TaskHeader]
+	if taskinfo.CheckName("task", task) != nil {
+		return text(visible(shorten(task, 200)))
+	}
+	return link(visible(task), href("dead-letters", "queue", l.Queue, "task", task))
 }
 
 func (v *visit) deadLetter() {
@@ -113,11 +128,17 @@ func (v *visit) deadLetter() {
 	for _, action := range []string{"replay", "delete-letters"} {
 		v.Buttons = append(v.Buttons, v.button(action, "selected", l.ID, "back", href("dead-letters")))
 	}
-	v.section("Error").Code = cmp.Or(l.Error, "(no error text)")
+	v.section("Error").Code = cmp.Or(visible(l.Error), "(no error text)")
 	v.showPayload(l.Data, l.Wire)
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("Queue"), queueLink(l.Queue))
 	s.add(text("Group"), groupLink(l.Queue, l.Group))
+	if l.Headers[taskinfo.TaskHeader] != "" {
+		s.add(text("Task"), taskLink(&l))
+	}
+	if flow, _, found := strings.Cut(l.Headers[taskinfo.FlowHeader], "/"); found {
+		s.add(text("Flow"), link(visible(flow), href("flow", "flow", flow)))
+	}
 	fields := []stat{
 		{"Failed", moment(&l.FailedAt).Text},
 		{"Retries", number(l.RetryCount).Text},
@@ -139,7 +160,7 @@ func (v *visit) showSelected() []field {
 	s := v.section(choose(len(ids) > 10, "The oldest 10", "Selected"), "ID", "Queue", "Group", "Error", "Payload").orElse("No existing dead letter is selected.", "")
 	for _, id := range ids[:min(len(ids), 10)] {
 		if l, err := get[client.DeadLetterMessage](v, "dlq/"+url.PathEscape(id)); !errors.Is(err, client.ErrNotFound) && v.ok(err) {
-			s.add(text(l.ID), queueLink(l.Queue), groupLink(l.Queue, l.Group), text(shorten(l.Error, 200)),
+			s.add(text(l.ID), queueLink(l.Queue), groupLink(l.Queue, l.Group), text(errorLine(l.Error)),
 				payloadPreview(l.Data, l.Wire))
 		}
 	}

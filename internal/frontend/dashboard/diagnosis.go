@@ -70,12 +70,16 @@ func (v *visit) showReasons(state string, reasons []Reason) {
 	default:
 		reasons = slices.DeleteFunc(reasons, func(r Reason) bool { return r.Routine && !r.Blocks })
 	}
+	v.reasonTable(title, reasons)
+}
+
+func (v *visit) reasonTable(title string, reasons []Reason) {
 	if len(reasons) == 0 {
 		return
 	}
 
 	s := v.section(title, "Finding", "What to do")
 	for _, r := range reasons {
-		s.add(text(localURL.Replace(r.Text)), text(r.Remedy))
+		s.add(prose(localURL.Replace(r.Text)), prose(r.Remedy))
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
+	"waggle/internal/lib/readable"
 )
 
 var cancellingBadge = badge("cancelling", "warn")
@@ -137,7 +138,7 @@ func (v *visit) showJobState(job client.JobRef, status *client.JobStatus) {
 		v.Stats = append(v.Stats, stat{label, moment(&status.DueAt).Text})
 	}
 	if status.Reason != "" {
-		v.section("Reason").Code = jobinfo.Reason(status.Reason).Explain()
+		v.section("Reason").Empty = jobinfo.Reason(status.Reason).Explain()
 	}
 	if status.LastError != "" {
 		v.section("Last error").Code = visible(status.LastError)
@@ -169,9 +170,10 @@ func (v *visit) showJobHistory(job client.JobRef, status *client.JobStatus, reco
 	}
 
 	for _, a := range slices.Backward(status.Attempts) {
-		duration := choose(a.StartedAt.IsZero(), "", a.EndedAt.Sub(a.StartedAt).Round(time.Millisecond).String())
+		elapsed := a.EndedAt.Sub(a.StartedAt).Round(time.Millisecond)
+		duration := choose(a.StartedAt.IsZero(), "", readable.Duration(elapsed))
 		s.add(number(a.Attempt), badge(a.Outcome, outcomeTones[a.Outcome]), moment(&a.StartedAt), moment(&a.EndedAt),
-			text(duration), text(visible(a.Error)))
+			text(duration), errorTrace(a.Error))
 	}
 }
 

@@ -115,7 +115,7 @@ func (g *messageInGroup) details() string {
 		sentences = append(sentences, "It has a dead letter from an earlier delivery.")
 	}
 	if g.Error != "" {
-		sentences = append(sentences, "Error: "+visible(shorten(g.Error, 200)))
+		sentences = append(sentences, "Error: "+errorLine(g.Error))
 	}
 	return strings.TrimSpace(strings.Join(sentences, " "))
 }

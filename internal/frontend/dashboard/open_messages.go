@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"waggle/client"
+	"waggle/internal/lib/readable"
 )
 
 var openBadges = map[client.OpenState]cell{
@@ -28,11 +30,14 @@ func (v *visit) openMessages(queue, group string) {
 	}
 
 	s := v.section("Open messages",
-		"Partition", "#Offset", "Key", "State", "#Attempt", "Until", "Last error", "Actions").
+		"Partition", "#Offset", "Task", "Key", "State", "#Attempt", "Until", "Last error", "Actions").
 		orElse("None. A message is open from when the group reads it until it is completed or dead-lettered.", "")
 	v.stateLinks(s, page.Counts)
 	v.nextAfter(s, page.NextAfter != "", page.NextAfter)
 
+	slices.SortStableFunc(page.Messages, func(a, b client.OpenMessage) int {
+		return readable.Compare(a.Partition, b.Partition)
+	})
 	for i := range page.Messages {
 		m := &page.Messages[i]
 		offset := number(m.Offset)
@@ -57,9 +62,10 @@ func (v *visit) openMessages(queue, group string) {
 		}
 
 		key := choose(m.ReadError == "", shorten(openKeyText(m), 200), "("+m.ReadError+")")
-		s.add(text(m.Partition), offset, text(key), state, number(m.Attempt), until,
-			text(shorten(m.LastError, 200)), actions)
+		s.add(text(m.Partition), offset, text(visible(shorten(m.Task, 200))), text(key), state, number(m.Attempt),
+			until, text(errorLine(m.LastError)), actions)
 	}
+	s.omitIfEmpty("Task")
 }
 
 // stateLinks filter the list by state.

@@ -47,7 +47,9 @@ func (v *visit) overview() {
 // addFinding adds a row that links to the target, unless the finding is nil.
 func addFinding(s *section, area cell, finding *health.Finding, target string) {
 	if finding != nil {
-		s.add(area, link(finding.Summary, target))
+		summary := link(finding.Summary, target)
+		summary.Prose = true
+		s.add(area, summary)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"waggle/internal/lib/readable"
 )
 
 const pageSize = 25
@@ -47,6 +49,7 @@ type section struct {
 	Links          []cell
 	Charts         []chart
 	Mesh           []meshNode
+	Stages         []stageBox
 	// Bulk lists the actions for checked rows, and Back the page to return to.
 	Bulk []field
 	Back string
@@ -59,6 +62,8 @@ type cell struct {
 	Cells                           []cell
 	// Mark is a warning that follows a link.
 	Mark string
+	// Prose marks a sentence that may have commands in backticks. Data, such as a key, is shown as it is.
+	Prose bool
 }
 
 type form struct {
@@ -103,6 +108,19 @@ func (s *section) orElse(empty, command string) *section {
 }
 
 func (s *section) add(cells ...cell) { s.Rows = append(s.Rows, cells) }
+
+// omitIfEmpty removes a column in which no row has a value.
+func (s *section) omitIfEmpty(column string) {
+	at := slices.IndexFunc(s.Head, func(heading cell) bool { return heading.Text == column })
+	if slices.ContainsFunc(s.Rows, func(row []cell) bool { return row[at].Text != text("").Text }) {
+		return
+	}
+
+	s.Head = slices.Delete(s.Head, at, at+1)
+	for i, row := range s.Rows {
+		s.Rows[i] = slices.Delete(row, at, at+1)
+	}
+}
 
 func (v *visit) filter(name, label string) string {
 	v.Filters = append(v.Filters, field{Name: name, Label: label, Value: v.param(name)})
@@ -181,7 +199,7 @@ func size(bytes int64) cell {
 }
 
 func seconds(s float64) cell {
-	return cell{Text: (time.Duration(s) * time.Second).String(), Class: "number"}
+	return cell{Text: readable.Duration(time.Duration(s) * time.Second), Class: "number"}
 }
 
 func moment(t *time.Time) cell {

@@ -3,15 +3,21 @@ package dashboard
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"waggle/client"
+	"waggle/internal/lib/readable"
 )
 
 const maxShownPartitions = 50
 
 // partitionTable lists the partitions in which a group is furthest behind.
 func (v *visit) partitionTable(d *client.Delivery) {
-	shown := d.Partitions[:min(len(d.Partitions), maxShownPartitions)]
+	shown := slices.Clone(d.Partitions)
+	slices.SortFunc(shown, func(a, b client.DeliveryPartition) int {
+		return cmp.Or(cmp.Compare(b.Pending, a.Pending), readable.Compare(a.Partition, b.Partition))
+	})
+	shown = shown[:min(len(shown), maxShownPartitions)]
 	title := fmt.Sprintf("Partitions: %d of %s, by pending messages of %s",
 		len(shown), number(d.PartitionCount).Text, groupName(d.Group))
 

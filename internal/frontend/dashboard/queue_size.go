@@ -54,7 +54,7 @@ func (v *visit) showSize(queue string) {
 	}
 	s := v.section("Why is it this large?", "Finding", "What to do")
 	for _, finding := range findings {
-		s.add(text(finding.Summary), text(finding.Remedy))
+		s.add(prose(finding.Summary), prose(finding.Remedy))
 	}
 }
 

@@ -45,6 +45,7 @@ func (v *visit) replayLetters() error {
 func (v *visit) bulkReplay() client.ReplayManyRequest {
 	return client.ReplayManyRequest{
 		Queue: v.param("queue"), Group: v.param("group"), ErrorContains: v.param("contains"), Scope: v.replayScope(),
+		Task: v.param("task"),
 	}
 }
 
@@ -67,6 +68,9 @@ func (v *visit) replayAll() error {
 	switch {
 	case err != nil && counts.Replayed > 0:
 		v.Done = fmt.Sprintf("%d dead letters were replayed. Submit the form again for the rest.", counts.Replayed)
+	case err == nil && counts.Unreadable > 0:
+		return refuse(http.StatusConflict, fmt.Sprintf("%d dead letters were replayed. The task of %d others is "+
+			"unknown: give the broker the key that encrypted them.", counts.Replayed, counts.Unreadable))
 	case err == nil && counts.Replayed == 0:
 		return refuse(http.StatusNotFound, "No dead letter matches. They may have been replayed or deleted.")
 	}
@@ -76,6 +80,9 @@ func (v *visit) replayAll() error {
 // explainReplay names both remedies for a database that is not finalized. The dashboard never changes the scope itself.
 func explainReplay(err error) error {
 	refused, ok := errors.AsType[*client.Error](err)
+	if !ok && errors.Is(err, client.ErrConflict) {
+		return refuse(http.StatusConflict, err.Error())
+	}
 	if !ok || refused.Reason != fault.MigrationRequired {
 		return err
 	}

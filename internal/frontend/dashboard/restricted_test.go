@@ -128,6 +128,15 @@ func (o operator) equipTeam(name string) {
 	_, err = o.client.PutSchedule(ctx, client.Schedule{Name: name, Cron: "@yearly", Queue: name, Key: "s"})
 	require.NoError(o, err)
 	require.NoError(o, o.client.Ephemeral(name).Push(ctx, "", payload))
+
+	// The flow's job is cancelled, so that it is not pending.
+	queue := name + "-flow"
+	o.fill(queue, "g", client.PerKey)
+	stage := client.PlannedStage{Jobs: []client.PlannedJob{{Queue: queue, Group: "g", Partition: "p"}}}
+	_, _, err = o.client.SubmitFlow(ctx, client.FlowPlan{ID: name, Stages: []client.PlannedStage{stage}})
+	require.NoError(o, err)
+	_, err = o.client.CancelJob(ctx, client.JobRef{Queue: queue, Group: "g", Partition: "p", Offset: new(int64(0))})
+	require.NoError(o, err)
 }
 
 func (m member) send(method, page, form string) testkit.Response {
@@ -170,7 +179,7 @@ func (m member) walk() map[string]string {
 // seesNothingOf opens the other team's form of each page.
 func (m member) seesNothingOf(found map[string]string) {
 	pages := []string{"dead-letter?id=5", "dead-letters?search=r&queue=" + theirs}
-	for _, name := range []string{"queue", "group", "job", "timer", "schedule", "key"} {
+	for _, name := range []string{"queue", "group", "job", "timer", "schedule", "key", "flow"} {
 		pages = append(pages, strings.ReplaceAll(found[name], ours, theirs))
 	}
 	for _, page := range pages {
@@ -191,7 +200,7 @@ func (m member) submit(name string, found map[string]string) testkit.Response {
 		"create-api-key":  "role=admin",
 		"rotate-api-key":  "minutes=60",
 	}
-	page := cmp.Or(found[name], "do?queue=ours&group=g&name=ours&namespace=ours&key=k&action="+name)
+	page := cmp.Or(found[name], "do?queue=ours&group=g&name=ours&namespace=ours&key=k&flow=ours&action="+name)
 	if letter := map[string]string{"replay": "1", "retry-job": "2", "delete-letters": "3"}[name]; letter != "" {
 		page = "do?action=" + name + "&selected=" + letter
 	}

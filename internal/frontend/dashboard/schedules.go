@@ -42,7 +42,7 @@ func (v *visit) schedule() {
 	s.add(text("Next run"), nextRun(&c))
 	s.add(text("Last run"), moment(&c.LastAt))
 	if c.LastError != "" {
-		s.add(text("Last error"), text(c.LastError))
+		s.add(text("Last error"), prose(c.LastError))
 	}
 	s.addFields(c.Headers, []stat{{"Expression", c.Cron}, {"Time zone", c.Timezone}, {"Missed ticks that fire", c.CatchUp}, {"Partition", c.Partition}, {"Key", c.Key}})
 }

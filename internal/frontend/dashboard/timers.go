@@ -36,7 +36,8 @@ func (v *visit) timers() {
 	}
 	v.nextAfter(s, list.Truncated, list.NextAfter)
 	for _, t := range list.Rows {
-		s.add(link(t.TimerKey, href("timer", "queue", queue, "key", t.TimerKey)), moment(&t.DeliverAt), timerState(&t), text(t.LastError),
+		s.add(link(t.TimerKey, href("timer", "queue", queue, "key", t.TimerKey)), moment(&t.DeliverAt),
+			timerState(&t), prose(t.LastError),
 			v.button(choose(t.Dead, "retry-timer", "cancel-timer"), "queue", queue, "key", t.TimerKey))
 	}
 }
@@ -75,15 +76,17 @@ func (v *visit) timer() {
 		v.Buttons = append(v.Buttons, v.button(action, "queue", t.Queue, "key", t.TimerKey, "back", href("timers", "queue", t.Queue)))
 	}
 	if t.PayloadZstd {
-		v.section("Payload").Code = "(compressed; `waggle timer get QUEUE KEY --json` prints it as base64)"
+		v.section("Payload").Empty = "It is compressed; `waggle timer get QUEUE KEY --json` prints it as base64."
 	} else {
 		v.showPayload(t.Payload, t.Wire)
 	}
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("State"), timerState(t))
+	if t.LastError != "" {
+		s.add(text("Last error"), prose(t.LastError))
+	}
 	fields := []stat{
 		{"Due", moment(&t.DeliverAt).Text},
-		{"Last error", t.LastError},
 		{"Failed attempts", strconv.Itoa(t.Attempts)},
 		{"Message ID", t.MessageID},
 		{"Transaction ID", t.TransactionID},

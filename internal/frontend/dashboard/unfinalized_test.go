@@ -41,6 +41,7 @@ func TestDashboardWorksBeforeTheDatabaseIsFinalized(t *testing.T) {
 	message := "message?partitionId=" + m.PartitionID + "&id=" + m.TransactionID
 	for page, want := range map[string]string{
 		"":                         "Groups furthest behind",
+		"flows":                    "once the upgrade is finalized",
 		"queues":                   "Dead letters",
 		"queue?queue=q":            "Consumer groups",
 		"groups":                   "holder q partition",
