@@ -120,6 +120,27 @@ def test_a_signal_stops_the_worker_and_its_handler_is_restored(rig, number):
     assert rig.open_messages() == []
 
 
+@pytest.mark.parametrize("run", ["work()", "asyncio.run(work_async())"])
+def test_a_signal_that_reaches_another_thread_stops_an_idle_worker(urls, name, run):
+    program = f"""
+import asyncio, signal, waggle
+exchange = waggle._worker.api.Api.exchange
+def signal_and_exchange(*arguments):
+    waggle._worker.api.Api.exchange = exchange
+    signal.raise_signal(signal.SIGTERM)
+    return exchange(*arguments)
+waggle._worker.api.Api.exchange = signal_and_exchange
+def work():
+    with waggle.Client({urls[0]!r}) as client:
+        waggle.Worker(client, {name!r}, print).run()
+async def work_async():
+    async with waggle.AsyncClient({urls[0]!r}) as client:
+        await waggle.AsyncWorker(client, {name!r}, asyncio.sleep).run()
+{run}
+"""
+    run_python(urls[0], "-c", program)
+
+
 def test_a_keyboard_interrupt_waits_for_the_stop(rig):
     rig.push(1)
 

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from ._promise import Promise
-from ._threads import Action
+from ._threads import SIGNAL_CHECK_INTERVAL, Action
 from .errors import ClosedError
 
 T = TypeVar("T")
@@ -42,7 +42,7 @@ class RemoteTask(Promise[T]):
         cancellation = None
         while not self.done:
             try:
-                await self.wait()
+                await self.wait(SIGNAL_CHECK_INTERVAL)
             except asyncio.CancelledError as error:
                 cancellation = error
                 stop()

@@ -10,9 +10,13 @@ import importlib
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, TypeAlias
 
 Action: TypeAlias = Callable[[], object]
+
+SIGNAL_CHECK_INTERVAL = 0.2
+"""The seconds after which a waiting main thread wakes to handle signals that the system gave to another thread."""
 
 
 def unpatched(module: str, name: str) -> Any:
@@ -70,7 +74,7 @@ def wakeup() -> Iterator[tuple[Action, Action]]:
     if gevent is None:
         lock = threading.Lock()
         lock.acquire()
-        yield lock.acquire, lock.release
+        yield partial(_sleep, lock.acquire), lock.release
         return
 
     event = importlib.import_module("gevent.event").Event()
@@ -78,6 +82,13 @@ def wakeup() -> Iterator[tuple[Action, Action]]:
     with loop.async_() as watcher:
         watcher.start(event.set)  # Without an active watcher, gevent takes the wait for a deadlock.
         yield event.wait, lambda: loop.run_callback_threadsafe(event.set)
+
+
+def _sleep(acquire: Callable[..., bool]) -> None:
+    is_main = threading.get_ident() == threading.main_thread().ident
+    timeout = SIGNAL_CHECK_INTERVAL if is_main else -1
+    while not acquire(timeout=timeout):
+        pass
 
 
 def _gevent() -> Any:
