@@ -60,6 +60,9 @@ def decode(hint: Any, value: Any, path: str) -> Any:
 
 
 def _encode(value: Any, path: str) -> Any:
+    if type(value) in _EXACT:
+        return value
+
     match value:
         case Enum():
             return _encode(value.value, path)

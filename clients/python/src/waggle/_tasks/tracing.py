@@ -16,6 +16,9 @@ else:
     IS_INSTALLED = True
     _tracer = trace.get_tracer("waggle")  # It follows a provider that is set later.
 
+_OWN_HEADERS = frozenset({TASK_HEADER, FLOW_HEADER})
+_NO_SPAN = contextlib.nullcontext()
+
 
 @contextlib.contextmanager
 def trace_send(send: Send) -> Iterator[None]:
@@ -28,10 +31,11 @@ def trace_send(send: Send) -> Iterator[None]:
 
 def trace_handler(job: Job[Any]) -> contextlib.AbstractContextManager[None]:
     """Run the handler in a consumer span, with the sender's baggage."""
-    # The API is often installed only as another library's dependency.
-    has_no_context = job.headers.keys() <= {TASK_HEADER, FLOW_HEADER}
-    if has_no_context and isinstance(trace.get_tracer_provider(), trace.ProxyTracerProvider):
-        return contextlib.nullcontext()
+    # The API is often installed only as another library's dependency. Its get_tracer_provider would then read the
+    # environment for every job. If this variable is renamed, each job gets a span that does nothing.
+    has_no_provider = getattr(trace, "_TRACER_PROVIDER", True) is None
+    if has_no_provider and _OWN_HEADERS.issuperset(job.headers):
+        return _NO_SPAN
     return _consumer_span(job)
 
 

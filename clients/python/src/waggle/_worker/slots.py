@@ -28,6 +28,8 @@ _MAX_WAIT = 1.0
 # A message whose subject is busy is delayed for as long as the subject has been busy, within these bounds.
 _MIN_BUSY_DELAY = 0.05
 _MAX_BUSY_DELAY = 5.0
+# A longer timeout gets its timer within this many seconds. Most handlers have returned by then, and need none.
+_TIMER_DELAY = 1.0
 
 
 class _NotStarted(Exception):
@@ -69,6 +71,7 @@ class Slots:
         self._ready: deque[Run] = deque()
         # The calls whose result is still wanted.
         self._calls: set[_Call] = set()
+        self._has_deferred_timers = False
 
     def add(self, runs: list[Run]) -> None:
         """Queue runs until the scheduler starts them."""
@@ -162,9 +165,20 @@ class Slots:
         )
 
         timeout = call.rules.timeout
-        if timeout is not None:
+        if timeout is not None and timeout <= _TIMER_DELAY:
             call.timer = self._loop.call_later(timeout, self._time_out, call, timeout)
+        elif timeout is not None and not self._has_deferred_timers:
+            self._has_deferred_timers = True
+            self._loop.call_later(_TIMER_DELAY, self._start_deferred_timers)
         return None
+
+    def _start_deferred_timers(self) -> None:
+        self._has_deferred_timers = False
+        for call in self._calls:
+            timeout = call.rules.timeout
+            if timeout is not None and call.timer is None:
+                remaining = call.scheduled + timeout - time.monotonic()
+                call.timer = self._loop.call_later(remaining, self._time_out, call, timeout)
 
     def _may_start(self, run: Run) -> bool:
         return not self.stopping and not run.refused and run.lease.is_held()
