@@ -14,6 +14,12 @@ def _required(variable):
     return value
 
 
+@pytest.fixture(autouse=True)
+def patient_declarations(monkeypatch):
+    """Keep a first submit from taking a slow broker for an outage, and going on without the app's groups."""
+    monkeypatch.setattr("waggle._tasks.connection.DECLARE_WAIT", 60)
+
+
 @pytest.fixture
 def urls():
     return _required("WAGGLE_TEST_BROKERS").split(",")

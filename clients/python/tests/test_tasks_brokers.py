@@ -40,7 +40,8 @@ def test_an_old_worker_leaves_a_new_task_without_using_an_attempt(app, caplog, m
         assert handle.result(WAIT) == 1
 
 
-def test_a_task_has_its_own_retries_and_timeout(app):
+def test_a_task_has_its_own_retries_and_timeout(app, monkeypatch):
+    monkeypatch.setattr("waggle._worker.slots._TIMER_DELAY", 0.01)
     app.client.queue(f"{app.name}.normal").configure(retry_limit=0)
 
     def stubborn():
@@ -132,16 +133,21 @@ def client_with(database_url, tmp_path, name):
     schema = f"--schema={name[:20]}"
     log = tmp_path / "log"
 
+    def get(path, **headers):
+        return httpx.get(url + path, headers=headers, verify=False, trust_env=False, timeout=WAIT)
+
     def connect(*grants):
         command = [program, "api-key", "create", "-".join(grants), database, schema]
         key = subprocess.check_output([*command, *(f"--grant={grant}:shop.*" for grant in grants)], text=True)
+        # The broker polls for new keys.
+        until(lambda: get("/api/v1/flows/absent", authorization=f"Bearer {key.strip()}").status_code != 401)
         return Client(url, token=key.strip())
 
     command = [program, "serve", database, schema, *flags]
     with log.open("w") as output, subprocess.Popen(command, stdout=output, stderr=output) as broker:
         try:
             url = "http://" + until(lambda: re.search(r"listening.*?(127.0.0.1:\d+)", log.read_text()))[1]
-            until(lambda: httpx.get(f"{url}/health/ready", verify=False, trust_env=False, timeout=WAIT).is_success)
+            until(lambda: get("/health/ready").is_success)
             yield connect
         finally:
             broker.kill()
@@ -201,10 +207,32 @@ async def test_submits_share_a_declaration_and_go_on_in_an_outage(scripted, monk
     assert declarations.empty()
 
 
+async def test_no_submit_overtakes_those_that_wait_for_the_declaration(monkeypatch):
+    declared, passed = [], []
+
+    async def declare(transport, app):
+        declared.append(app)
+
+    async def submit(number):
+        await declaration.attempt()
+        passed.append(number)
+
+    monkeypatch.setattr("waggle._tasks.api.declare", declare)
+    declaration = connection.Declaration(None, "shop")
+    submits = []
+    for number in range(10):
+        submits.append(asyncio.create_task(submit(number)))
+        await asyncio.sleep(0)
+
+    await asyncio.gather(*submits)
+    assert (declared, passed) == (["shop"], list(range(10)))
+
+
 async def test_a_worker_outlasts_an_outage_and_refuses_an_old_broker(scripted):
     server, app = scripted
     running = asyncio.create_task(app.worker(handle_signals=False).run_async())
     (await server.next()).reply(503)
+    (await server.next()).reply(401, {"error": "Token has expired"})
     (await server.next()).reply(404, {"code": "no_such_route"})
     with pytest.raises(UnsupportedError, match=r"upgrade all brokers to 0\.6\.0"):
         await running
@@ -237,11 +265,12 @@ async def test_a_flows_submit_and_wait_outlast_an_outage(scripted, monkeypatch):
     assert (await waiting).state == "completed"
 
 
-async def test_an_app_reads_the_variables_of_the_command_line(monkeypatch, tmp_path):
+@pytest.mark.parametrize(("token", "sent"), [("", "secret"), ("direct", "direct")])
+async def test_an_app_reads_the_variables_of_the_command_line(monkeypatch, tmp_path, token, sent):
     app = App("shop")
     (tmp_path / "token").write_text("secret\n")
     async with Server(lambda request: request.reply(200, {"state": "cancelled"})) as server:
-        monkeypatch.delenv("WAGGLE_TOKEN", raising=False)
+        monkeypatch.setenv("WAGGLE_TOKEN", token)
         monkeypatch.setenv("WAGGLE_URL", server.url)
         monkeypatch.setenv("WAGGLE_TOKEN_FILE", str(tmp_path / "token"))
         monkeypatch.setenv("WAGGLE_TENANT", "acme")
@@ -249,4 +278,4 @@ async def test_an_app_reads_the_variables_of_the_command_line(monkeypatch, tmp_p
             await app.flow_handle("a").cancel_async()
 
     headers = server.requests[0].headers
-    assert (headers["authorization"], headers["x-queen-tenant"]) == ("Bearer secret", "acme")
+    assert (headers["authorization"], headers["x-queen-tenant"]) == (f"Bearer {sent}", "acme")

@@ -1,15 +1,23 @@
+import asyncio
 import contextlib
 import os
 import signal
 import socket
 import sys
+import threading
+from functools import partial
 
 import pytest
 from apps import chores
+from scripted import Server
 from tasks_support import ROOT, WAIT, python, until
 
-from waggle import Client
-from waggle._tasks.command import main
+from waggle import Client, Message
+from waggle._tasks.command import _import_app, main
+from waggle._tasks.processes import _Child
+from waggle._testing.handler import as_popped
+from waggle._worker.options import Options
+from waggle._worker.outcome import make_job
 from waggle.tasks import App, JobFailedError
 
 
@@ -42,6 +50,7 @@ def started(task):
 def test_children_that_hang_crash_or_cannot_start_are_replaced(worker, tasks, tmp_path):
     first = tasks.pid.submit().result(WAIT)
     assert first != worker.pid
+    assert [attempt.outcome for attempt in tasks.fork.submit().wait(WAIT).attempts] == ["completed"]
 
     (tmp_path / "broken").touch()
     with pytest.raises(JobFailedError, match="HandlerTimeoutError"):
@@ -91,12 +100,31 @@ def test_a_second_signal_kills_the_handler_and_hands_its_job_back(worker, tasks)
     assert (handle.status().state, handle.status().attempts) == ("ready", ())
 
 
+@pytest.mark.slow
+async def test_the_parent_knows_of_a_commit_before_it_ends_the_lease(monkeypatch):
+    message = as_popped("chores.normal", Message({}, headers={"waggle-task": "stumble"}), attempt=4)
+    job = make_job(Options("chores.normal", print), "lease", "tasks", message)
+
+    async with Server() as server:
+        monkeypatch.setenv("WAGGLE_URL", server.url)
+        with contextlib.closing(_Child()) as child:
+            child.load(partial(_import_app, "apps.chores:app"), threading.Event())
+            running = asyncio.create_task(asyncio.to_thread(child.run, job))
+            commit = await server.next()
+            await asyncio.to_thread(until, lambda: job._settlement.pending)
+            commit.reply(400)
+            await running
+
+    assert (job._settlement.pending, job._settlement.settled) == (0, False)
+
+
 def test_the_shop_example_is_short_and_runs(urls, capfd):
     examples = ROOT / "examples"
     lines = [line.strip() for line in (examples / "shop.py").read_text().splitlines()]
     assert len([line for line in lines if line and not line.startswith("#")]) <= 35
 
-    with python("-m", "waggle.tasks", "shop:app", cwd=examples) as worker, python("shop.py", cwd=examples) as sender:
+    command = ["-m", "waggle.tasks", "shop:app", "--processes", "2"]
+    with python(*command, cwd=examples) as worker, python("shop.py", cwd=examples) as sender:
         assert sender.wait(WAIT) == 0
         worker.terminate()
         assert worker.wait(WAIT) == 0

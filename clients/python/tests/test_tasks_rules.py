@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import enum
 import itertools
@@ -18,7 +19,7 @@ import pytest
 from waggle import DeadLetter, InvalidRequestError, Snooze, WaitTimeoutError
 from waggle._json import dumps, loads
 from waggle._tasks import codec, unknown
-from waggle.tasks import App, current_job
+from waggle.tasks import App, Outcomes, current_job
 from waggle.testing import TaskHarness
 
 if TYPE_CHECKING:
@@ -111,6 +112,27 @@ def test_submit_refuses_arguments_that_do_not_fit(app, harness, arguments, probl
     with pytest.raises(InvalidRequestError, match=re.escape(problem)):
         visit.submit(**arguments)
     assert harness.sent() == []
+
+
+def test_outcomes_of_a_type_that_only_type_checkers_know(app):
+    @app.task
+    def total(numbers: Outcomes[Number]):
+        return sum(numbers.results())
+
+    assert app.flow(app.task(lambda: 2).job()).then(total.job()).submit().result() == 2
+
+
+async def test_the_harness_keeps_the_event_loop_of_its_thread(app):
+    @app.task
+    async def idle(): ...
+
+    def plain_test():
+        with contextlib.closing(asyncio.new_event_loop()) as shared:
+            asyncio.set_event_loop(shared)
+            idle.submit().result()
+            assert asyncio.get_event_loop() is shared
+
+    await asyncio.to_thread(plain_test)
 
 
 def test_pydantic_models_and_constraints(app, harness):
@@ -209,7 +231,7 @@ def test_an_unknown_job_is_dead_lettered_after_a_day_and_ten_minutes_of_one_atte
 
     assert [verdict("young", -3600).delay, verdict("young", 3600).delay] == [1, 60]
     assert [verdict(id).delay for id in ("old", "stale", "untracked")] == [60] * 3
-    assert len(caplog.records) == 1
+    assert caplog.text.count("unknown task") == 1
 
     now = 600
     assert [verdict("young", 4200).delay, verdict("untracked").delay, verdict("old", attempt=2).delay] == [60] * 3

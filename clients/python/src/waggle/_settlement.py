@@ -4,6 +4,7 @@
 in another thread, `pending` first.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 
@@ -17,11 +18,13 @@ class Settlement:
     """Whether a commit has acked the job."""
     rejected: bool = False
     """Whether that ack was negative, and so has returned the later messages of the job's key or partition."""
+    on_change: Callable[[], None] | None = None
+    """Tells a worker in another process."""
 
 
 def begin(job: object) -> None:
     """Record that a commit with the job's ack is about to be sent."""
-    _of(job).pending += 1
+    _add_pending(_of(job), 1)
 
 
 def settle(job: object, rejected: bool) -> None:
@@ -29,17 +32,23 @@ def settle(job: object, rejected: bool) -> None:
     settlement = _of(job)
     settlement.rejected = rejected
     settlement.settled = True
-    settlement.pending -= 1
+    _add_pending(settlement, -1)
 
 
 def abort(job: object) -> None:
     """Record that the commit has failed or was cancelled."""
-    _of(job).pending -= 1
+    _add_pending(_of(job), -1)
 
 
 def is_settled(job: object) -> bool:
     """Report whether a commit has acked the job."""
     return _of(job).settled
+
+
+def _add_pending(settlement: Settlement, change: int) -> None:
+    settlement.pending += change
+    if settlement.on_change is not None:
+        settlement.on_change()
 
 
 def _of(job: object) -> Settlement:

@@ -18,6 +18,13 @@ def pid():
     return os.getpid()
 
 
+def fork():
+    if os.fork() == 0:
+        sys.exit()
+    os.wait()
+    return "original"
+
+
 def hang():
     time.sleep(3600)
 
@@ -55,7 +62,7 @@ def stumble():
 
 
 def define(app):
-    tasks = {each.__name__: app.task(backoff=0)(each) for each in (pid, hold, echo, tick, stumble)}
+    tasks = {each.__name__: app.task(backoff=0)(each) for each in (pid, fork, hold, echo, tick, stumble)}
     return SimpleNamespace(**tasks, hang=app.task(timeout=0.05, retries=0)(hang))
 
 

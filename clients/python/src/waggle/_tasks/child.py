@@ -1,7 +1,7 @@
 """A child process of the worker command. It runs one handler at a time, in its main thread.
 
 The parent sends a Loader, and the child responds with "ready". Each "job" then gets one "done", after any number of
-"progress" and "committed". The parent may send "cancel" during a job, and "exit" between jobs.
+"progress" and "settlement". The parent may send "cancel" during a job, and "exit" between jobs.
 
 The parent never writes to a second pipe, the lifeline. It closes when the parent ends, in whatever way.
 """
@@ -9,12 +9,14 @@ The parent never writes to a second pipe, the lifeline. It closes when the paren
 import asyncio
 import contextlib
 import contextvars
+import dataclasses
 import fcntl
 import os
 import queue
 import signal
 import sys
 import threading
+from functools import partial
 from multiprocessing.connection import Connection
 from typing import Any
 
@@ -95,17 +97,32 @@ class _Server:
     def serve(self) -> None:
         threading.Thread(target=self._read, name="waggle-parent", daemon=True).start()
         self._send("ready")
+        pid = os.getpid()
         with contextlib.closing(self._loop):
             while job := self._jobs.get():
                 verdict = contextvars.copy_context().run(self._run, job)
+                if os.getpid() != pid:  # The handler has forked. A second "done" would settle the next job.
+                    os._exit(0 if verdict is None else 1)
+
                 job._reports.listener = None
+                job._settlement.on_change = None
                 self._send("done", verdict, job._reports.result)
 
     def announce_progress(self, reports: Reports) -> None:
-        self._send("progress", reports.take_progress())
+        self._report(reports, "progress", reports.take_progress())
 
     def committed(self, response: object) -> None:
-        self._send("committed", self._job._settlement)
+        """Do nothing: the parent follows the job's settlement."""
+
+    def _report_settlement(self, job: Job[Any]) -> None:
+        """Keep the parent from taking a lease that a commit ends for a lost one, and killing the handler."""
+        self._report(job._reports, "settlement", dataclasses.replace(job._settlement, on_change=None))
+
+    def _report(self, reports: Reports, *message: object) -> None:
+        """Send nothing after the job's "done", because the parent would apply it to the next job."""
+        with self._sending:
+            if reports.listener is not None:
+                self._channel.send(message)
 
     def _send(self, *message: object) -> None:
         with self._sending:
@@ -118,6 +135,7 @@ class _Server:
                     case ("job", fields, is_object):
                         data = loads(fields["bytes"]) if is_object else fields["bytes"]
                         self._job = Job(**fields, data=data, _reports=Reports(listener=self))
+                        self._job._settlement.on_change = partial(self._report_settlement, self._job)
                         self._jobs.put(self._job)
                     case ("cancel", reason):
                         self._cancel(self._job, reason)

@@ -87,15 +87,24 @@ class Declaration:
         self._retry_at = 0.0
         self._wait_until = 0.0
         self._is_unavailable = False
+        # Submits leave `attempt` in the order of their arrival, which is that of their key.
+        self._turn = asyncio.Lock()
+        self._waiting = 0
 
     async def attempt(self) -> None:
         """Declare the app, but go on in an outage, in which a push can still be spooled. Raises a refusal."""
-        if self._is_done:
+        if self._is_done and not self._waiting:
             return
 
         request = self._shared_request()
-        if not request.done():
-            await asyncio.wait([request], timeout=max(self._wait_until - time.monotonic(), 0))
+        self._waiting += 1
+        try:
+            async with self._turn:
+                remaining = self._wait_until - time.monotonic()
+                if remaining > 0 and not request.done():
+                    await asyncio.wait([request], timeout=remaining)
+        finally:
+            self._waiting -= 1
 
         error = request.result() if request.done() else None
         if error is not None and not error.retryable:
@@ -114,7 +123,7 @@ class Declaration:
 
     def _shared_request(self) -> "asyncio.Task[WaggleError | None]":
         now = time.monotonic()
-        if self._request is None or (self._request.done() and now >= self._retry_at):
+        if self._request is None or (self._request.done() and not self._is_done and now >= self._retry_at):
             self._request = asyncio.create_task(self._declare())
             # Once an outage is known, it delays no further submit.
             self._wait_until = now if self._is_unavailable else now + DECLARE_WAIT
@@ -141,11 +150,9 @@ def client_from_environment() -> Client:
     tenant = os.environ.get("WAGGLE_TENANT") or None
     token = os.environ.get("WAGGLE_TOKEN") or None
     token_file = os.environ.get("WAGGLE_TOKEN_FILE")
-    if not token_file:
+    if token or not token_file:
         return Client(urls, token=token, tenant=tenant)
 
-    if token is not None:
-        raise InvalidRequestError("both WAGGLE_TOKEN and WAGGLE_TOKEN_FILE are set; unset one")
     path = Path(token_file).absolute()
     if not os.access(path, os.R_OK):
         raise InvalidRequestError("the file in WAGGLE_TOKEN_FILE cannot be read; check its path and permissions")

@@ -195,7 +195,7 @@ class _Child:
             match self._receive():
                 case ("progress", text):
                     job.progress(loads(text))
-                case ("committed", settlement):
+                case ("settlement", settlement):
                     job._settlement = settlement
                 case ("done", verdict, result):
                     job._reports.result = result

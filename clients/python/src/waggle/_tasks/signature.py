@@ -1,6 +1,7 @@
 """Maps a call of a task's function to a JSON object, and back."""
 
 import inspect
+import re
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -8,6 +9,8 @@ from typing import Any
 from ..errors import InvalidRequestError
 from . import codec, hints
 from .outcomes import Outcomes
+
+_OUTCOMES = re.compile(r"\bOutcomes\b")
 
 
 def check_function(function: Callable[..., object]) -> None:
@@ -76,7 +79,9 @@ class Signature:
         return arguments
 
     def _add(self, parameter: inspect.Parameter, hint: Any) -> None:
-        if hint is Outcomes:
+        # The type of the results may be imported only for type checkers.
+        is_unresolved = hint is Any and _OUTCOMES.search(str(parameter.annotation))
+        if hint is Outcomes or is_unresolved:
             self.outcomes[parameter.name] = Any
         elif typing.get_origin(hint) is Outcomes:
             self.outcomes[parameter.name] = typing.get_args(hint)[0]

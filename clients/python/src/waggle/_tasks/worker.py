@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import itertools
 import logging
-import time
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -13,11 +12,12 @@ from .._client import Client
 from .._duration import Duration
 from .._threads import Action
 from .._transport import Transport
+from .._worker.api import is_permanent
 from .._worker.consumer import Consumer
 from .._worker.handlers import Invocation, Runner, TaskRunner, ThreadRunner
 from .._worker.job import Job
 from .._worker.options import JobRules, Options, retry_delay
-from ..errors import InvalidRequestError, WaggleError
+from ..errors import ConflictError, InvalidRequestError, WaggleError
 from . import api, execution
 from .options import GROUP
 from .unknown import UnknownJobs
@@ -25,7 +25,7 @@ from .unknown import UnknownJobs
 if TYPE_CHECKING:
     from .app import App
 
-# Python handles a signal only when the main thread wakes, and the system may deliver it to another thread.
+# The seconds between checks for a stop during a declaration.
 _STOP_CHECK_INTERVAL = 0.1
 
 
@@ -47,7 +47,7 @@ class TaskWorker(Consumer[Client]):
 
         Outages are logged and outlasted. It raises only for a refusal that cannot pass, such as a missing grant.
         """
-        asyncio.run(self._run_on_own_loop())
+        asyncio.run(self.run_async())
 
     async def run_async(self) -> None:
         """Do the same as `run`, with async handlers on the caller's event loop. A cancellation begins a stop."""
@@ -60,15 +60,7 @@ class TaskWorker(Consumer[Client]):
         """Run all handlers with one runner. The caller handles the signals."""
         router = _Router(self._apps, runner, runner)
         task = self._client._submit(lambda client: self._declare_and_work(client._transport, router))
-        while not task.done:
-            time.sleep(_STOP_CHECK_INTERVAL)
-        task.client_result()
-
-    async def _run_on_own_loop(self) -> None:
-        running = asyncio.create_task(self.run_async())
-        while not running.done():
-            await asyncio.wait([running], timeout=_STOP_CHECK_INTERVAL)
-        running.result()
+        task.supervise_blocking(self.stop)
 
     async def _declare_and_work(self, transport: Transport, runner: Runner) -> None:
         for app in self._apps:
@@ -146,7 +138,7 @@ async def _declare(transport: Transport, app: App) -> None:
             await api.declare(transport, app.name, schedules)
             break
         except WaggleError as error:
-            if not error.retryable:
+            if is_permanent(error) or isinstance(error, ConflictError):
                 raise
             logger.warning("app %r is not declared yet; retrying: %s", app.name, error)
             await asyncio.sleep(max(retry_delay(failures, longest=5), error.retry_after or 0))

@@ -185,7 +185,7 @@ def _run(deliveries: Iterator[_Delivery | None]) -> None:
 
         with delivery:
             if delivery.task.is_async:
-                asyncio.run(execution.run_async(delivery.task, delivery.job))
+                _run_on_new_loop(delivery)
             else:
                 execution.run(delivery.task, delivery.job)
 
@@ -201,6 +201,20 @@ async def _run_async(deliveries: Iterator[_Delivery | None]) -> None:
                 await execution.run_async(delivery.task, delivery.job)
             else:
                 await asyncio.to_thread(execution.run, delivery.task, delivery.job)
+
+
+def _run_on_new_loop(delivery: _Delivery) -> None:
+    """Do as asyncio.run does, which would also remove the thread's event loop. Other tests may share that one."""
+    with contextlib.closing(asyncio.new_event_loop()) as loop:
+        try:
+            loop.run_until_complete(execution.run_async(delivery.task, delivery.job))
+        finally:
+            remaining = asyncio.all_tasks(loop)
+            for task in remaining:
+                task.cancel()
+            if remaining:
+                loop.run_until_complete(asyncio.wait(remaining))
+            loop.run_until_complete(loop.shutdown_asyncgens())
 
 
 def _is_in_event_loop() -> bool:
