@@ -55,11 +55,16 @@ func (w *worker) invokeWithTimeout(
 	first := messages[0]
 	returned := make(chan struct{})
 	result := errGoexit
-	go func() {
+	call := func() {
 		defer close(returned)
 		defer handling.leave(subjects)
 		result = h.run(ctx, messages)
-	}()
+	}
+	if h.rules.Timeout > 0 {
+		w.startOnSpare(call)
+	} else {
+		go call()
+	}
 
 	if !awaitHandler(ctx, returned) {
 		w.Logger.ErrorContext(ctx, "the handler ignores its context; its slot stays occupied until it returns",
@@ -71,6 +76,28 @@ func (w *worker) invokeWithTimeout(
 		return nil, fmt.Errorf("%w: %w", ErrHandlerTimeout, result)
 	}
 	return nil, result
+}
+
+// startOnSpare starts a call on the goroutine of an earlier one, if any is free. Every task has a timeout, and growing
+// a new stack for each job would cost more than the rest of a short handler.
+func (w *worker) startOnSpare(call func()) {
+	select {
+	case w.spares <- call:
+	default:
+		go w.serveCalls(call)
+	}
+}
+
+// serveCalls makes a call, and then others until the worker stops.
+func (w *worker) serveCalls(call func()) {
+	for {
+		call()
+		select {
+		case call = <-w.spares:
+		case <-w.stopping:
+			return
+		}
+	}
 }
 
 // awaitHandler reports whether the handler returned within abandonAfter of the end of its context.

@@ -99,6 +99,8 @@ type worker struct {
 	acks     acker
 	budget   *budget
 	stopping <-chan struct{}
+	// spares passes a handler call to a goroutine that has finished one. It is unbuffered.
+	spares chan func()
 	// noHint is set if Delivery was chosen, Concurrency has been reached, or the hint about them has been logged.
 	noHint atomic.Bool
 	// warnedOfDrops is set once dropped results or progress have been logged.
@@ -140,6 +142,7 @@ func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, 
 	w.Lease, w.StopTimeout = cmp.Or(w.Lease, 30*time.Second), cmp.Or(w.StopTimeout, 30*time.Second)
 	w.Logger = cmp.Or(w.Logger, slog.Default()).With("queue", w.Queue, "group", w.Group)
 	w.running = make(chan struct{}, w.Concurrency)
+	w.spares = make(chan func())
 	w.filterHint = filterhint.NewWatch()
 
 	w.noHint.Store(w.Delivery != "")
