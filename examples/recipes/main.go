@@ -15,16 +15,8 @@ import (
 )
 
 var recipes = map[string]func(context.Context, *client.Client) error{
-	"retries":    retries,
-	"delay":      delay,
-	"cancel":     cancelReminder,
-	"unique":     unique,
-	"pending":    onePending,
-	"priorities": priorities,
-	"limits":     limits,
-	"groups":     fanOutToGroups,
-	"split":      splitJob,
-	"batch":      afterAllJobs,
+	"limits": limits,
+	"groups": fanOutToGroups,
 }
 
 func main() {

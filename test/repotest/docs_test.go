@@ -156,7 +156,7 @@ func TestCommandsInTheDocumentsAreWellFormed(t *testing.T) {
 				words = withoutRedirections(words)
 				problem := ""
 				switch name := words[0]; {
-				case name == "bin/waggle":
+				case name == "bin/waggle" || name == "waggle":
 					problem = parseWaggle(words[1:])
 				case name == "make":
 					problem = findTarget(t, words[1])
@@ -300,6 +300,7 @@ func TestEveryGuaranteeNamesATest(t *testing.T) {
 
 var (
 	link      = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	backticks = regexp.MustCompile("`[^`\n]+`")
 	heading   = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	namedFile = regexp.MustCompile("`([a-z_]+(?:/[a-z0-9_.-]+)+\\.(?:go|sql|md))`")
 	unsafe    = regexp.MustCompile(`[^a-z0-9 -]`)
@@ -317,7 +318,9 @@ func anchors(text string) []string {
 func TestLinksInTheDocumentsLeadSomewhere(t *testing.T) {
 	t.Parallel()
 	for _, page := range documents(t) {
-		for _, m := range link.FindAllStringSubmatch(page.prose(), -1) {
+		// Code such as f[T](x) is not a link.
+		text := backticks.ReplaceAllString(page.prose(), "")
+		for _, m := range link.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}

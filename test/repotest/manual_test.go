@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// tutorialFileName matches the comment that begins each file of the tutorial.
-var tutorialFileName = regexp.MustCompile(`^(?://|#) (\w+\.\w+)\n`)
+// tutorialFileName matches the comment that begins each file of the tutorial, or an addition to one.
+var tutorialFileName = regexp.MustCompile(`^(?://|#) (\w+\.\w+)(, continued)?\n`)
 
 // languageSection matches a collapsible part of a page, and captures the language that it is for.
 var languageSection = regexp.MustCompile(`(?s)<details[^>]*><summary>(\w+)</summary>.*?</details>`)
@@ -48,7 +48,7 @@ func (l manualLanguage) blocks(t *testing.T, page string) [][]string {
 	return fence.FindAllStringSubmatch(text, -1)
 }
 
-// testsWholeManual is true under `make test-manual`, which adds the steps that download packages or wait for long.
+// testsWholeManual is true under `make test-manual`, which adds the steps that download packages.
 func testsWholeManual() bool { return os.Getenv("WAGGLE_TEST_MANUAL") != "" }
 
 // inEachLanguage runs a subtest with new terminals for each language.
@@ -91,10 +91,6 @@ func TestTheManualShowsEachStepInEveryLanguage(t *testing.T) {
 func TestTheTutorialPrintsWhatItShows(t *testing.T) {
 	longtest.SkipIfShort(t)
 	t.Parallel()
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("LEFT OUT: the tutorial is not run, because there is no curl")
-	}
-
 	inEachLanguage(t, followTutorial)
 }
 
@@ -104,18 +100,15 @@ func followTutorial(t *testing.T, ts *terminals, language manualLanguage) {
 	for _, m := range language.blocks(t, "docs/start/tutorial.md") {
 		kind, block := m[1], m[2]
 		if kind != "console" {
-			name := tutorialFileName.FindStringSubmatch(block)
-			require.NotNil(t, name, "a file must begin with its name:\n%s", block)
-			require.NoError(t, os.WriteFile(filepath.Join(shop, name[1]), []byte(block), 0o600))
+			saveBlock(t, shop, block)
 			continue
 		}
 
 		for _, step := range parseTranscript(t, block) {
-			switch {
-			case strings.HasPrefix(step.command, "make up"):
-				_, flags, _ := strings.Cut(step.command, " ARGS=")
-				ts.makeUp(strings.Fields(strings.Trim(flags, `"`))...)
-			case step.command == "go mod tidy":
+			switch step.command {
+			case "make up":
+				ts.makeUp()
+			case "go mod tidy":
 				copyRequirements(t, shop)
 			default:
 				printed = append(printed, ts.check(step)...)
@@ -126,16 +119,45 @@ func followTutorial(t *testing.T, ts *terminals, language manualLanguage) {
 	// Cleo's second order waits for the retry of her first.
 	cleo := []string{"cleo: charged 4000 cents for o-3", "cleo: charged 500 cents for o-4"}
 	require.Equal(t, cleo, linesWithPrefix(printed, "cleo:"))
-	require.Contains(t, printed, "dan: charged 800 cents for o-9", "the last step has not run")
+	require.Contains(t, printed, "writing the annual report", "the last step has not run")
 
-	// In the other languages, the tutorial's own commands check the types.
 	if language.name == "Python" {
+		followReadme(t, ts, shop)
+
+		// In the other languages, the tutorial's own commands check the types.
 		mypy, err := filepath.Abs("bin/clients/current/bin/mypy")
 		require.NoError(t, err)
 		ts.check(transcriptStep{
 			command: fmt.Sprintf("%q --strict --no-error-summary --python-executable .venv/bin/python *.py", mypy),
 		})
 	}
+}
+
+// saveBlock writes or appends a block to the file that its first line names.
+func saveBlock(t *testing.T, dir, block string) {
+	t.Helper()
+	match := tutorialFileName.FindStringSubmatch(block)
+	require.NotNil(t, match, "a file must begin with its name:\n%s", block)
+
+	file, isContinued := filepath.Join(dir, match[1]), match[2] != ""
+	if isContinued {
+		block = readFile(t, file) + block
+	}
+	require.NoError(t, os.WriteFile(file, []byte(block), 0o600))
+}
+
+// followReadme runs the README's example in the Python tutorial's folder, where the client is installed.
+func followReadme(t *testing.T, ts *terminals, dir string) {
+	t.Helper()
+	saveBlock(t, dir, fencedBlocks(t, "README.md", "python")[0])
+
+	// The commands share a shell, because the last one stops the first. It must do so after a failure too.
+	script := transcriptStep{command: "set +e; . .venv/bin/activate"}
+	for _, step := range parseTranscript(t, fencedBlocks(t, "README.md", "console")[0]) {
+		script.command += "\n" + step.command
+		script.output = append(script.output, step.output...)
+	}
+	ts.check(script)
 }
 
 // copyRequirements stands in for `go mod tidy`, which needs the network. It gives the module in dir this repository's
@@ -211,53 +233,31 @@ func followConceptsAndRecipes(t *testing.T, ts *terminals, language manualLangua
 		ts.check(transcriptStep{command: fmt.Sprintf("cd %q", root)})
 	}
 
-	steps := map[string]transcriptStep{}
 	printed := map[string][]string{}
 	for _, m := range language.blocks(t, "docs/guides/recipes.md") {
 		if m[1] != "console" {
 			continue
 		}
 		for _, step := range parseTranscript(t, m[2]) {
-			name, _, _ := strings.Cut(strings.TrimPrefix(step.command, "recipe "), " ")
-			if name != "retries" || testsWholeManual() {
-				steps[name] = step
-				printed[name] = ts.check(step)
-			}
+			printed[step.command] = ts.check(step)
 		}
 	}
 
-	if testsWholeManual() {
-		checkWorkerDefaults(t, ts, language, printedDurations(t, printed["retries"]))
-	}
-
-	require.Equal(t, steps["priorities"].output, printed["priorities"])
-
-	// The first job has deleted its marker, so the next burst gets a job too.
-	ts.check(steps["pending"])
+	checkWorkerDefaults(t, ts, language)
 
 	// These are lower bounds, which a slow machine cannot break. The margins cover the rounding of the output.
-	require.GreaterOrEqual(t, printedDurations(t, printed["delay"])[0], 990*time.Millisecond)
-
-	calls := printedDurations(t, printed["limits"])
+	calls := printedDurations(t, printed["recipe limits"])
 	require.GreaterOrEqual(t, calls[7], 990*time.Millisecond, "the rate allows four calls at once and four a second")
 	for i := 2; i < len(calls); i++ {
 		require.GreaterOrEqual(t, calls[i]-calls[i-2], 190*time.Millisecond, "three calls ran at once: %v", calls)
 	}
 }
 
-// checkWorkerDefaults examines the outcome of the recipe "retries". Its job is older than its group, so any attempt
-// shows that the group started at the oldest message.
-func checkWorkerDefaults(t *testing.T, ts *terminals, language manualLanguage, attempts []time.Duration) {
+// checkWorkerDefaults examines a group of the recipe "groups", whose worker names no delivery mode.
+func checkWorkerDefaults(t *testing.T, ts *terminals, language manualLanguage) {
 	t.Helper()
-	t.Log("attempts after", attempts)
-
-	// The delays are 1, 2 and 4 seconds, less up to a quarter.
-	require.Len(t, attempts, 4)
-	require.GreaterOrEqual(t, attempts[3]-attempts[0], 5240*time.Millisecond)
-	ts.check(transcriptStep{command: "waggle dlq list payouts | grep -c 'the bank is down'", output: []string{"1"}})
-
 	for _, delivery := range []string{"key", "message", "partition"} {
-		output, err := ts.run(transcriptStep{command: "waggle pop payouts --group bank --delivery " + delivery})
+		output, err := ts.run(transcriptStep{command: "waggle pop signups --group welcome --delivery " + delivery})
 		require.Equal(t, delivery == language.defaultDelivery, err == nil, "%s: %s", delivery, output)
 	}
 }

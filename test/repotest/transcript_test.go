@@ -75,8 +75,7 @@ type terminals struct {
 	// state holds the commands that match changesShell. Each command has its own shell, which repeats them first.
 	state string
 
-	brokerURL   string
-	stopBrokers func()
+	brokerURL string
 }
 
 func newTerminals(t *testing.T) *terminals {
@@ -89,18 +88,15 @@ func newTerminals(t *testing.T) *terminals {
 	script := fmt.Sprintf("#!/bin/sh\n%s=1 exec %q \"$@\"\n", asProgram, program)
 	require.NoError(t, os.WriteFile(filepath.Join(clone, "bin", "waggle"), []byte(script), 0o700))
 
-	ts := &terminals{t: t, clone: clone, stopBrokers: func() {}}
-	t.Cleanup(func() { ts.stopBrokers() })
-	return ts
+	return &terminals{t: t, clone: clone}
 }
 
-// makeUp does what `make up` does after its build, on free ports. It first stops the brokers of an earlier call.
-func (ts *terminals) makeUp(flags ...string) {
+// makeUp does what `make up` does after its build, on free ports.
+func (ts *terminals) makeUp() {
 	t := ts.t
 	t.Helper()
-	ts.stopBrokers()
 
-	dev := exec.Command(filepath.Join(ts.clone, "bin", "waggle"), append([]string{"dev", "--port", "0"}, flags...)...)
+	dev := exec.Command(filepath.Join(ts.clone, "bin", "waggle"), "dev", "--port", "0")
 	dev.Dir = ts.clone
 	dev.Env = cleanEnvironment()
 	dev.Stderr = t.Output()
@@ -108,12 +104,11 @@ func (ts *terminals) makeUp(flags ...string) {
 	require.NoError(t, err)
 	require.NoError(t, dev.Start())
 
-	ts.stopBrokers = func() {
-		ts.stopBrokers = func() {}
+	t.Cleanup(func() {
 		_ = dev.Process.Signal(os.Interrupt)
 		_, _ = io.Copy(io.Discard, out)
 		require.NoError(t, dev.Wait())
-	}
+	})
 
 	first, err := bufio.NewReader(out).ReadString('\n')
 	require.NoError(t, err)
