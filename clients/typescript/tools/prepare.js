@@ -1,16 +1,41 @@
 // Compiles the package when npm installs it from a clone or a git URL, where the compiler may not be installed yet.
 import { execSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 
-const folder = new URL("..", import.meta.url);
+const BUILD_PACKAGES = ["typescript", "@types/node", "@opentelemetry/api"];
 
-/** @param {string} command gets flags that override those of the application's own npm command */
-function npm(command) {
-  execSync(`npm ${command} --prefix . --no-global --ignore-scripts`, { cwd: folder, stdio: "inherit" });
+const folder = fileURLToPath(new URL("..", import.meta.url));
+const modules = join(folder, "node_modules");
+
+/**
+ * @param {string} command gets flags that override those of the application's own npm command
+ * @param {string} cwd
+ */
+function npm(command, cwd) {
+  execSync(`npm ${command} --prefix . --no-global --ignore-scripts`, { cwd, stdio: "inherit" });
 }
 
-const needed = ["typescript", "@opentelemetry/api"];
-if (!needed.every((name) => existsSync(new URL(`node_modules/${name}`, folder)))) {
-  npm("ci --include=dev --include=optional --no-audit --no-fund");
+/** Installs the locked versions of what the build needs. The linter and the tests' packages are far larger. */
+function installBuildPackages() {
+  const manifest = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  const devDependencies = Object.fromEntries(BUILD_PACKAGES.map((name) => [name, manifest.devDependencies[name]]));
+  const work = mkdtempSync(join(folder, ".prepare-"));
+
+  try {
+    writeFileSync(join(work, "package.json"), JSON.stringify({ devDependencies }));
+    cpSync(join(folder, "package-lock.json"), join(work, "package-lock.json"));
+    npm("ci --include=dev --include=optional --no-audit --no-fund", work);
+
+    rmSync(modules, { recursive: true, force: true });
+    renameSync(join(work, "node_modules"), modules);
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
 }
-npm("run build");
+
+if (!BUILD_PACKAGES.every((name) => existsSync(join(modules, name)))) {
+  installBuildPackages();
+}
+npm("run build", folder);
