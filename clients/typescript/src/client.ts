@@ -7,6 +7,7 @@ import type { Message, SendResult } from "./message.js";
 import { Producer, type ProducerSettings } from "./producer.js";
 import { Queue } from "./queue.js";
 import { Schedules } from "./schedules.js";
+import { attachSubmits, type Submits } from "./submits.js";
 import { Timers } from "./timers.js";
 import { Transaction } from "./transaction.js";
 import { attachTransport, type Transport, type TransportOptions } from "./transport.js";
@@ -30,6 +31,7 @@ export class Client {
   readonly schedules: Schedules;
   readonly #transport: Transport;
   readonly #settings: ProducerSettings;
+  readonly #submits: Submits;
   /** The busy producers by queue. Delayed messages cannot be spooled, and must not hold up others in an outage. */
   readonly #producers = { immediate: new Map<string, Producer>(), delayed: new Map<string, Producer>() };
   #closing: Promise<void> | undefined;
@@ -45,6 +47,7 @@ export class Client {
       maxPendingBytes: checkPositive("maxPendingBytes", options.maxPendingBytes ?? 64 << 20),
       closed: this.#transport.closed,
     };
+    this.#submits = attachSubmits(this.#transport, this.#settings.sendTimeoutMs);
     this.schedules = new Schedules(this.#transport);
   }
 
@@ -83,6 +86,8 @@ export class Client {
   }
 
   async #drainAndClose(): Promise<void> {
+    await this.#submits.close();
+
     const { immediate, delayed } = this.#producers;
     await Promise.all([...immediate.values(), ...delayed.values()].map((producer) => producer.drain()));
 
@@ -90,7 +95,8 @@ export class Client {
   }
 
   #enqueue(queue: string, messages: Message[], signal: AbortSignal | undefined): Promise<SendResult[]> {
-    if (this.#closing !== undefined) {
+    // The submit of a task that began before `close` may get here after it.
+    if (this.#closing !== undefined && this.#submits.isIdle) {
       throw new ClosedError("the client is closed; create a new one");
     }
     signal?.throwIfAborted();

@@ -4,6 +4,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { Client, DeadLetter } from "waggle";
 import { App } from "waggle/tasks";
+import { formatName } from "../dist/handle/name.js";
 import { inAttempt, nextFlowId } from "../dist/tasks/flow-id.js";
 import { UnknownTasks } from "../dist/tasks/unknown.js";
 import { gate, pushReply, serve } from "./core-support.js";
@@ -14,12 +15,19 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
 /** The transport does not retry this itself. */
 const BUSY = { status: 429, body: { error: "busy" } };
 
-async function setUp(t, respond) {
+/** Accepts a declaration, a unique job or a flow. */
+function accept({ body }) {
+  const job = formatName({ queue: "shop.normal", group: "tasks", id: randomUUID() });
+  return { body: { warnings: [], job, id: body.id, duplicate: false } };
+}
+
+async function setUp(t, respond, options = {}) {
   const server = await serve(t, (request) => (request.items ? pushReply(request) : respond(request)));
   const logs = [];
   const log = (_, fields) => logs.push(fields);
-  const app = new App("shop", { client: new Client({ urls: server.url }), logger: { warn: log, error: log } });
-  return { app, logs, requests: server.requests, task: app.task("a", { cron: "0 6 * * *" }, () => {}) };
+  const client = new Client({ urls: server.url, ...options });
+  const app = new App("shop", { client, logger: { warn: log, error: log } });
+  return { app, client, logs, requests: server.requests, task: app.task("a", { cron: "0 6 * * *" }, () => {}) };
 }
 
 test("submits share one declaration without schedules, and one push", async (t) => {
@@ -34,17 +42,70 @@ test("submits share one declaration without schedules, and one push", async (t) 
   await until(() => logs[0]?.warning === "no default");
 });
 
-test("only a plain submit goes on without the declaration, which is tried again later", async (t) => {
+test("a plain submit goes on without the declaration, which is tried again later", async (t) => {
   let reply = BUSY;
   const { task, logs } = await setUp(t, () => reply);
   await task.submit();
-  await assert.rejects(task.submit({}, { unique: "a" }), { name: "UnavailableError" });
 
   reply = { body: { warnings: ["declared"] } };
   const now = performance.now.bind(performance);
   t.mock.method(performance, "now", () => now() + MINUTE_MS);
   await task.submit();
   await until(() => logs.some(({ warning }) => warning === "declared"));
+});
+
+test("unique jobs and flows repeat the same request in an outage, and debounces keep their order", async (t) => {
+  const refused = new Set();
+  const { app, task, requests } = await setUp(t, (request) => {
+    const reply = refused.has(request.path) ? accept(request) : BUSY;
+    refused.add(request.path);
+    return reply;
+  });
+  await Promise.all([1, 2].map((n) => task.submit({ n }, { unique: "a", debounceMs: 1 })));
+  await app.flow(task.job()).submit();
+
+  const [first, firstAgain, second, flow, flowAgain] = requests.slice(2).map(({ body }) => body);
+  assert.deepEqual([firstAgain, second.payload, flowAgain], [first, { n: 2 }, flow]);
+});
+
+test("a unique submit that times out or is aborted says whether it may be stored", async (t) => {
+  const undeclared = await setUp(t, () => BUSY, { sendTimeoutMs: 1 });
+  await assert.rejects(undeclared.task.submit({}, { unique: "a" }), { code: "send_timeout", outcomeUnknown: false });
+
+  const caller = new AbortController();
+  const { task } = await setUp(t, (request) => (request.body.unique ? caller.abort() : accept(request)));
+  const submitting = task.submit({}, { unique: "a", signal: caller.signal });
+  await assert.rejects(submitting, { code: "aborted", outcomeUnknown: true });
+});
+
+test("a burst of unique submits takes a bounded number of connections", async (t) => {
+  let running = 0;
+  let most = 0;
+  function counted(...request) {
+    most = Math.max(most, ++running);
+    return fetch(...request).finally(() => running--);
+  }
+
+  const { task } = await setUp(t, accept, { fetch: counted });
+  await Promise.all(Array.from({ length: 40 }, (_, n) => task.submit({}, { unique: String(n) })));
+  assert.ok(most <= 32, `${most} requests`);
+});
+
+test("closing the client waits for earlier submits, and refuses later ones", async (t) => {
+  const { app, client, task, requests } = await setUp(t, accept);
+  const earlier = Promise.all([task.submit(), task.submit({}, { unique: "a" }), app.flow(task.job()).submit()]);
+  const closing = client.close();
+  await assert.rejects(task.submit(), { name: "ClosedError" });
+
+  await closing;
+  assert.equal(requests.length, 4);
+  await earlier;
+});
+
+test("a plain submit leaves no retries of its declaration to keep the process alive", async (t) => {
+  const { task, requests } = await setUp(t, () => ({ status: 503, body: { error: "no database" } }));
+  await task.submit();
+  assert.ok(requests.filter(({ body }) => body.app).length <= 1);
 });
 
 test("an old broker gives an error that asks for an upgrade", async (t) => {

@@ -1,5 +1,10 @@
 import assert from "node:assert/strict";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
 import { App } from "waggle/tasks";
 import { RecordingClient, TaskTester } from "waggle/testing";
 import { HOUR_MS, resultOf, testFlows, testTasks } from "./task-cases.js";
@@ -48,6 +53,49 @@ test("jobs run by priority, and a key waits for its retry", async (t) => {
   await task.submit({ name: "urgent" }, { priority: "high" });
   await tester.drain();
   assert.deepEqual(seen, ["urgent", "outbox", "retried", "delayed"]);
+});
+
+test("middleware that does not await next loses neither a job nor its failure", async (t) => {
+  const { app } = setUp(t);
+  app.use({ send: (_, next) => void next(), handle: (_, next) => void next() });
+  app.use({ send: (_, next) => setImmediate().then(next), handle: async (_, next) => void next() });
+  const task = app.task("late", (_, job) => {
+    assert.ok(job.attempt > 1);
+    return setImmediate(job.attempt);
+  });
+
+  assert.equal(await resultOf(task.submit()), 2);
+});
+
+test("a worker ignores an argument that a strict schema of Valibot or ArkType reports as unknown", async (t) => {
+  const { app } = setUp(t);
+  function submit(expected, part) {
+    const validate = (value) => (value.added ? { issues: [{ message: "no", expected, path: [part] }] } : { value });
+    app.task(expected, { args: { "~standard": { validate } } }, () => "ran");
+    return resultOf(app.remoteTask(expected).submit({ added: 1 }));
+  }
+
+  assert.equal(await submit("never", { key: "added" }), "ran");
+  assert.equal(await submit("removed", "added"), "ran");
+  await assert.rejects(submit("string", "added"), { state: "dead_lettered" });
+});
+
+test("sends work if OpenTelemetry is missing, or a bundler has made it an empty module", async (t) => {
+  for (const isEmpty of [false, true]) {
+    const folder = mkdtempSync(join(tmpdir(), "waggle-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    for (const file of ["package.json", "dist/tasks/tracing.js", "dist/worker/outcomes.js"]) {
+      cpSync(new URL(`../${file}`, import.meta.url), join(folder, file));
+    }
+    if (isEmpty) {
+      mkdirSync(join(folder, "node_modules/@opentelemetry/api"), { recursive: true });
+      writeFileSync(join(folder, "node_modules/@opentelemetry/api/index.js"), "");
+    }
+
+    const { loadTracing, injectTrace } = await import(pathToFileURL(join(folder, "dist/tasks/tracing.js")));
+    await loadTracing();
+    assert.doesNotThrow(() => injectTrace({}));
+  }
 });
 
 test("a remote task needs an app with its handler, and close restores the client", async (t) => {

@@ -13,6 +13,9 @@ import { realClient } from "./core-support.js";
 import { HOUR_MS, resultOf, testFlows, testTasks } from "./task-cases.js";
 import { until } from "./worker-support.js";
 
+/** A new broker first creates its schema. */
+const START_MS = 120_000;
+
 const run = promisify(execFile);
 
 function setUp(t, name = uniqueName(), client = realClient()) {
@@ -47,9 +50,9 @@ async function startSecuredBroker(t) {
   const listening = await until(() => {
     assert.equal(broker.exitCode, null, lines.join("\n"));
     return lines.find((line) => line.includes('"msg":"listening"'));
-  });
+  }, START_MS);
   const urls = JSON.parse(listening).url;
-  await until(async () => (await fetch(`${urls}/health/ready`)).ok);
+  await until(async () => (await fetch(`${urls}/health/ready`)).ok, START_MS);
 
   return async (...grants) => {
     const flags = grants.map((grant) => `--grant=${grant}:shop.*`);
@@ -147,7 +150,8 @@ describe("with brokers", { concurrency: 4 }, () => {
     const admin = setUp(t, "shop", await clientWith("manage", "produce"));
     const sender = setUp(t, "shop", await clientWith("produce", "inspect"));
     const worker = setUp(t, "shop", await clientWith("consume", "produce", "inspect"));
-    await admin.app.remoteTask("count").submit();
+    // Unlike a plain submit, a unique one waits for the queues however slow the broker is.
+    await admin.app.remoteTask("count").submit({}, { unique: "first" });
 
     const count = sender.app.remoteTask("count");
     const waiting = [

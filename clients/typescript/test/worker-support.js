@@ -14,8 +14,8 @@ export async function call(method, path, body) {
 }
 
 /** Waits until the function returns a truthy value, and returns that. */
-export async function until(condition) {
-  for (const deadline = Date.now() + 20_000; Date.now() < deadline; await sleep(10)) {
+export async function until(condition, limitMs = 20_000) {
+  for (const deadline = Date.now() + limitMs; Date.now() < deadline; await sleep(10)) {
     const value = await condition();
     if (value) {
       return value;

@@ -6,7 +6,7 @@ const MAX_LONG_POLLS = 64;
 const MAX_SHORT_POLLS = 16;
 
 /** Limits how many requests run at once. The others start in order of arrival. */
-class Semaphore {
+export class Semaphore {
   readonly #waiting = new Set<() => void>();
   #free: number;
 

@@ -103,10 +103,17 @@ export class ArgsCodec {
 /** Validates without the arguments that a newer sender has added, which a strict schema would refuse in a deploy. */
 async function validateKnown(schema: ArgsSchema, args: object): Promise<Validated<unknown>> {
   const { watched, unread } = watchReads(args);
-  await schema["~standard"].validate(watched);
+  const { issues = [] } = await schema["~standard"].validate(watched);
+  const refused = new Set([...issues].filter(refusesArgument).flatMap(pathOf));
 
-  const known = Object.entries(args).filter(([name]) => !unread.has(name));
+  const known = Object.entries(args).filter(([name]) => !unread.has(name) && !refused.has(name));
   return schema["~standard"].validate(Object.fromEntries(known));
+}
+
+/** Valibot and ArkType read an unknown argument, in order to report it in this way. */
+function refusesArgument(issue: Issue): boolean {
+  const { expected } = issue as { expected?: unknown };
+  return issue.path?.length === 1 && (expected === "never" || expected === "removed");
 }
 
 /** Standard Schema cannot list a schema's fields, and its output may rename them. It knows those that it reads. */
@@ -125,7 +132,11 @@ function describeIssues(issues: readonly Issue[]): string {
   return issues.slice(0, MAX_ISSUES).map(describeIssue).join("; ");
 }
 
-function describeIssue({ message, path = [] }: Issue): string {
-  const names = path.map((part) => String(typeof part === "object" ? part.key : part));
-  return names.length === 0 ? message : `${names.join(".")}: ${message}`;
+function describeIssue(issue: Issue): string {
+  const names = pathOf(issue);
+  return names.length === 0 ? issue.message : `${names.join(".")}: ${issue.message}`;
+}
+
+function pathOf({ path = [] }: Issue): string[] {
+  return Array.from(path, (part) => String(typeof part === "object" ? part.key : part));
 }

@@ -5,11 +5,13 @@ import { JobHandle } from "../handle/handle.js";
 import { type JobName, parseName } from "../handle/name.js";
 import { type RawJson, stringifyJson } from "../json.js";
 import { Outbox, type OutboxTarget } from "../outbox.js";
+import { type Submits, submitsOf } from "../submits.js";
 import { type CallOptions, type Transport, transportOf } from "../transport.js";
 import type { Logger } from "../worker/log.js";
 import { Declaration } from "./declaration.js";
-import { GROUP } from "./names.js";
+import { GROUP, TASK_HEADER } from "./names.js";
 import { callRoute } from "./request.js";
+import { Sender } from "./sender.js";
 
 /** A job as the broker takes it. */
 export interface EncodedJob {
@@ -36,12 +38,16 @@ export interface Submitted {
 export class Connection {
   readonly transport: Transport;
   readonly declaration: Declaration;
+  readonly submits: Submits;
+  readonly sender: Sender;
   readonly #client: Client;
 
   constructor(app: string, client: Client, logger: Logger) {
     this.#client = client;
     this.transport = transportOf(client);
     this.declaration = new Declaration(app, this.transport, logger);
+    this.submits = submitsOf(this.transport);
+    this.sender = new Sender(this.submits.timeoutMs);
   }
 
   /** Sends a job: a unique one with its own request, and any other through the client's producer. */
@@ -53,10 +59,16 @@ export class Connection {
     }
 
     const body = stringifyJson({ ...job, unique, delayMs, debounceMs, transactionId: randomUUID() });
-    const request = { method: "POST", path: "/api/v1/tasks/submit", body, affinity: queue, signal };
+    const request = { method: "POST", path: "/api/v1/tasks/submit", body, affinity: queue };
     const isValid = (reply: { job: string; duplicate: boolean }): boolean => typeof reply.job === "string";
 
-    const reply = await callRoute(this.transport, request, isValid);
+    const reply = await this.sender.send({
+      declarations: [this.declaration],
+      // A retry or a slow connection must not bring back the arguments of an earlier submit.
+      sequence: debounceMs === undefined ? undefined : `${headers[TASK_HEADER]}\n${unique}`,
+      signal,
+      request: (ended) => callRoute(this.transport, { ...request, signal: ended }, isValid),
+    });
     return { job: parseName(reply.job), duplicate: reply.duplicate };
   }
 

@@ -1,17 +1,18 @@
-import { WaggleError } from "../errors.js";
 import { printable } from "../refusal.js";
 import { ResponseTimeout } from "../timeout.js";
-import type { Transport } from "../transport.js";
+import type { Transport, TransportRequest } from "../transport.js";
 import { backoffMs, sleep } from "../wait.js";
 import { isPermanent } from "../worker/api.js";
 import type { Logger } from "../worker/log.js";
 import type { TaskSchedule } from "./definition.js";
-import { callRoute } from "./request.js";
+import { callRoute, isOutage } from "./request.js";
 
 /** How long the first plain sends wait for the declaration. */
 const WAIT_MS = 3000;
 /** The longest pause between a worker's attempts, and the shortest between those of plain sends. */
 const RETRY_MS = 5000;
+/** The senders' request can outlive their submits, and keeps the process alive for as long as it runs. */
+const SENDER_LIMITS = { timeoutMs: 10_000, rounds: 1 };
 
 /** Has the broker create an app's queues, groups and schedules. */
 export class Declaration {
@@ -32,7 +33,7 @@ export class Declaration {
 
   /** Resolves once the app is declared. Concurrent callers share a request, and a failure is not cached. */
   require(): Promise<void> {
-    this.#request ??= this.#send(undefined, undefined).catch((error: unknown) => {
+    this.#request ??= this.#send(undefined, SENDER_LIMITS).catch((error: unknown) => {
       this.#request = undefined;
       this.#retryAt = performance.now() + RETRY_MS;
       if (!isOutage(error)) {
@@ -56,7 +57,7 @@ export class Declaration {
   async forWorker(schedules: TaskSchedule[], stopping: AbortSignal): Promise<void> {
     for (let retry = 0; !stopping.aborted; retry++) {
       try {
-        return await this.#send(schedules, stopping);
+        return await this.#send(schedules, { signal: stopping });
       } catch (error) {
         if (stopping.aborted) {
           return;
@@ -88,9 +89,9 @@ export class Declaration {
     }
   }
 
-  async #send(schedules: TaskSchedule[] | undefined, signal: AbortSignal | undefined): Promise<void> {
+  async #send(schedules: TaskSchedule[] | undefined, limits: Partial<TransportRequest>): Promise<void> {
     const body = JSON.stringify({ app: this.#app, schedules });
-    const request = { method: "POST", path: "/api/v1/tasks/declare", body, signal };
+    const request = { method: "POST", path: "/api/v1/tasks/declare", body, ...limits };
     const isValid = (reply: { warnings: string[] }): boolean => Array.isArray(reply.warnings);
 
     const { warnings } = await callRoute(this.#transport, request, isValid);
@@ -102,8 +103,4 @@ export class Declaration {
   #warn(error: unknown): void {
     this.#logger.warn("app not declared; retrying later", { error });
   }
-}
-
-function isOutage(error: unknown): boolean {
-  return error instanceof WaggleError && error.retryable;
 }

@@ -1,5 +1,4 @@
 // The requests about one flow.
-import { WaggleError } from "../errors.js";
 import { RESPONSE_MS } from "../handle/api.js";
 import { POLL_INTERVAL_MS } from "../handle/waiter.js";
 import { stringifyJson } from "../json.js";
@@ -16,7 +15,7 @@ import {
   type WireFlowStatus,
 } from "./flow-status.js";
 import { type JobOutcome, Outcomes } from "./outcomes.js";
-import { callRoute } from "./request.js";
+import { callRoute, isOutage } from "./request.js";
 
 const PAGE_SIZE = 1000;
 
@@ -97,7 +96,7 @@ export class FlowApi {
       try {
         return await this.#list("inputs", { position, leaseId }, signal);
       } catch (error) {
-        if (!(error instanceof WaggleError && error.retryable)) {
+        if (!isOutage(error)) {
           throw error;
         }
         await sleep(Math.max(POLL_INTERVAL_MS, error.retryAfterMs ?? 0), signal);

@@ -2,7 +2,6 @@ import { randomUUID } from "node:crypto";
 import { checkOptions, checkText } from "../check.js";
 import { InvalidRequestError } from "../errors.js";
 import type { CallOptions } from "../transport.js";
-import { abortable } from "../wait.js";
 import type { EncodedJob } from "./connection.js";
 import type { AppCore } from "./core.js";
 import type { Draft } from "./draft.js";
@@ -85,9 +84,14 @@ export class Flow<Result = unknown, Item = unknown> {
   /** Stores all stages with one request, and starts the first. If any job is refused, nothing starts. */
   async submit(options: FlowOptions = {}): Promise<FlowHandle<Result, Item>> {
     checkFlowOptions(options);
+    return this.#app.connection.submits.run(() => this.#send(options));
+  }
+
+  async #send(options: FlowOptions): Promise<FlowHandle<Result, Item>> {
+    const { transport, sender } = this.#app.connection;
     const { name = "", onFailure = "stop", signal } = options;
     const repeatableId = options.id ?? nextFlowId(name);
-    const api = new FlowApi(this.#app.connection.transport, repeatableId ?? randomUUID());
+    const api = new FlowApi(transport, repeatableId ?? randomUUID());
 
     const apps = new Set<AppCore>();
     for (const draft of this.#stages.flatMap((stage) => stage.drafts)) {
@@ -96,10 +100,9 @@ export class Flow<Result = unknown, Item = unknown> {
     }
     for (const app of apps) {
       // A test must not declare an app on real brokers, or send them a flow.
-      if (app.connection.transport.isDiverted !== api.transport.isDiverted) {
+      if (app.connection.transport.isDiverted !== transport.isDiverted) {
         throw new InvalidRequestError(`only one of ${app.name} and ${this.#app.name} has a TaskTester; give it both`);
       }
-      await abortable(app.connection.declaration.require(), signal);
     }
 
     const stages: EncodedStage[] = [];
@@ -107,8 +110,13 @@ export class Flow<Result = unknown, Item = unknown> {
       stages.push(await encodeStage(stage));
     }
 
+    const existed = await sender.send({
+      declarations: [...apps].map((app) => app.connection.declaration),
+      signal,
+      request: (ended) => api.submit({ name, onFailure, stages }, ended),
+    });
+
     // Only a retry of this very request can find a flow with a random ID.
-    const existed = await api.submit({ name, onFailure, stages }, signal);
     return new FlowHandle(api, existed && repeatableId !== undefined);
   }
 }

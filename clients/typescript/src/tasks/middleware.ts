@@ -40,7 +40,7 @@ export async function wrapSend<T>(
   for (const layer of middleware.filter((layer) => layer.send).reverse()) {
     const inner = next;
     next = async () => {
-      await layer.send?.(job, inner);
+      await runLayer((proceed) => layer.send?.(job, proceed), inner);
     };
   }
 
@@ -58,16 +58,30 @@ export function wrapHandler(middleware: readonly Middleware[], job: TaskJob, han
   let next = handler;
   for (const layer of middleware.filter((layer) => layer.handle).reverse()) {
     const inner = next;
-    next = () => handleIn(layer, job, inner);
+    next = () => runLayer((proceed) => layer.handle?.(job, proceed), inner);
   }
   return next();
 }
 
-async function handleIn(layer: Middleware, job: TaskJob, next: Next): Promise<unknown> {
-  let result: unknown;
-  const replacement = await layer.handle?.(job, async () => {
-    result = await next();
-    return result;
+/** Returns the layer's value, or else that of `next`. A layer that does not await `next` cannot end its job early. */
+async function runLayer<T>(layer: (next: () => Promise<T>) => unknown, next: () => Promise<T>): Promise<unknown> {
+  let running: Promise<T> | undefined;
+  let result: T | undefined;
+
+  async function callNext(): Promise<T> {
+    try {
+      // Even an immediate failure must come after the return of a layer that has not awaited it.
+      const value = await Promise.resolve().then(next);
+      result = value;
+      return value;
+    } finally {
+      running = undefined;
+    }
+  }
+
+  const replacement = await layer(() => {
+    running = callNext();
+    return running;
   });
-  return replacement === undefined ? result : replacement;
+  return replacement === undefined ? (running ?? result) : replacement;
 }

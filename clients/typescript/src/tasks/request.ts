@@ -18,3 +18,8 @@ export async function callRoute<Body>(
     throw error;
   }
 }
+
+/** Reports whether the same request may succeed later. */
+export function isOutage(error: unknown): error is WaggleError {
+  return error instanceof WaggleError && error.retryable;
+}

@@ -61,14 +61,16 @@ export class Task<in Args, out Result> {
     const admission = admissionOf(options);
     const draft = new Draft(this.#app, this.#definition, args, options);
     const { connection } = this.#app;
-    await draft.check();
 
-    const { declaration } = connection;
-    const declared = admission.unique === undefined ? declaration.attempt() : declaration.require();
-    await abortable(declared, admission.signal);
+    return connection.submits.run(async () => {
+      await draft.check();
+      if (admission.unique === undefined) {
+        await abortable(connection.declaration.attempt(), admission.signal);
+      }
 
-    const submitted = await draft.send((job) => connection.submit(job, admission));
-    return new TaskHandle(connection.transport, submitted.job, submitted.duplicate);
+      const submitted = await draft.send((job) => connection.submit(job, admission));
+      return new TaskHandle(connection.transport, submitted.job, submitted.duplicate);
+    });
   }
 
   /** Sends a job through the outbox if the application's transaction commits. Resolves to its transaction ID. */

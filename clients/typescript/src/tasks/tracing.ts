@@ -14,7 +14,10 @@ export function loadTracing(): Promise<void> {
 
 async function load(): Promise<void> {
   try {
-    api = await import("@opentelemetry/api");
+    const loaded = await import("@opentelemetry/api");
+
+    // A bundler may put an empty module in place of a missing one.
+    api = loaded.propagation === undefined ? undefined : loaded;
   } catch {
     // The package is optional. This block also tells bundlers so.
   }

@@ -4,6 +4,7 @@ import { ClosedError, UnsupportedError } from "../errors.js";
 import { parseJson, stringifyJson } from "../json.js";
 import type { SendResult } from "../message.js";
 import { Queue } from "../queue.js";
+import { submitsOf } from "../submits.js";
 import { type TransportRequest, type TransportResponse, transportOf } from "../transport.js";
 import { type SentMessage, sentMessageOf, type WireItem, wireItemOf } from "./sent-message.js";
 
@@ -58,7 +59,7 @@ export class RecordingClient extends Client {
   }
 
   #record(items: WireItem[]): SendResult[] {
-    if (this.#isClosed) {
+    if (this.#isClosed && submitsOf(transportOf(this)).isIdle) {
       throw new ClosedError("the client is closed; create a new one");
     }
     if (this.#failure !== undefined) {
