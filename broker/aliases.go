@@ -342,6 +342,8 @@ type AckStatus = ack.AckStatus
 //	                               // is capped at MaxRetryDelay.
 //	PreferQueueBackoff bool        // PreferQueueBackoff, with AckFailed, applies Delay only if the queue has no
 //	                               // back-off.
+//	RetryLimit *int                // RetryLimit, if not nil, replaces the queue's for AckFailed. Partition delivery
+//	                               // ignores it.
 //	Sequential bool                // Sequential, on a negative ack, says that the later messages of the lease were
 //	                               // not started. Failures and delivery attempts are then counted for this message
 //	                               // alone. With key or message delivery, it matters only on AckRetry, and says that
@@ -416,6 +418,8 @@ type PopPart = pop.PopPart
 //	IgnoreSizeLimit bool           // IgnoreSizeLimit is for messages that have been acknowledged. Otherwise a full
 //	                               // queue gives a *QueuesFullError.
 //	RecordPlaces bool              // RecordPlaces lets the status of a job find these messages by their IDs.
+//	Placed func(index int, partition, offset int64) // Placed, if set, gets the partition's row ID and the offset of
+//	                               // each message, before each call of Claim.
 //	Prepare func(*pgx.Batch)       // Prepare, if set, adds statements to the first round trip of each attempt, after
 //	                               // those that lock the partitions. Their results are there when Claim runs.
 //	Claim func(context.Context, *pg.BundleTx) error // Claim runs in the transaction, after the partitions are locked.
@@ -695,8 +699,8 @@ type ReplayManyRequest = manage.ReplayManyRequest
 //
 //	Replayed int                   // Replayed is the number of dead letters that were replayed. It is 0 for a dry
 //	                               // run.
-//	Remaining int                  // Remaining is the number of dead letters that still match. With a Task, it
-//	                               // covers only the scanned part.
+//	Remaining int                  // Remaining is the number of dead letters that still match. With a Task, it covers
+//	                               // only the scanned part.
 //	Unreadable int                 // Unreadable counts those in that part whose task is unknown, because they could
 //	                               // not be decrypted.
 //	NextAfter string               // NextAfter continues the scan for a Task. It is empty at the end.

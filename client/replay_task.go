@@ -10,6 +10,14 @@ import (
 // replayTask is ReplayDeadLetters with a Task. A response counts only the part that its request has scanned, so a dry
 // run comes first. It gives the total for Progress and Remaining.
 func (c *Client) replayTask(ctx context.Context, r ReplayManyRequest) (ReplayCounts, error) {
+	if !r.DryRun && r.Progress == nil && r.Limit <= 0 { // the complete scan gives the total too
+		counts, err := c.scanTask(ctx, r, func(ReplayCounts, bool) {})
+		if err == nil && counts.Remaining > 0 {
+			err = notReplayable(counts.Remaining)
+		}
+		return counts, err
+	}
+
 	report := r.Progress
 	if report == nil {
 		report = func(ReplayCounts) {}
@@ -39,10 +47,14 @@ func (c *Client) replayTask(ctx context.Context, r ReplayManyRequest) (ReplayCou
 
 	reachedLimit := r.Limit > 0 && total.Replayed >= r.Limit
 	if err == nil && scanned.Remaining > 0 && !reachedLimit {
-		err = fmt.Errorf("%w: %d dead letters cannot be replayed for their group, because it was deleted or they "+
-			"never entered the queue; replay them with the scope queue", ErrConflict, scanned.Remaining)
+		err = notReplayable(scanned.Remaining)
 	}
 	return total, err
+}
+
+func notReplayable(letters int) error {
+	return fmt.Errorf("%w: %d dead letters cannot be replayed for their group, because it was deleted or they "+
+		"never entered the queue; replay them with the scope queue", ErrConflict, letters)
 }
 
 // scanTask sends requests until the scan is complete or the limit is reached, and adds up their counts.

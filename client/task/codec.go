@@ -4,27 +4,29 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"reflect"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"waggle/client"
 )
 
 var errNoObject = errors.New("they must be a JSON object, such as a struct or a map")
 
+// encoding is that of client.JSONCodec, but writes nil slices and maps as empty ones, which other languages expect.
+var encoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false),
+	json.FormatNilSliceAsNull(false), json.FormatNilMapAsNull(false))
+
 // validator is an optional interface of a task's arguments.
 type validator interface{ Validate() error }
 
 func encodeArgs[A any](args A) ([]byte, error) {
-	encoded, err := client.JSONCodec[A]{}.Encode(args)
+	encoded, err := json.Marshal(&args, encoding)
 	if err != nil {
 		return nil, err
 	}
 
-	if string(encoded) == "null" && reflect.TypeFor[A]().Kind() == reflect.Map {
-		encoded = []byte("{}")
-	}
 	if !isObject(encoded) {
 		return nil, errNoObject
 	}
@@ -71,6 +73,14 @@ func decode[T any](encoded []byte, value *T) error {
 		return fmt.Errorf("the value is not a valid %v", semantic.GoType)
 	}
 	return fmt.Errorf("field %.200q is not a valid %v", semantic.JSONPointer[1:], semantic.GoType)
+}
+
+func setResult[R any](job *Delivery, result R) error {
+	encoded, err := json.Marshal(&result, encoding)
+	if err != nil {
+		return fmt.Errorf("%w: encode the result: %w", client.ErrInvalid, err)
+	}
+	return job.message.SetResult(jsontext.Value(encoded))
 }
 
 // decodeResult returns the zero value for a job without a result, and for None whatever the result is.

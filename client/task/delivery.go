@@ -40,9 +40,11 @@ type Delivery struct {
 	message    worker.Message[[]byte]
 	flowHeader string
 
-	mu sync.Mutex // guards flows
+	mu sync.Mutex // guards what follows
 	// flows counts the flows that this attempt has submitted, by name.
 	flows map[string]int
+	// unconfirmed has the ID of each *Flow whose last submit has failed.
+	unconfirmed map[any]string
 }
 
 type deliveryKey struct{}
@@ -57,18 +59,31 @@ func Current(ctx context.Context) *Delivery {
 func (d *Delivery) Progress(value any) error { return d.message.Progress(value) }
 
 // nextFlowID returns an ID that the job's other attempts repeat, in any SDK; see docs/reference/task-routes.md.
-func (d *Delivery) nextFlowID(name string) string {
+func (d *Delivery) nextFlowID(flow any, name string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	if id, found := d.unconfirmed[flow]; found {
+		delete(d.unconfirmed, flow)
+		return id
+	}
+
 	if d.flows == nil {
 		d.flows = map[string]int{}
+		d.unconfirmed = map[any]string{}
 	}
 	earlier := d.flows[name]
 	d.flows[name]++
 
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\n%s\n%s\n%d", d.Queue, d.identity(), name, earlier))
 	return hex.EncodeToString(sum[:])
+}
+
+// keepFlowID makes the flow's next submit repeat a failed one, which may have started it.
+func (d *Delivery) keepFlowID(flow any, id string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.unconfirmed[flow] = id
 }
 
 // identity prefers the transaction ID, which survives a replay, unless a sender may use it again for another job.

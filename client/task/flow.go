@@ -58,13 +58,18 @@ func ContinueOnFailure() FlowOption { return func(o *flowOptions) { o.onFailure 
 //
 // With a handler's context, the default ID comes from the job, the flow's name and the number of earlier submits with
 // that name, so the job's retry starts no second flow. If the order of its submits can vary, name each flow.
-func (f *Flow[R]) Submit(ctx context.Context, options ...FlowOption) (*FlowHandle[R], error) {
+func (f *Flow[R]) Submit(ctx context.Context, options ...FlowOption) (_ *FlowHandle[R], err error) {
 	var o flowOptions
 	for _, option := range options {
 		option(&o)
 	}
 	if job := Current(ctx); job != nil && o.id == "" {
-		o.id = job.nextFlowID(o.name)
+		o.id = job.nextFlowID(f, o.name)
+		defer func() {
+			if err != nil {
+				job.keepFlowID(f, o.id)
+			}
+		}()
 	}
 	if err := f.check(o); err != nil {
 		return nil, err

@@ -65,9 +65,21 @@ func TestAFailureOrACancellationStopsAFlow(t *testing.T) {
 
 func TestAHandlersRetrySubmitsNoSecondFlow(t *testing.T) {
 	t.Parallel()
-	inBoth(t, task.Config{}, func(t *testing.T, app *task.App, start func()) {
+	refuseIfEnded := func(ctx context.Context, _ *task.Outgoing, next func(context.Context) error) error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return next(ctx)
+	}
+	config := task.Config{SendMiddleware: []task.SendMiddleware{refuseIfEnded}}
+	inBoth(t, config, func(t *testing.T, app *task.App, start func()) {
 		flow := task.NewFlow(app, task.Define(app, "double", double).Job(number{1}))
 		parent := task.Define(app, "parent", func(ctx context.Context, _ task.None) ([]bool, error) {
+			if task.Current(ctx).Attempt == 1 {
+				ended, end := context.WithCancel(ctx)
+				end()
+				_, _ = flow.Submit(ended) // a failed submit uses up no ID
+			}
 			first := must(flow.Submit(ctx))
 			if task.Current(ctx).Attempt == 1 {
 				return nil, errors.New("try again")

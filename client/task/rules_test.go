@@ -53,6 +53,13 @@ func TestTheIDOfAHandlersFlowIsThatOfTheOtherSDKs(t *testing.T) {
 		job.message.TransactionID = row.transactionID
 
 		sum := sha256.Sum256([]byte("shop.low\n" + row.identity + "\nalbum\n0"))
-		require.Equal(t, fmt.Sprintf("%x", sum), job.nextFlowID("album"))
+		require.Equal(t, fmt.Sprintf("%x", sum), job.nextFlowID(nil, "album"))
 	}
+}
+
+func TestNilSlicesAndMapsAreSentAsEmptyOnes(t *testing.T) {
+	t.Parallel()
+	encoded, err := encodeArgs(map[string]any{"list": []int(nil), "map": map[string]int(nil)})
+	require.NoError(t, err)
+	require.JSONEq(t, `{"list":[],"map":{}}`, string(encoded))
 }

@@ -110,7 +110,7 @@ func callHandler[A, R any](
 	if _, isNone := any(result).(None); isNone {
 		return nil
 	}
-	if err := job.message.SetResult(result); err != nil {
+	if err := setResult(job, result); err != nil {
 		return worker.DeadLetter(err)
 	}
 	return nil

@@ -68,7 +68,7 @@ func TestAFlowRunsInThreeLanguages(t *testing.T) {
 
 	runUntilReturned := func(stage int, program string, arguments ...string) {
 		worker := testkit.StartProgram(t, program, []string{"WAGGLE_URL=" + url}, nil, arguments...)
-		testkit.Eventually(t, "the worker to return the next stage's job", func() bool {
+		testkit.EventuallyEvery(t, 100*time.Millisecond, "the worker to return the next stage's job", func() bool {
 			status, err := flow.Status(ctx)
 			require.NoError(t, err)
 			return status.Stage == stage && status.WaitingFor != nil && status.WaitingFor.State == "retry_wait"

@@ -464,7 +464,7 @@ var unexpectedStatus = regexp.MustCompile(`(?m)^HTTP (000|40[0-8]|4[1-9]\d|5\d\d
 var executed = []string{
 	"README.md", "docs/internals/mesh.md", "docs/internals/leader.md", "docs/reference/compatibility.md",
 	"docs/guides/consumers.md", "docs/guides/jobs.md", "docs/guides/job-control.md", "docs/guides/filters.md",
-	"docs/operate/audit.md", "docs/operate/mesh-keys.md",
+	"docs/operate/audit.md", "docs/operate/mesh-keys.md", "docs/reference/task-routes.md",
 }
 
 var notExecuted = regexp.MustCompile(`(?m)^(make|go test|docker|bin/waggle (serve|bench)) `)

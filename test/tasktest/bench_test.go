@@ -78,7 +78,10 @@ func BenchmarkJobRates(b *testing.B) {
 
 	sends := map[string]func(){
 		"plain": func() {
-			concurrently(b, func() error { return plain.Send(ctx, number{}) })
+			concurrently(b, func() error {
+				_, err := plain.Submit(ctx, "tasks", number{})
+				return err
+			})
 		},
 		"bulk": func() {
 			items := slices.Repeat([]client.Item{{Queue: "plain.normal", Payload: []byte(`{"N":0}`)}}, stageJobs)

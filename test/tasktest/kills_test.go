@@ -185,7 +185,7 @@ func (n *tenant) awaitFlows() {
 	defer cancel()
 	for i, flow := range n.flows {
 		result, err := flow.Result(ctx)
-		require.NoError(n.t, err, "flow %s", flow)
+		require.NoError(n.t, err, "flow %s\n%s\n%s", flow, n.workers[0].Log.Tail(5), n.workers[1].Log.Tail(5))
 		require.Equal(n.t, []int{9 * (i + 1)}, result)
 	}
 }

@@ -135,8 +135,20 @@ def test_the_retry_of_a_handler_submits_no_second_flow(app):
     flow = app.flow(app.task(day).job(1))
     handles = []
 
+    outages = [ConnectionError()]
+
+    @app.send_middleware
+    @contextlib.contextmanager
+    def fail_once(send):
+        if send.task == "day" and outages:
+            raise outages.pop()
+        yield
+
     @app.task(backoff=0)
     def start():
+        if outages:
+            with pytest.raises(ConnectionError):
+                flow.submit()
         handles.extend([flow.submit(), flow.submit()])
         assert current_job().attempt == 2
 

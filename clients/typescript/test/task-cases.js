@@ -187,7 +187,11 @@ export function testFlows(setUp) {
     const duplicates = [];
     const child = app.task("child", (_, job) => "waggle-flow" in job.headers);
     const parent = app.task("parent", { backoffMs: () => 0 }, async (_, job) => {
-      const flows = await Promise.all([app.flow(child.job()).submit(), app.flow(child.job()).submit()]);
+      const first = app.flow(child.job());
+      if (job.attempt === 1) {
+        await assert.rejects(first.submit({ signal: AbortSignal.abort() }));
+      }
+      const flows = await Promise.all([first.submit(), app.flow(child.job()).submit()]);
       duplicates.push(...flows.map((flow) => flow.duplicate));
       assert.ok(job.attempt > 1);
       return resultOf(child.submit({}, { headers: job.headers }));

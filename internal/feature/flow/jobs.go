@@ -25,7 +25,7 @@ const pageBytes = 1 << 20
 var (
 	errBadAfter  = job.Invalid("after must be the nextAfter of the previous page")
 	errLeaseLost = feature.Refuse(http.StatusConflict, "lease_lost",
-		"the lease does not hold this job of the flow; stop the handler, because the job has ended or will be redelivered")
+		"the lease does not hold this job of the flow; stop the handler: the job has ended or will run again")
 )
 
 // JobPage is a part of a stage.

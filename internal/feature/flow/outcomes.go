@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
-
-	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
@@ -18,7 +15,7 @@ import (
 )
 
 // examineBatch bounds the outcomes in memory, each of which can have 65 KiB.
-const examineBatch = 256
+const examineBatch = 512
 
 const unknownText = "the group has passed the job without an outcome: a filter, its start position or an ack skipped it"
 
@@ -95,7 +92,9 @@ func keyOf(job jobinfo.Place) jobinfo.Place {
 }
 
 // splitSettled asks each group once. The jobs of a group that cannot be asked count as open.
-func (s *Service) splitSettled(ctx context.Context, jobs []jobinfo.Place) (settled, open []jobinfo.Place, failure error) {
+func (s *Service) splitSettled(
+	ctx context.Context, jobs []jobinfo.Place,
+) (settled, open []jobinfo.Place, failure error) {
 	byGroup := map[int64][]jobinfo.Place{}
 	for _, job := range jobs {
 		if job.Queue == 0 { // its group is gone
@@ -178,8 +177,11 @@ func (s *Service) record(ctx context.Context, outcomes []*store.Job) error {
 	}
 
 	var changed []*store.Flow
-	request := broker.AppendRequest{Prepare: func(batch *pgx.Batch) { store.Record(batch, outcomes, &changed) }}
-	if err := s.env.Broker.Append(ctx, request); err != nil {
+	err := s.env.Transact(ctx, func(_ context.Context, tx *pg.BundleTx) error {
+		store.Record(tx, outcomes, &changed)
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 
@@ -188,6 +190,6 @@ func (s *Service) record(ctx context.Context, outcomes []*store.Job) error {
 			s.waits.end(flow.Ref)
 		}
 	}
-	_, err := s.start(ctx, slices.DeleteFunc(changed, func(flow *store.Flow) bool { return flow.ReadyAt == nil }))
+	_, err = s.start(ctx, slices.DeleteFunc(changed, func(flow *store.Flow) bool { return flow.ReadyAt == nil }))
 	return err
 }

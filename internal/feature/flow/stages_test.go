@@ -1,13 +1,13 @@
 package flow
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -77,8 +77,10 @@ func (f *fixture) readOutcomes() (record func()) {
 	require.NoError(f.t, err)
 
 	return func() {
-		prepare := func(batch *pgx.Batch) { store.Record(batch, []*store.Job{outcome, outcome}, new([]*store.Flow)) }
-		require.NoError(f.t, f.env.Broker.Append(f.t.Context(), broker.AppendRequest{Prepare: prepare}))
+		require.NoError(f.t, f.env.Transact(f.t.Context(), func(_ context.Context, tx *pg.BundleTx) error {
+			store.Record(tx, []*store.Job{outcome, outcome}, new([]*store.Flow))
+			return nil
+		}))
 	}
 }
 
@@ -309,12 +311,12 @@ func TestAWaitEndsWhenAnotherBrokerEndsTheFlow(t *testing.T) {
 func TestOutcomesComeInBoundedPages(t *testing.T) {
 	f := newFixture(t)
 	const jobs = examineBatch + 44
-	result := `"` + strings.Repeat("x", 8<<10) + `"`
+	result := `"` + strings.Repeat("x", 4<<10) + `"`
 	f.submit(planOf("a" + strings.Repeat(" 1", jobs)))
 	f.complete(result, f.pop("a", slices.Repeat([]string{"1"}, jobs)...)...)
 	f.follow()
 
-	for _, limit := range []int{100, 1000} {
+	for _, limit := range []int{200, 1000} {
 		query, position := client.FlowJobQuery{Limit: limit}, 0
 		for range 3 {
 			page, err := f.Jobs(t.Context(), tenant, "f", query)

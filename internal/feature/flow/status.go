@@ -108,7 +108,9 @@ func (s *Service) explain(ctx context.Context, tenant uuid.UUID, running *client
 }
 
 // List returns a page of the flows that the caller may inspect, newest first. The query's Limit must be positive.
-func (s *Service) List(ctx context.Context, tenant uuid.UUID, query client.FlowQuery) (client.Page[client.Flow], error) {
+func (s *Service) List(
+	ctx context.Context, tenant uuid.UUID, query client.FlowQuery,
+) (client.Page[client.Flow], error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 

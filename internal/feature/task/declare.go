@@ -233,7 +233,8 @@ func (d *declaration) declareSchedule(ctx context.Context, wanted *cron.Definiti
 			return nil
 		}
 		if !manages(ctx, queue) {
-			d.warn("schedule %s differs from its task; start a worker once with the grant manage:%s", wanted.Name, queue)
+			d.warn("schedule %s differs from its task; start a worker once with the grant manage:%s",
+				wanted.Name, queue)
 			return nil
 		}
 		wanted.CatchUp = stored.CatchUp

@@ -203,6 +203,8 @@ func (u *submission) push(ctx context.Context) (store.Holder, error) {
 	message := broker.Accepted{PushItem: u.Message, Tenant: u.Tenant, ID: holder.MessageID, ProducerSub: u.Subject}
 	return holder, u.env.Broker.Append(ctx, broker.AppendRequest{
 		Messages: []broker.Accepted{message}, RecordPlaces: true,
-		Claim: func(ctx context.Context, tx *pg.BundleTx) error { return u.take(ctx, tx, holder, nil, &u.held.Request) },
+		Claim: func(ctx context.Context, tx *pg.BundleTx) error {
+			return u.take(ctx, tx, holder, nil, &u.held.Request)
+		},
 	})
 }

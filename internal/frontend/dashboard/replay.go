@@ -1,9 +1,11 @@
 package dashboard
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"waggle/client"
 	"waggle/fault"
@@ -49,11 +51,20 @@ func (v *visit) bulkReplay() client.ReplayManyRequest {
 	}
 }
 
+const taskCountTimeout = 6 * time.Second
+
 func (v *visit) replayAllFields() []field {
 	// Counting is the same in both scopes, but only this one works before the upgrade is finalized.
 	request := v.bulkReplay()
 	request.DryRun, request.Scope, request.ErrorContains = true, client.ScopeQueue, ""
-	if counts, err := v.client.ReplayDeadLetters(v.ctx, request); v.permitted(err) {
+	ctx := v.ctx
+	if request.Task != "" { // this count reads every dead letter, and the form works without it
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, taskCountTimeout)
+		defer cancel()
+	}
+	counts, err := v.client.ReplayDeadLetters(ctx, request)
+	if ctx.Err() == nil && v.permitted(err) {
 		v.Stats = []stat{{"Dead letters", number(counts.Remaining).Text}}
 	}
 

@@ -8,8 +8,8 @@ import type { Job } from "../worker/job.js";
 const FLOW_ID = /^[A-Za-z0-9][\w.:-]{0,127}$/;
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
-/** The running attempt's job, and how many flows of each name it has submitted. */
-const attempts = new AsyncLocalStorage<{ job: Job; flows: Map<string, number> }>();
+/** The running attempt's job, how many flows of each name it has submitted, and the IDs of failed submits. */
+const attempts = new AsyncLocalStorage<{ job: Job; flows: Map<string, number>; unconfirmed?: Map<object, string> }>();
 
 /** Runs one attempt of a job. */
 export function inAttempt<T>(job: Job, run: () => T): T {
@@ -17,13 +17,19 @@ export function inAttempt<T>(job: Job, run: () => T): T {
 }
 
 /** Returns the ID of the running handler's next flow with this name, or undefined outside a handler. */
-export function nextFlowId(name: string): string | undefined {
+export function nextFlowId(flow: object, name: string): string | undefined {
   const attempt = attempts.getStore();
   if (attempt === undefined) {
     return undefined;
   }
 
-  const { job, flows } = attempt;
+  const { job, flows, unconfirmed } = attempt;
+  const kept = unconfirmed?.get(flow);
+  if (kept !== undefined) {
+    unconfirmed?.delete(flow);
+    return kept;
+  }
+
   const earlier = flows.get(name) ?? 0;
   flows.set(name, earlier + 1);
 
@@ -32,6 +38,15 @@ export function nextFlowId(name: string): string | undefined {
   const identity = UUID.test(first) || first.startsWith("schedule:") ? first : job.id;
   const lines = [job.queue, identity, name, earlier].join("\n");
   return createHash("sha256").update(lines).digest("hex");
+}
+
+/** Makes the handler's next submit of the flow repeat a failed one, which may have started it. */
+export function keepFlowId(flow: object, id: string): void {
+  const attempt = attempts.getStore();
+  if (attempt !== undefined) {
+    attempt.unconfirmed ??= new Map();
+    attempt.unconfirmed.set(flow, id);
+  }
 }
 
 /** Refuses what cannot be the ID of a flow. */

@@ -7,7 +7,7 @@ import type { AppCore } from "./core.js";
 import type { Draft } from "./draft.js";
 import { type EncodedStage, FlowApi } from "./flow-api.js";
 import { FlowHandle } from "./flow-handle.js";
-import { nextFlowId } from "./flow-id.js";
+import { keepFlowId, nextFlowId } from "./flow-id.js";
 
 const MAX_JOBS = 10_000;
 const MAX_STAGES = 100;
@@ -84,13 +84,20 @@ export class Flow<Result = unknown, Item = unknown> {
   /** Stores all stages with one request, and starts the first. If any job is refused, nothing starts. */
   async submit(options: FlowOptions = {}): Promise<FlowHandle<Result, Item>> {
     checkFlowOptions(options);
-    return this.#app.connection.submits.run(() => this.#send(options));
+    const derivedId = options.id === undefined ? nextFlowId(this, options.name ?? "") : undefined;
+    try {
+      return await this.#app.connection.submits.run(() => this.#send(options, options.id ?? derivedId));
+    } catch (error) {
+      if (derivedId !== undefined) {
+        keepFlowId(this, derivedId);
+      }
+      throw error;
+    }
   }
 
-  async #send(options: FlowOptions): Promise<FlowHandle<Result, Item>> {
+  async #send(options: FlowOptions, repeatableId: string | undefined): Promise<FlowHandle<Result, Item>> {
     const { transport, sender } = this.#app.connection;
     const { name = "", onFailure = "stop", signal } = options;
-    const repeatableId = options.id ?? nextFlowId(name);
     const api = new FlowApi(transport, repeatableId ?? randomUUID());
 
     const apps = new Set<AppCore>();

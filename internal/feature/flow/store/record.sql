@@ -1,12 +1,15 @@
 -- Record, under lock.sql: stores the outcomes of the jobs that still run and have $6 replays, and returns their flows. A flow whose
 -- stage is over becomes ready, or ends.
 with input as materialized (
-  select *
+  select i.*, j.place
   from unnest($1::uuid[], $2::int[], $3::text[], $4::boolean[], $5::bytea[], $6::int[]) as i (flow, position, state, sealed, body, replays)
+  cross join lateral (
+    select j.ctid as place, j.state, j.replays from waggle.flow_job j where j.flow = i.flow and j.position = i.position limit 1
+  ) j
+  where j.state in ('running', 'replayed') and j.replays = i.replays
 ), ended as (
   update waggle.flow_job j set state = i.state, sealed = i.sealed, body = i.body
-  from input i where j.flow = any (array[i.flow]) and j.position = i.position
-    and (j.state in ('running', 'replayed') and j.replays = i.replays) is true
+  from input i where j.ctid = i.place
   returning j.flow, j.state
 ), counted as materialized (
   select f.ref, f.running - e.jobs as running, f.failed + e.failed as failed,

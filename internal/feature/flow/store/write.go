@@ -74,12 +74,12 @@ func Start(ctx context.Context, tx *pg.BundleTx, flows []*Flow, jobs []*Job) err
 	return nil
 }
 
-// Record adds the storing of outcomes to a batch. It leaves out jobs that have ended or been replayed since they were
-// read. Sending the batch sets changed to the flows of the others.
-func Record(batch *pgx.Batch, outcomes []*Job, changed *[]*Flow) {
+// Record stores outcomes with the commit. It leaves out jobs that have ended or been replayed since they were
+// read. The commit sets changed to the flows of the others.
+func Record(tx *pg.BundleTx, outcomes []*Job, changed *[]*Flow) {
 	arguments := changes(outcomes, column(outcomes, func(j *Job) int32 { return int32(j.Replays) }))
-	batch.Queue(sql("lock"), arguments[0])
-	batch.Queue(sql("record"), arguments...).Query(func(rows pgx.Rows) (err error) {
+	tx.Queue(sql("lock"), arguments[0])
+	tx.Batch().Queue(sql("record"), arguments...).Query(func(rows pgx.Rows) (err error) {
 		*changed, err = pgx.CollectRows(rows, scanFlow)
 		return err
 	})

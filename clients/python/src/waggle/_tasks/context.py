@@ -19,6 +19,8 @@ class Attempt:
 
     def __init__(self, job: Job[Any]) -> None:
         self.job = job
+        self.unconfirmed_flows: dict[object, str] = {}
+        """The IDs of the flows whose last submit has failed. It may have started them, so the next repeats it."""
         self._flow_counters: dict[str, Iterator[int]] = {}
 
     def next_flow_id(self, name: str) -> str:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import itertools
 import uuid
-from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
@@ -77,11 +78,30 @@ class Flow(Generic[R]):
 
     def _encode(self) -> Callable[[AsyncClient], Awaitable[FlowHandle[R]]]:
         """Run the middleware in the caller's context, and return what sends the request."""
-        stable_id = self._id
         attempt = current_attempt.get()
-        if stable_id is None and attempt is not None:
-            stable_id = attempt.next_flow_id(self._name)
+        if self._id is not None or attempt is None:
+            return self._encode_with(self._id)
 
+        unconfirmed = attempt.unconfirmed_flows
+        flow_id = unconfirmed.pop(self, None) or attempt.next_flow_id(self._name)
+        with self._keeping_id_on_error(unconfirmed, flow_id):
+            send = self._encode_with(flow_id)
+
+        async def send_in_attempt(client: AsyncClient) -> FlowHandle[R]:
+            with self._keeping_id_on_error(unconfirmed, flow_id):
+                return await send(client)
+
+        return send_in_attempt
+
+    @contextlib.contextmanager
+    def _keeping_id_on_error(self, unconfirmed: dict[object, str], flow_id: str) -> Iterator[None]:
+        try:
+            yield
+        except BaseException:
+            unconfirmed[self] = flow_id
+            raise
+
+    def _encode_with(self, stable_id: str | None) -> Callable[[AsyncClient], Awaitable[FlowHandle[R]]]:
         flow_id = stable_id or str(uuid.uuid4())
         stages = [{"jobs": [job.flow_fields() for job in stage.jobs], "single": stage.single} for stage in self._stages]
         body = dumps({"id": flow_id, "name": self._name, "onFailure": self._on_failure, "stages": stages})
