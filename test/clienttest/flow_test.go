@@ -66,8 +66,9 @@ func TestAFlowRunsInThreeLanguages(t *testing.T) {
 	flow, err := task.Then(task.Then(shouted, join.Job(words{"-"})), end.Job(words{"!"})).Submit(ctx)
 	require.NoError(t, err)
 
+	environ := []string{"WAGGLE_URL=" + url, "PYTHONPATH=" + testkit.Path(t, "clients/python/src")}
 	runUntilReturned := func(stage int, program string, arguments ...string) {
-		worker := testkit.StartProgram(t, program, []string{"WAGGLE_URL=" + url}, nil, arguments...)
+		worker := testkit.StartProgram(t, program, environ, nil, arguments...)
 		testkit.EventuallyEvery(t, 100*time.Millisecond, "the worker to return the next stage's job", func() bool {
 			status, err := flow.Status(ctx)
 			require.NoError(t, err)

@@ -1,12 +1,16 @@
 package flow
 
 import (
+	"context"
+	"fmt"
 	"testing"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/feature"
+	"waggle/internal/feature/flow/store"
 	"waggle/internal/feature/job"
 	"waggle/internal/testkit/featuretest"
 )
@@ -122,4 +126,24 @@ func TestWaitingStagesAndOutcomesAreEncrypted(t *testing.T) {
 	f.poll()
 	require.Equal(t, secret, string(f.outcomes(1)[0].Result))
 	require.Zero(t, f.count(inClear))
+}
+
+func TestFlowsAndTheirQueuesAreLimited(t *testing.T) {
+	f := newFixture(t)
+	wide := planOf("a")
+	for i := range maxQueues + 1 {
+		wide.Stages[0].Jobs = append(wide.Stages[0].Jobs, planOf(fmt.Sprint(i, " 1")).Stages[0].Jobs...)
+	}
+	_, err := f.Submit(t.Context(), tenant, "", wide)
+	require.ErrorContains(t, err, "100 different queues")
+
+	f.gate = feature.NewGate(f.env, 1, func(ctx context.Context, owner uuid.UUID) (int64, error) {
+		return store.CountRunning(ctx, f.env.DB, owner)
+	})
+	plan := planOf("a 1")
+	f.submit(plan)
+	f.submit(plan)
+	plan.ID = "second"
+	_, err = f.Submit(t.Context(), tenant, "", plan)
+	require.ErrorIs(t, err, errQuota)
 }
