@@ -164,7 +164,7 @@ test("the ID of a handler's flow follows from its job's identity", () => {
 
   for (const [transactionId, identity] of Object.entries(identities)) {
     const job = { queue: "q", id: "message", transactionId, headers: { "waggle-replay-of": uuid } };
-    const ids = inAttempt(job, () => ["x", "y", "x"].map(nextFlowId));
+    const ids = inAttempt(job, () => ["x", "y", "x"].map((name) => nextFlowId({}, name)));
     assert.equal(ids[2], createHash("sha256").update(`q\n${identity}\nx\n1`).digest("hex"));
   }
 });
