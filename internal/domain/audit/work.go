@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"sync"
 
 	"github.com/google/uuid"
 )
@@ -14,9 +15,10 @@ type counts map[string]int64
 // Work is a change that may take several transactions, such as a purge. Each that changes something stores the entry
 // with the outcome Partial and the counts so far, so that a crash leaves a true entry. End completes it.
 //
-// Work is not safe for concurrent use. A nil Work records nothing.
+// Only calls of CountCommitted may be concurrent with each other. A nil Work records nothing.
 type Work struct {
 	change Change
+	adding sync.Mutex // serializes the additions to counts
 	counts counts
 	// inDoubt is set by NoteFailure.
 	inDoubt bool
@@ -71,6 +73,8 @@ func (w *Work) End(ctx context.Context, err error) {
 }
 
 func (w *Work) add(committed counts) {
+	w.adding.Lock()
+	defer w.adding.Unlock()
 	for unit, n := range committed {
 		w.counts[unit] += n
 	}
