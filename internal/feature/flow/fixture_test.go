@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/client"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/feature/flow/store"
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/timer"
@@ -75,7 +77,22 @@ func (f *fixture) submit(plan Plan) {
 	f.must(f.Submit(f.t.Context(), tenant, "ana", plan))
 }
 
-func (f *fixture) follow() { f.must(f.followHints(f.t.Context())) }
+// awaitHints runs a round of each group. A round gives its hints after its responses, but before the next begins.
+func (f *fixture) awaitHints() {
+	ctx := pg.OneHistory(f.t.Context())
+	const query = `select g.queue_id, g.id, p.id, g.name, 0, '' from waggle.consumer_group g
+		join waggle.partition p using (queue_id)`
+	places, err := pg.Read(ctx, f.env.DB, pgx.RowToStructByPos[jobinfo.Place], query)
+	require.NoError(f.t, err)
+	for _, place := range places {
+		f.must(f.env.Broker.InspectJob(ctx, place))
+	}
+}
+
+func (f *fixture) follow() {
+	f.awaitHints()
+	f.must(f.followHints(f.t.Context()))
+}
 
 func (f *fixture) poll() {
 	f.poller.retryAt = time.Time{}

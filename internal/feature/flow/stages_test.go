@@ -70,6 +70,7 @@ func TestAFlowIsSubmittedOnce(t *testing.T) {
 
 // readOutcomes reads the outcomes of the hinted jobs. The function that it returns records them, and starts nothing.
 func (f *fixture) readOutcomes() (record func()) {
+	f.awaitHints()
 	ended, _, err := f.findEnded(pg.OneHistory(f.t.Context()), f.hints)
 	require.NoError(f.t, err)
 	require.Len(f.t, ended, 1)
