@@ -35,7 +35,7 @@ TEST_SHUFFLED  = $(GOTESTSUM) --format pkgname-and-test-fails -- -vet=off -p 2 -
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-growth test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-plans test-postgres test-proxies test-race test-restore test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-growth test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-plans test-postgres test-proxies test-race test-restore test-scale test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers bench-scale clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -167,6 +167,10 @@ test-restore: postgres ## Restore the database in each way under audited load. O
 		WAGGLE_TEST_RESTORE=1 WAGGLE_TEST_RESTORE_PROGRAM='$(abspath $(PROGRAM))' \
 		$(GO) test -C test -count=1 -timeout 60m -v -run '^TestRestore$$/$(ONLY)' ./restoretest
 
+test-scale: postgres ## Grow a cluster to 12 brokers, and to 30 behind PgBouncer, under audited load. ONLY=Stock selects.
+	pgbouncer=$$(deploy/dev/ensure-pgbouncer.sh) && PATH=$$pgbouncer:$$PATH \
+		WAGGLE_TEST_SCALE=1 $(GO) test -C test -vet=off -count=1 -timeout 30m -v -run '$(ONLY)' ./scaletest
+
 test-objects: postgres ## Test tiered storage under faults, on a mock and on SeaweedFS. ONLY=mock/outage selects.
 	@deploy/dev/ensure-seaweedfs.sh
 	WAGGLE_TEST_OBJECTS=1 WAGGLE_TEST_CONNECTORS=1 $(GO) test -C test -count=1 -timeout 30m -parallel 6 -v \
@@ -219,6 +223,9 @@ bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 bench-objects: postgres ## Measure the targets of tiered storage. ONLY=Consumer selects; ARGS: see test/objecttest/doc.go.
 	@deploy/dev/ensure-seaweedfs.sh
 	WAGGLE_TEST_CONNECTORS=1 $(GO) test -C test -timeout 60m -run '^$$' -bench '.*$(ONLY)' -benchtime 1x ./objecttest $(ARGS)
+
+bench-scale: postgres ## Measure the cost of a job and of an idle broker with 3, 12 and 30 brokers. ONLY=12 selects; ARGS=-v lists statements.
+	$(GO) test -C test -vet=off -timeout 30m -run '^$$' -bench 'Brokers/$(ONLY)' -benchtime 1x ./scaletest $(ARGS)
 
 bench-kafka-java: postgres ## Compare with Apache Kafka, using its performance tools. BASELINE=PATH adds another build; ARGS: see docs/reference/kafka.md.
 	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test ./internal/frontend/kafka/javatest -run '^$$' -bench PerfTools -benchtime 1x \

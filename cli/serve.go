@@ -28,7 +28,7 @@ type ServeCmd struct {
 
 	Database
 	Pool           int    `default:"16" help:"Number of PostgreSQL connections, excluding the leader session."`
-	MaxConnections int    `default:"0" help:"Hard limit on all PostgreSQL connections of this broker, at least 7. 0 leaves the number to --pool."`
+	MaxConnections int    `default:"0" help:"Hard limit on all PostgreSQL connections of this broker, at least 5. With 0, and a --pool of at most 16, the brokers divide the server's connections."`
 	Lanes          int    `default:"0" help:"Number of concurrent group commits for pushes and acks. 0 selects 1 on up to 7 CPUs, otherwise 2."`
 	DedupBytes     int64  `default:"0" help:"Deduplication cache size in bytes; each transaction ID in the window uses 4. 0 selects one eighth of total memory, at least 268435456."`
 	ApplySchema    bool   `env:"QUEEN_APPLY_SCHEMA" default:"true" negatable:"" help:"Create or migrate the schema at startup."`
@@ -58,6 +58,7 @@ type ServeCmd struct {
 	Mesh          string   `default:"on" enum:"on,off" help:"Gossip with peer brokers: on or off."`
 	MeshListen    string   `default:":6633" help:"Gossip listen address (TCP and UDP)."`
 	MeshAdvertise string   `help:"Gossip host or host:port to advertise to peers."`
+	HTTPAdvertise string   `help:"HTTP host or host:port for peers. Default: --listen, or for a wildcard the mesh host."`
 	MeshJoin      []string `sep:"," help:"Additional peers to join, as host:port. Brokers that share a database discover each other automatically."`
 	MeshFrameMax  int      `default:"2" help:"Highest mesh frame version to use, for upgrades."`
 	MeshInterest  string   `default:"on" enum:"on,off" help:"Send wake-up notifications only to interested peers: on or off."`
@@ -264,6 +265,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.Listen = listenAddress(c.Listen, c.BindAddr, c.Port)
 	config.TLSCert, config.TLSKey = c.TLSCert, c.TLSKey
 	config.AllowedOrigins, config.AllowedHosts = c.AllowedOrigins, c.AllowedHosts
+	config.HTTPAdvertise = c.HTTPAdvertise
 	config.MeshOff, config.MeshListen, config.MeshAdvertise = c.Mesh == "off", c.MeshListen, c.MeshAdvertise
 	config.MeshJoin, config.MeshFrameMax, config.MeshInterestOff = c.MeshJoin, c.MeshFrameMax, c.MeshInterest == "off"
 	config.MeshKeyFile, config.MeshPlaintext = c.MeshKeyFile, c.MeshEncryption == "off"

@@ -283,6 +283,11 @@ var table = []Code{
 		Look: `select cluster_id, former_ids, system_identifier, database_oid from waggle.installation`,
 	},
 	{
+		ID: "WG0107", Text: `forwarded request refused`,
+		Meaning: "The request was for another broker, or its sender uses another database. Logged at most once in 10 s.",
+		Remedy:  "After an address was reused, this ends by itself. Otherwise run `waggle doctor` on the sender.",
+	},
+	{
 		ID: "WG0109", Text: `activity of consumer groups not written`,
 		Meaning: `The charts of consumer groups lack some of this broker's figures. Messages are not affected.`,
 		Remedy:  `See the logged error. After a database error, the counts are written with the next ones.`,
@@ -291,6 +296,13 @@ var table = []Code{
 		ID: "WG0110", Text: `broker cannot write to the database`,
 		Meaning: "Writes keep failing, so `/health` and `/health/ready` return 503. `reason` gives the cause.",
 		Remedy:  "Fix the database error in the log entry, or run `waggle doctor`. The broker becomes ready again without a restart.",
+	},
+	{
+		ID: "WG0120", Text: `the database allows too few connections for all brokers`,
+		Meaning: "The brokers need more than four fifths of the connections. This broker takes five anyway, so other " +
+			"clients may be refused and requests may fail.",
+		Remedy: "Raise the connection limit of the server, database or role to `required`, run fewer brokers, or use " +
+			"a pooler.",
 	},
 	{
 		ID: "WG0201", Text: `this broker does not campaign for leadership`,
@@ -735,6 +747,11 @@ var table = []Code{
 		Meaning: "A request was refused, and `grant` names what it needs. For a group, that can be a topic " +
 			"which another team reads under the same group ID. Logged at most once in 10 s.",
 		Remedy: "Add the grant to the credential, or use another group ID.",
+	},
+	{
+		ID: "WG0907", Text: `Kafka clients may not reach the advertised address; set --kafka-advertise`,
+		Meaning: "The broker seems to be behind NAT, but advertises the host or port of its Kafka listener.",
+		Remedy:  "Set `--kafka-advertise` to the address that clients reach.",
 	},
 	{
 		ID: "WG0910", Text: `kafka topic request failed`,

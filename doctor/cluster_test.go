@@ -201,16 +201,16 @@ func TestRoomForBrokers(t *testing.T) {
 		server.Start()
 	}
 	allow(45)
-	db := pgtest.New(t, pgtest.On(server))
+	db := pgtest.New(t, pgtest.On(server), pgtest.Finalized())
 	config := Config{DirectURL: db.SuperURL}
-	startBrokers(t, db.URL, asIs, asIs)
-	f := saying(t, config, "no-room-for-restart", "may need 54 connections, but max_connections leaves 42")
-	require.Equal(t, "Set max_connections to 57 or more.", f.Remedy)
+	startBrokers(t, db.URL, asIs, func(c *node.Config) { c.Pool = 23 })
+	f := saying(t, config, "no-room-for-restart", "need 35 connections, but max_connections leaves them 34")
+	require.Equal(t, "Set max_connections to 46 or more.", f.Remedy)
 
 	startBrokers(t, db.URL, func(c *node.Config) { c.Name = "broker-3" })
-	f = saying(t, config, "too-few-connections", "3 brokers with --pool 16 may open 54 connections, but max_connections leaves 42")
-	require.Contains(t, f.Remedy, "Set max_connections to 75 or more")
-	allow(75)
+	f = saying(t, config, "too-few-connections", "the brokers need 35 connections, but max_connections leaves them 34")
+	require.Contains(t, f.Remedy, "Set max_connections to 53 or more")
+	allow(53)
 	require.False(t, settled(t, config, "too-few-connections", false).Has("no-room-for-restart"))
 }
 

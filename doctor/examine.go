@@ -74,6 +74,7 @@ func Examine(ctx context.Context, config Config) (*Report, error) {
 		facts.askAboutSizes(ctx, &config)
 	} else {
 		facts.askDatabase(ctx, &config)
+		facts.probeRegistry(ctx)
 		facts.askAboutCrowded(ctx, &config)
 	}
 	facts.askObjectStore(ctx, &config)
@@ -111,6 +112,7 @@ func (f *Facts) askBrokers(ctx context.Context, config *Config) error {
 			b.URL, b.Err = mask.Text(b.URL), mask.Error(b.Err)
 		}
 	}
+	f.probeMembers(ctx)
 	others := f.others(named)
 	f.Brokers = append(f.Brokers, slices.DeleteFunc(f.ask(ctx, others), func(b BrokerFacts) bool { return b.unreachable() })...)
 	for _, broker := range others {
@@ -129,6 +131,9 @@ func (f *Facts) others(named []*client.Client) []*client.Client {
 		}
 		for _, m := range b.Cluster.Members {
 			if m.State != "alive" || m.HTTP == "" || asked[m.Name] || asked[m.HTTP] {
+				continue
+			}
+			if f.probeOf(m.StartID, httpFlag).misdirected {
 				continue
 			}
 			if other, err := named[i].Member(m, brokerPatience); err == nil {
@@ -314,6 +319,13 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 	})
 	look("the broker registry", func(ctx context.Context) (err error) {
 		d.Registry, err = e.Brokers(ctx)
+		return err
+	})
+	look("connection limits", func(ctx context.Context) error {
+		census, err := e.ConnectionCensus(ctx)
+		if err == nil {
+			d.census = &census
+		}
 		return err
 	})
 	look("session termination", func(ctx context.Context) (err error) {

@@ -8,6 +8,7 @@ import (
 	"waggle/client"
 	"waggle/internal/domain/health"
 	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/connshare"
 	"waggle/internal/storage/namespace"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -37,6 +38,9 @@ type Facts struct {
 	crowded map[pg.CrowdedGroup]*client.DeliveryOpen
 	// sizes are those of the fullest and the largest queues.
 	sizes []*queuesize.Report
+
+	// probes are the attempts to reach advertised addresses.
+	probes []*probe
 
 	objects objectFacts
 }
@@ -126,11 +130,13 @@ type DatabaseFacts struct {
 	EncodingProblem, EncodingRemedy string
 
 	clockStep health.ClockStep
+	census    *connshare.Census
 }
 
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
-	reach, installation, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
+	reach, installation, unregistered, addresses,
+	server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
 	connectors, spools, tokens, versions, clocks, clockSteps, connections, speed, holders, slots, tables,
 	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, sizes, objects, missed,
 }

@@ -9,6 +9,7 @@ import (
 
 	"waggle/internal/domain/health"
 	"waggle/internal/lib/secreturl"
+	"waggle/internal/storage/connshare"
 	"waggle/pg"
 )
 
@@ -127,6 +128,9 @@ func connections(f *Facts) []Finding {
 	if s.Connected*10 >= usable*9 {
 		out = append(out, found("connections-nearly-used-up", "%d of %d connections are in use", s.Connected, usable))
 	}
+	if census := f.Database.census; census != nil && census.Dividing+census.Fixed > 0 {
+		return append(out, sharedConnections(*census, s)...)
+	}
 	switch {
 	case brokers == 0:
 	case brokers*perBroker > usable:
@@ -138,4 +142,34 @@ func connections(f *Facts) []Finding {
 			(brokers+1)*perBroker, usable).with("Set max_connections to %d or more.", (brokers+1)*perBroker+s.Reserved))
 	}
 	return out
+}
+
+// sharedConnections examines a cluster whose registry says how many connections the brokers need.
+func sharedConnections(census connshare.Census, server *pg.ServerState) []Finding {
+	needed := census.Needed()
+	withAnother := needed + connshare.Minimum
+	available, required := census.Budget(), connshare.AllowedFor(withAnother)
+	if census.Dividing == 0 { // the operator has decided what to leave to others
+		available, required = census.Allowed, withAnother
+	}
+
+	limit := "the connection limit of the role or database"
+	if census.Allowed == server.MaxConnections-server.Reserved {
+		limit = "max_connections"
+		required += server.Reserved
+	}
+
+	switch {
+	case needed > available:
+		finding := found("too-few-connections", "the brokers need %d connections, but %s leaves them %d",
+			needed, limit, available)
+		return []Finding{finding.with("Set %s to %d or more, run fewer brokers, or use a pooler.", limit, required)}
+	case withAnother > available:
+		finding := found("no-room-for-restart",
+			"with one more broker, as in a rolling restart, the brokers need %d connections, but %s leaves them %d",
+			withAnother, limit, available)
+		return []Finding{finding.with("Set %s to %d or more.", limit, required)}
+	default:
+		return nil
+	}
 }

@@ -65,6 +65,8 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 		n.mesh.SetLeader(true)
 		defer n.mesh.SetLeader(false)
 	}
+	n.connections.divider.SetLeader(true)
+	defer n.connections.divider.SetLeader(false)
 	defer n.alerts.ResetGauges()
 	defer n.tiering.ResetGauges()
 	fenced := n.db.Fenced(pg.Reign{Timeline: term.Timeline, Epoch: term.Epoch, StartID: n.startID})

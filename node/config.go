@@ -21,6 +21,7 @@ import (
 	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/connector"
 	"waggle/internal/lib/browser"
+	"waggle/internal/storage/connshare"
 	"waggle/internal/storage/objectstore"
 	"waggle/internal/storage/pgconnect"
 	"waggle/mesh"
@@ -41,7 +42,8 @@ type Config struct {
 	Schema string
 	// URLSource, if set, provides the current value of both URLs for each new connection.
 	URLSource pg.URLSource
-	// MaxConnections is a hard limit on all connections of the broker; zero for none.
+	// MaxConnections is a hard limit on all connections of the broker. With zero, and a Pool of at most 16, the
+	// brokers divide the server's connections.
 	MaxConnections int
 	// Pool bounds the connections for everything but the leader session.
 	Pool          int
@@ -49,6 +51,9 @@ type Config struct {
 	StartPatience time.Duration
 
 	Listen string
+	// HTTPAdvertise is the host or host:port at which peers reach Listen. For a wildcard listener, the default host is
+	// that of MeshAdvertise.
+	HTTPAdvertise string
 	// TLSCert and TLSKey are the paths of the listener's certificate and its key, both as PEM; without them it speaks clear text.
 	TLSCert, TLSKey string
 	// AllowedOrigins lists the web origins that may call the API; empty for none.
@@ -167,7 +172,8 @@ const minDedupBytes = 16 << 20
 // DefaultConfig is a broker of which only the database is unknown.
 func DefaultConfig(version string) Config {
 	return Config{
-		Version: version, Pool: 16, ApplySchema: true, StartPatience: time.Minute, Listen: ":6632", MeshListen: ":6633",
+		Version: version, Pool: defaultPool, ApplySchema: true, StartPatience: time.Minute,
+		Listen: ":6632", MeshListen: ":6633",
 		MeshFrameMax: mesh.FrameMax, DrainDelay: 5 * time.Second, RetentionInterval: 5 * time.Second,
 		StatsInterval: 10 * time.Second, MetricsFlush: time.Minute, MetricsRetention: 90 * 24 * time.Hour,
 		TraceRetention: 30 * 24 * time.Hour, PartitionIdle: 30 * 24 * time.Hour,
@@ -243,8 +249,8 @@ func (c *Config) Validate() error {
 		c.DedupBytes = memorySizesFor(memoryLimit, c.MaxBodyBytes).dedup
 	}
 	bounds("pool", c.Pool, min(max(c.Lanes, 1), maxLanes)+4, 1000)
-	if c.MaxConnections != 0 && c.MaxConnections < pg.MinConnectionCap {
-		refuse("max-connections", c.MaxConnections, fmt.Sprintf("must be 0 or at least %d", pg.MinConnectionCap))
+	if c.MaxConnections != 0 && c.MaxConnections < connshare.Minimum {
+		refuse("max-connections", c.MaxConnections, fmt.Sprintf("must be 0 or at least %d", connshare.Minimum))
 	}
 	bounds("mesh-frame-max", c.MeshFrameMax, mesh.FrameMin, mesh.FrameMax)
 	notNegative := func(flag string, value time.Duration) {
@@ -314,6 +320,7 @@ func (c *Config) checkAddresses(refuse func(string, any, string)) {
 	if c.AdminListen != "" {
 		check("admin-listen", c.AdminListen, checkListen(c.AdminListen))
 	}
+	check("http-advertise", c.HTTPAdvertise, c.checkHTTPAdvertise())
 	check("mesh-listen", c.MeshListen, mesh.CheckListen(c.MeshListen))
 	check("mesh-advertise", c.MeshAdvertise, mesh.CheckAdvertise(c.MeshAdvertise))
 	for i, seed := range c.MeshJoin {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"time"
 
 	"github.com/google/uuid"
@@ -43,6 +42,7 @@ func (n *Node) startMesh(ctx context.Context) error {
 		Listen: n.config.MeshListen, Advertise: configured, Seeds: n.config.MeshJoin,
 		FrameMax: uint8(n.config.MeshFrameMax), Keys: n.ring.keys, Plaintext: n.config.MeshPlaintext, ReloadKeys: n.reloadRing,
 		Registry: (*registry)(n), Handler: (*meshHandler)(n), Logger: n.logger.Named("mesh"), Registerer: n.registry,
+		Trusts: n.peers.Trusts,
 	}
 	if !n.config.MeshInterestOff {
 		config.Interests = (*interests)(n)
@@ -59,23 +59,6 @@ func (n *Node) startMesh(ctx context.Context) error {
 		return fmt.Errorf("mesh: %w", err)
 	}
 	return nil
-}
-
-// advertisedURL is empty without a listener.
-func (n *Node) advertisedURL(advertise string) string {
-	if n.listener == nil {
-		return ""
-	}
-	_, port, _ := net.SplitHostPort(n.listener.Addr().String())
-	host, _, _ := net.SplitHostPort(n.config.Listen)
-	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
-		host = advertise
-	}
-	scheme := "http://"
-	if n.certificate != nil {
-		scheme = "https://"
-	}
-	return scheme + net.JoinHostPort(host, port)
 }
 
 // leaveMesh says goodbye. That nobody may have heard it is no failure: the registry row says it too.
@@ -104,6 +87,7 @@ func (n *Node) registration() pg.Registration {
 	r := pg.Registration{
 		StartID: n.startID, Name: n.config.Name, HTTP: n.httpURL, Build: n.build, FrameMin: mesh.FrameMin,
 		FrameMax: n.config.MeshFrameMax, ObjectStore: n.objectStoreLocation(),
+		Connections: n.connections.fixed, WaitsForRoom: n.connections.waitsForRoom,
 	}
 	if n.mesh != nil {
 		r.Mesh, r.Keys = n.mesh.Address(), n.heldKeys()
@@ -121,7 +105,7 @@ func (n *Node) objectStoreLocation() string {
 
 // admit enters the registry, if the gate lets this build in.
 func (n *Node) admit(ctx context.Context) error {
-	if err := n.register(ctx); err != nil {
+	if err := n.registerWhenRoom(ctx); err != nil {
 		n.refusedByGate(err)
 		return err
 	}
@@ -132,7 +116,7 @@ func (n *Node) admit(ctx context.Context) error {
 		return n.db.Leave(ctx, n.startID)
 	})
 	n.liveBrokers() // to be shown when the database goes away before anybody asks
-	return nil
+	return n.startDivider(ctx)
 }
 
 func (n *Node) refusedByGate(err error) {
@@ -184,9 +168,10 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 	}
 	if err == nil {
 		n.confirmServer(ctx)
+		n.publishConnections(ctx)
 		err = n.broker.CheckLanes(ctx)
 		if n.mesh == nil {
-			_, _ = (*registry)(n).Live(ctx) // for waitPeers, which otherwise keeps the last list
+			_, _ = (*registry)(n).Live(ctx) // for waitPeers and the directory, which otherwise keep the last list
 		}
 	} else if stop.Err() == nil && failures.count == 0 {
 		n.logger.Warn("registry heartbeat failed", zap.String("code", "WG0102"), zap.Error(err))
@@ -229,7 +214,7 @@ type registry Node
 
 // Live implements mesh.Registry.
 func (r *registry) Live(ctx context.Context) ([]mesh.RegistryMember, error) {
-	rows, err := r.db.ListedBrokers(ctx)
+	rows, err := r.peers.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -246,6 +231,7 @@ func (r *registry) Live(ctx context.Context) ([]mesh.RegistryMember, error) {
 	}
 	r.known.mu.Lock()
 	defer r.known.mu.Unlock()
+	r.connections.notePeers(live)
 	r.known.brokers = live
 	return members, nil
 }

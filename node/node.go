@@ -26,6 +26,7 @@ import (
 	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/feature/peer"
 	"waggle/internal/feature/spool"
 	"waggle/internal/feature/tiering"
 	"waggle/internal/lib/chans"
@@ -48,6 +49,7 @@ type Node struct {
 	parts    *parts
 
 	db           *pg.DB
+	connections  connections
 	installation pg.Installation
 	adminAddress string
 	tracer       trace.Tracer // nil without tracing
@@ -55,6 +57,7 @@ type Node struct {
 	certificate  *certificate // nil without TLS
 	httpURL      string
 	mesh         *mesh.Mesh // nil with the mesh off
+	peers        *peer.Directory
 	waits        *longpoll.Registry
 	ring         ring
 	keys         *seal.Keyring      // nil without encryption
@@ -154,14 +157,14 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if err := n.admit(ctx); err != nil {
 		return err
 	}
+	if n.mesh != nil {
+		n.mesh.Join()
+	}
 	if err := n.startBroker(ctx); err != nil {
 		return err
 	}
 	if err := n.startAPIKeys(ctx); err != nil {
 		return err
-	}
-	if n.mesh != nil {
-		n.mesh.Join()
 	}
 	collector := n.parts.start("collector", func(ctx context.Context) error {
 		if !n.config.Embedded {
@@ -259,12 +262,13 @@ func (n *Node) openDatabase(ctx context.Context) error {
 	if err := n.db.JoinCluster(ctx, n.installation.ClusterID, n.leaveCluster); err != nil {
 		return &DatabaseError{err}
 	}
+	n.peers = peer.NewDirectory(n.db, n.installation.ClusterID, n.startID)
 	if original := n.installation.Original; original != nil {
 		n.logger.Warn("this database is a copy of another one; it has got an identity of its own", zap.String("code", "WG0008"),
 			zap.Stringer("cluster_id", n.installation.ClusterID), zap.Stringer("copied_from", original.ClusterID))
 	}
 	n.registry.MustRegister(newPoolCollector(n.db))
-	return nil
+	return n.planConnections(ctx)
 }
 
 // checkGate refuses a database that does not fit before anything of it is used; admission decides again, atomically.

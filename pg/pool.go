@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/connshare"
 	"waggle/internal/storage/namespace"
 	"waggle/internal/storage/pgconnect"
 	"waggle/pg/internal/identity"
@@ -33,7 +34,7 @@ type Config struct {
 	MaxConns   int
 	FlushConns int
 	Knows      Knows
-	// ConnectionCap is a hard limit on the pools and sessions together: zero for none, or at least MinConnectionCap.
+	// ConnectionCap is a hard limit on the pools and sessions together: zero for none, or at least 5.
 	ConnectionCap int
 	// URLSource, if set, replaces URL and DirectURL.
 	URLSource URLSource
@@ -144,8 +145,8 @@ var reconnectRetry = retry.Policy{Initial: 10 * time.Millisecond, Max: 200 * tim
 
 // Open builds the pools. It does not wait for the database: the first query does.
 func Open(ctx context.Context, config Config) (*DB, error) {
-	if config.ConnectionCap != 0 && config.ConnectionCap < MinConnectionCap {
-		return nil, fmt.Errorf("connection cap %d must be 0 or at least %d", config.ConnectionCap, MinConnectionCap)
+	if config.ConnectionCap != 0 && config.ConnectionCap < connshare.Minimum {
+		return nil, fmt.Errorf("connection cap %d must be 0 or at least %d", config.ConnectionCap, connshare.Minimum)
 	}
 	if config.FlushConns == 0 {
 		config.FlushConns = 4
@@ -334,12 +335,8 @@ func (d *DB) Conns() (open, idle int64) {
 // FlushConns is how many connections serve flushes.
 func (d *DB) FlushConns() int { return d.config.FlushConns }
 
-// Capped reports whether Config.ConnectionCap keeps the pools from opening all their connections.
-func (d *DB) Capped() bool {
-	uncapped := d.config
-	uncapped.ConnectionCap = 0
-	return d.config.PoolConns() < uncapped.PoolConns()
-}
+// Capped reports whether a connection cap or share keeps the pools from opening all their connections.
+func (d *DB) Capped() bool { return d.group.Limited() }
 
 // BundleConns is how many connections serve bundles.
 func (d *DB) BundleConns() int { return int(d.bundles.Config().MaxConns) }

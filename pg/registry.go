@@ -30,6 +30,10 @@ type Registration struct {
 	Keys HeldKeys
 	// ObjectStore is the location of its --object-store, or empty.
 	ObjectStore string
+	// Connections is the most that it opens to the server, or zero if it takes a share. Only Admit uses it.
+	Connections int
+	// WaitsForRoom allows Admit to return ErrNoRoom.
+	WaitsForRoom bool
 }
 
 // HeldKeys is what a broker says of its mesh keys. It is zero for a broker without a mesh.
@@ -79,6 +83,11 @@ func (d *DB) Admit(ctx context.Context, r Registration) error {
 		if err := schema.Check(r.Build, state); err != nil {
 			return err
 		}
+		if r.WaitsForRoom {
+			if err := checkRoom(ctx, tx); err != nil {
+				return err
+			}
+		}
 		if r.Keys.Source == KeysFromDatabase {
 			var ring int64
 			if err := tx.QueryRow(ctx, statement("registry_ring")).Scan(&ring); err != nil {
@@ -91,6 +100,9 @@ func (d *DB) Admit(ctx context.Context, r Registration) error {
 		source, fingerprint, ring := r.Keys.row()
 		_, err = tx.Exec(ctx, statement("registry_admit"), r.StartID, r.Name, r.Build.Version, r.HTTP, r.Mesh,
 			r.Build.Needs, r.Build.Knows, r.Build.RecordKnows, r.FrameMin, r.FrameMax, source, fingerprint, ring)
+		if err == nil && r.Connections != 0 && state.Current >= migration.ConnectionShares {
+			_, err = tx.Exec(ctx, statement("registry_connections"), r.StartID, r.Connections)
+		}
 		if err != nil || r.ObjectStore == "" || state.Current < migration.Objects {
 			return err
 		}

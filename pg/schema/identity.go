@@ -31,8 +31,9 @@ func NewKey() []byte {
 	return key
 }
 
-// NewIdentity makes a physical copy of a database another installation: brokers cannot tell such a copy from its original,
-// and would look for each other. The error is a *BlockedError while brokers live on it, which would keep the old keys.
+// NewIdentity gives a physical copy of a database its own cluster ID and mesh keys. The error is a *BlockedError while
+// brokers run on it, which would keep the old keys. A fresh copy also lists the original's brokers, so NewIdentity
+// takes up to 12 s to see whose heartbeats advance.
 func (m *Migration) NewIdentity(ctx context.Context) (before, after uuid.UUID, err error) {
 	at, err := readPlace(ctx, m.conn, m.options.Steps)
 	if err != nil {
@@ -41,12 +42,16 @@ func (m *Migration) NewIdentity(ctx context.Context) (before, after uuid.UUID, e
 	if at.current < BuildNeeds {
 		return before, after, &RefusedError{fmt.Sprintf("the database is at step %d; run `migrate up` first", at.current)}
 	}
+	first, err := m.watchHeartbeats(ctx)
+	if err != nil {
+		return before, after, err
+	}
 	err = pgx.BeginFunc(ctx, m.conn, func(tx pgx.Tx) error {
-		members, err := m.members(ctx, tx)
+		latest, err := readHeartbeats(ctx, tx)
 		if err != nil {
 			return err
 		}
-		if len(members) > 0 {
+		if members := runningSince(first, latest); len(members) > 0 {
 			return &BlockedError{What: "a new identity", Blockers: members, Alive: true}
 		}
 		var identifier string

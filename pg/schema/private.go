@@ -42,6 +42,11 @@ func ProvePrivate(ctx context.Context, conn *pgx.Conn) error {
 	if err := ask(); err != nil {
 		return err
 	}
+	release, err := pgconnect.BorrowIn(ctx)
+	if err != nil {
+		return fmt.Errorf("make room for the pooler test: %w", err)
+	}
+	defer release()
 	other, err := pgx.ConnectConfig(ctx, conn.Config())
 	if err != nil {
 		return fmt.Errorf("open second connection for the pooler test: %w", err)

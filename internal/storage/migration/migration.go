@@ -42,4 +42,6 @@ const (
 	IdleQueues = JobEndings
 	// Tasks is the same migration. It adds unique jobs and flows, and its builds know the retryLimit of an ack.
 	Tasks = JobEndings
+	// ConnectionShares is the same migration. It adds broker.connections, and its builds divide the connections.
+	ConnectionShares = JobEndings
 )

@@ -10,6 +10,7 @@ import (
 
 const (
 	BusyRequests = busyRequests
+	BlockedAfter = blockedAfter
 	BusyTrims    = busyTrims
 )
 
@@ -27,3 +28,6 @@ func NeedsPing(conn *pgx.Conn) bool {
 
 // ShareForEver keeps requests from opening a second connection.
 func (p *Pool) ShareForEver() { p.keeper.maxSharing = time.Hour }
+
+// EndOverdraft does what trim would do much later.
+func (g *Group) EndOverdraft() { g.endOverdraft(time.Now().Add(time.Hour)) }

@@ -3,7 +3,6 @@ package pgconnect
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,9 +30,6 @@ const (
 	outsideTimeout = 2 * time.Second
 )
 
-// errCapped carries the server's SQLSTATE, so that callers treat both kinds of limit alike.
-var errCapped = &pgconn.PgError{Severity: "ERROR", Code: tooManyConnections, Message: "all connections allowed by --max-connections are in use"}
-
 // takeoverRetry gives the server time to free the slot of a closed connection.
 var takeoverRetry = retry.Policy{Initial: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
@@ -42,12 +38,13 @@ func isLimit(err error) bool {
 	return ok && refused.Code == tooManyConnections
 }
 
-// Group is a set of pools that share a connection limit: a configured cap, the server's limit, or both.
+// Group is a set of pools that share a connection limit: a cap or a share of their own, and the server's.
 //
-// The cap reserves one slot for each pool, so a request that holds a connection of one pool can always get one of
+// Their own limit reserves one slot for each pool, so a request that holds a connection of one pool can get one of
 // another. The server reserves nothing, so there a pool without connections may take over the last one of another pool.
 type Group struct {
-	limit int
+	cap   int
+	share share
 	pools []*Pool
 
 	connected atomic.Bool // a connection has succeeded at least once
@@ -72,7 +69,8 @@ type refusal struct {
 func NewGroup(ctx context.Context, limit int, configs ...PoolConfig) (*Group, error) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	keeping, stopKeepers := context.WithCancel(context.WithoutCancel(ctx))
-	g := &Group{limit: limit, stop: stop, stopKeepers: stopKeepers}
+	g := &Group{cap: limit, stop: stop, stopKeepers: stopKeepers}
+	g.share.reduced = make(chan struct{}, 1)
 	g.watchdog = newWatchdog(poolProbes{g})
 	for _, config := range configs {
 		pool, err := newPool(ctx, g, config)
@@ -87,6 +85,7 @@ func NewGroup(ctx context.Context, limit int, configs ...PoolConfig) (*Group, er
 			g.keepers.Go(func() { p.keep(keeping) })
 		}
 	}
+	g.keepers.Go(func() { g.shed(keeping) })
 	g.running.Go(func() { g.watchdog.run(ctx) })
 	g.running.Go(func() {
 		for retry.Sleep(ctx, trimInterval) == nil {
@@ -124,6 +123,7 @@ func (g *Group) SilentSince() time.Time {
 
 // trim closes the connections that no request has needed since their pool was last trimmed.
 func (g *Group) trim() {
+	g.endOverdraft(time.Now())
 	for _, p := range g.pools {
 		stat := p.Stat()
 		requests := stat.AcquireCount() - p.requests
@@ -147,47 +147,6 @@ func (g *Group) trim() {
 func (g *Group) nearLimit() bool {
 	last := g.refusal.Load()
 	return last != nil && time.Since(last.at) < busyTrims*trimInterval
-}
-
-// isCapped reports whether the limit keeps the pools from opening all their connections.
-func (g *Group) isCapped() bool {
-	size := 0
-	for _, p := range g.pools {
-		size += int(p.config.Size)
-	}
-	return g.limit > 0 && g.limit < size
-}
-
-// overCap includes connections that are being opened, so concurrent attempts cannot share the last slot.
-func (g *Group) overCap() bool {
-	if g.limit == 0 {
-		return false
-	}
-	used := g.borrowed.Load()
-	for _, p := range g.pools {
-		used += max(p.Stat().TotalConns(), 1)
-	}
-	return int(used) > g.limit
-}
-
-// admit decides whether p may open the connection it has just counted.
-func (g *Group) admit(p *Pool) error {
-	if p.Stat().TotalConns() <= 1 {
-		return nil
-	}
-	if g.overCap() {
-		return errCapped
-	}
-	if p.starving.Load() {
-		return nil
-	}
-	if last := g.refusal.Load(); last != nil && time.Since(last.at) < refusalPause {
-		return last.err
-	}
-	if g.limit > 0 && g.starving.Load() > 0 {
-		return errCapped
-	}
-	return nil
 }
 
 // reclaim frees a slot for taker, which is nil for a connection outside the pools. It leaves each pool keep connections,
@@ -227,20 +186,4 @@ func (g *Group) ConnectOutside(ctx context.Context, connect func() error) error 
 			return err
 		}
 	}
-}
-
-// Borrow takes one slot of the cap away from the pools until release is called.
-func (g *Group) Borrow(ctx context.Context) (release func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
-	defer cancel()
-	g.borrowed.Add(1)
-	release = func() { g.borrowed.Add(-1) }
-	for delays := takeoverRetry.Start(); g.overCap(); {
-		g.reclaim(nil, 1)
-		if delays.Wait(ctx) != nil {
-			release()
-			return nil, fmt.Errorf("%w: %w", ErrExhausted, errCapped)
-		}
-	}
-	return release, nil
 }

@@ -62,6 +62,7 @@ type Pool struct {
 	head     chan struct{} // held by the first waiting request; the others queue for it in order
 	released chan struct{} // wakes that request
 	starving atomic.Bool   // that request is taking over a slot
+	blocked  atomic.Bool   // that request has seen no release for blockedAfter
 	owes     atomic.Bool   // another pool needs the slot of the next connection released
 	peak     atomic.Int32  // most connections in use at once since the last trim
 

@@ -53,6 +53,7 @@ func (p *Pool) repeat(ctx context.Context, request func(context.Context) error) 
 		if p.starving.Swap(false) {
 			p.group.starving.Add(-1)
 		}
+		p.blocked.Store(false)
 		<-p.head
 	})
 	defer leave()
@@ -70,7 +71,7 @@ func (p *Pool) repeat(ctx context.Context, request func(context.Context) error) 
 
 func (p *Pool) exhausted(ctx context.Context) error {
 	var cause error = errCapped
-	if last := p.group.refusal.Load(); last != nil && (p.group.limit == 0 || time.Since(last.at) < waitTimeout) {
+	if last := p.group.refusal.Load(); last != nil && (p.group.limit() == 0 || time.Since(last.at) < waitTimeout) {
 		cause = last.err
 	}
 	if ctx.Err() != nil {
@@ -90,16 +91,28 @@ type waiter struct {
 func (w *waiter) wait(ctx context.Context, capped bool) {
 	p := w.pool
 	delay := w.polls.Next()
-	empty, overdue := !capped && p.open() == 0, time.Since(w.since) > takeoverDelay
+	waited := time.Since(w.since)
+	overdue := waited > takeoverDelay
+	empty := p.open() == 0 && (!capped || p.group.onlyReservedSlots())
+	blocked := capped && waited > blockedAfter
+	if blocked {
+		p.group.share.blockedAt.Store(new(time.Now()))
+	}
+	p.blocked.Store(blocked)
+
 	if empty || overdue {
 		if !p.starving.Swap(true) {
 			p.group.starving.Add(1)
 		}
 		// Spare connections go first, but they may all be busy for a long time.
-		if spare := p.group.reclaim(p, 1); empty && (!spare || overdue) {
+		spare := p.group.reclaim(p, 1)
+		if empty && (!spare || overdue) || p.mayTakeReserved() {
 			p.group.reclaim(p, 0)
 		}
 		delay = w.takeovers.Next()
+		if capped { // the server is not asked, so an attempt costs little
+			delay = min(delay, takeoverDelay)
+		}
 	}
 	select {
 	case <-p.released:

@@ -174,6 +174,9 @@ where partition_id in (
   where q.version > 1 and q.write_format < 5 and not q.options ? 'maxBytes' and s.start >= 0 and s.segments > s.gone_segments
   order by s.partition_id for update of s);
 
+-- The most connections that the broker opens to the server. It is null if the broker takes a share, or is of an earlier build.
+alter table waggle.broker add column if not exists connections integer;
+
 -- The group has had a job of a flow, so its rounds write history whatever its history_seconds. It changes only with the generation.
 -- This is last, because its lock stops all rounds until the commit.
 alter table waggle.consumer_group add column if not exists flows boolean not null default false;

@@ -206,7 +206,7 @@ func (a *Archiver) prepareGroup(ctx context.Context) (store.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
-	g, err := store.FindGroup(ctx, a.Env.DB.Pool(), a.tenant, a.Destination.Queue, a.Group)
+	g, err := store.FindGroup(ctx, a.Env.DB.General(), a.tenant, a.Destination.Queue, a.Group)
 	if err != nil {
 		return g, err
 	}
@@ -229,7 +229,7 @@ func (a *Archiver) prepareGroup(ctx context.Context) (store.Group, error) {
 		return g, fmt.Errorf("set up the group: %w", err)
 	}
 
-	g, err = store.FindGroup(ctx, a.Env.DB.Pool(), a.tenant, a.Destination.Queue, a.Group)
+	g, err = store.FindGroup(ctx, a.Env.DB.General(), a.tenant, a.Destination.Queue, a.Group)
 	a.queueID = cmp.Or(g.QueueID, a.queueID)
 	return g, err
 }
@@ -244,7 +244,7 @@ func (a *Archiver) query(from string, limit int) store.Query {
 func (a *Archiver) scan(ctx context.Context, g store.Group, q store.Query) ([]store.Partition, *store.Query, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	return store.Scan(ctx, a.Env.DB.Pool(), g, q)
+	return store.Scan(ctx, a.Env.DB.General(), g, q)
 }
 
 // scanSeeded gives new partitions their cursors, and then scans again to see whether they are due.

@@ -64,7 +64,7 @@ func (a *Archiver) clearRecovered(ctx context.Context) error {
 
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	stalled, err := store.Stalled(ctx, a.Env.DB.Pool(), a.Group, *p)
+	stalled, err := store.Stalled(ctx, a.Env.DB.General(), a.Group, *p)
 	if err != nil || stalled {
 		return err
 	}

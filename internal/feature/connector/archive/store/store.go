@@ -37,7 +37,7 @@ type Group struct {
 }
 
 // FindGroup returns the zero Group if there is none.
-func FindGroup(ctx context.Context, db pg.Tx, tenant uuid.UUID, queue, name string) (g Group, err error) {
+func FindGroup(ctx context.Context, db pg.Queries, tenant uuid.UUID, queue, name string) (g Group, err error) {
 	row := db.QueryRow(ctx, sql("find_group"), [16]byte(tenant), queue, name)
 	err = row.Scan(&g.QueueID, &g.ID, &g.Name, &g.Ready, &g.Paused, &g.RemovalSeconds)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
@@ -96,7 +96,7 @@ type Query struct {
 }
 
 // Scan returns the page's partitions that are due, and the query for the next page, or nil at the end.
-func Scan(ctx context.Context, db pg.Tx, g Group, q Query) (due []Partition, next *Query, err error) {
+func Scan(ctx context.Context, db pg.Queries, g Group, q Query) (due []Partition, next *Query, err error) {
 	rows, err := db.Query(ctx, stamps.Parse(sql("scan")).Text(q.Stamped),
 		g.QueueID, g.ID, g.Name, q.From, q.Inclusive, q.Limit, q.Bytes, q.Age.Seconds())
 	if err != nil {
@@ -128,7 +128,7 @@ func Scan(ctx context.Context, db pg.Tx, g Group, q Query) (due []Partition, nex
 }
 
 // Stalled reports whether a partition exists, and has made no progress since the scan that returned it.
-func Stalled(ctx context.Context, db pg.Tx, group string, p Partition) (stalled bool, err error) {
+func Stalled(ctx context.Context, db pg.Queries, group string, p Partition) (stalled bool, err error) {
 	err = db.QueryRow(ctx, sql("stalled"), p.ID, group, p.Archived).Scan(&stalled)
 	return stalled, err
 }

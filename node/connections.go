@@ -1,0 +1,119 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"waggle/internal/lib/retry"
+	"waggle/internal/storage/connshare"
+	"waggle/internal/storage/migration"
+	"waggle/pg"
+)
+
+const (
+	defaultPool = 16
+	// roomTimeout bounds a starting broker's wait for its peers to give up connections.
+	roomTimeout = 20 * time.Second
+)
+
+var roomRetry = retry.Policy{Initial: 10 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: 0.5}
+
+// connections is a broker's part in dividing the server's connections.
+type connections struct {
+	divider *connshare.Divider
+	// fixed is what peers count for this broker, or zero if it takes a share.
+	fixed int
+	// waitsForRoom is set only during the first registration.
+	waitsForRoom bool
+	// published says that the registry has fixed. The heartbeat owns it.
+	published bool
+	// peers is the last reading of the registry.
+	peers atomic.Pointer[[]pg.Broker]
+}
+
+// planConnections decides whether this broker takes a share.
+func (n *Node) planConnections(ctx context.Context) error {
+	pooled, err := n.db.BehindPooler(ctx)
+	if err != nil {
+		return &DatabaseError{err}
+	}
+
+	divider := connshare.NewDivider(n.db, n.logger)
+	n.connections = connections{divider: divider, fixed: n.config.fixedConnections(pooled)}
+	n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "waggle_pg_connection_share",
+		Help: "This broker's share of the server's connections, or 0 if its settings or a pooler decide their number.",
+	}, func() float64 { return float64(divider.Share()) }))
+	return nil
+}
+
+// fixedConnections returns the most connections to the server of a broker that takes no share, and otherwise zero.
+func (c *Config) fixedConnections(pooled bool) int {
+	const sessions = 2 // the leader session and its pooler test
+	unlimited := pg.Config{MaxConns: c.Pool, FlushConns: pg.FlushConnsFor(c.Lanes)}.PoolConns() + sessions
+
+	switch {
+	case pooled:
+		return 1
+	case c.MaxConnections != 0:
+		return min(c.MaxConnections, unlimited)
+	case c.Pool > defaultPool:
+		return unlimited
+	default:
+		return 0
+	}
+}
+
+// registerWhenRoom delays the registration while brokers that have just started may fill the server.
+func (n *Node) registerWhenRoom(ctx context.Context) error {
+	defer func() { n.connections.waitsForRoom = false }()
+
+	deadline := time.Now().Add(roomTimeout)
+	delays := roomRetry.Start()
+	for {
+		n.connections.waitsForRoom = n.connections.fixed == 0 && time.Now().Before(deadline)
+		if err := n.register(ctx); !errors.Is(err, pg.ErrNoRoom) {
+			return err
+		}
+		if err := delays.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// startDivider keeps a registered broker within its share, if it takes one.
+func (n *Node) startDivider(ctx context.Context) error {
+	if n.connections.fixed != 0 {
+		return nil
+	}
+	if err := n.connections.divider.Refresh(ctx); err != nil {
+		return &DatabaseError{err}
+	}
+
+	divider := n.parts.start("connection share", n.connections.divider.Run)
+	n.parts.undo("connection share", divider.stop)
+	return nil
+}
+
+// publishConnections completes a registration that may have preceded the registry's column for it.
+func (n *Node) publishConnections(ctx context.Context) {
+	c := &n.connections
+	if !n.db.HasStep(migration.ConnectionShares) {
+		c.published = false
+	} else if c.fixed != 0 && !c.published && !n.draining.Load() {
+		c.published = n.register(ctx) == nil // the next heartbeat tries again
+	}
+}
+
+// notePeers takes each reading of the registry.
+func (c *connections) notePeers(live []pg.Broker) {
+	before := c.peers.Swap(&live)
+	if before == nil || !slices.EqualFunc(*before, live, func(a, b pg.Broker) bool { return a.StartID == b.StartID }) {
+		c.divider.PeersChanged()
+	}
+}
