@@ -48,6 +48,9 @@ func (s *Server) ephemeralRoutes() []*route {
 			if err := e.service.Admit(x.tenant); err != nil {
 				return err
 			}
+			if !e.forwarded {
+				e.service.Cluster.AwaitMembers(e.ctx)
+			}
 			return handle(e)
 		}})
 		delete(r.methods, http.MethodHead) // it would lose popped messages, and cannot be forwarded

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -26,7 +28,24 @@ const (
 var (
 	errForwardFailed = feature.Refuse(http.StatusServiceUnavailable, "ephemeral_forward_failed", "a peer broker did not respond, and may have applied the request; see `waggle mesh members`")
 	errOwnerMoved    = feature.Refuse(http.StatusServiceUnavailable, "owner_moved", "the brokers disagree about the partition's owner; retry the request")
+
+	// The peer has not applied the request in these cases either, so they have the same code.
+	errPeerStarting = feature.Refuse(http.StatusServiceUnavailable, errOwnerMoved.Code,
+		"the partition's owner is still starting; retry the request")
+	errPeerRefused = feature.Refuse(http.StatusServiceUnavailable, errOwnerMoved.Code,
+		"a peer's address leads to a broker that refuses this one; retry the request, or run `waggle doctor`")
 )
+
+// startupCodes are those with which a Startup refuses requests: starting, and waiting for the database.
+var startupCodes = []string{"WG0001", "WG0007"}
+
+// unlessStarting drops the error of a peer that is still starting, because such a peer holds no messages.
+func unlessStarting(err error) error {
+	if errors.Is(err, errPeerStarting) {
+		return nil
+	}
+	return err
+}
 
 // forward repeats the request at a peer with the client's credentials, which the peer checks again.
 func (e *ephemeralRequest) forward(ctx context.Context, peer ephemeral.Member, mode, query string, body []byte, response any) error {
@@ -49,7 +68,12 @@ func (e *ephemeralRequest) forward(ctx context.Context, peer ephemeral.Member, m
 	case err != nil:
 	case got.StatusCode/100 == 2 && json.Unmarshal(content, response) == nil:
 		return nil
-	case got.StatusCode != http.StatusNotFound && json.Unmarshal(content, &refusal) == nil && refusal.Code != "":
+	case got.StatusCode == http.StatusMisdirectedRequest:
+		return errPeerRefused
+	case got.StatusCode == http.StatusNotFound || json.Unmarshal(content, &refusal) != nil:
+	case slices.Contains(startupCodes, refusal.Code):
+		return errPeerStarting
+	case refusal.Code != "":
 		return feature.Refuse(got.StatusCode, refusal.Code, "%s", refusal.Error)
 	}
 	return errForwardFailed
@@ -69,7 +93,7 @@ func askPeers[T any](e *ephemeralRequest, each func(T)) error {
 			mu.Lock()
 			defer mu.Unlock()
 			each(response)
-			return err
+			return unlessStarting(err)
 		})
 	}
 	return asking.Wait()

@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"waggle/broker"
+	"waggle/internal/feature"
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/lib/retry"
 )
 
 const (
@@ -23,6 +25,8 @@ const (
 	// ephemeralRecheck is how often a long poll looks for changes of membership.
 	ephemeralRecheck = 2 * time.Second
 )
+
+var ownerRetry = retry.Policy{Initial: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // elements reads an array of objects.
 func (e *ephemeralRequest) elements(field string, read func(*fieldReader)) {
@@ -53,20 +57,36 @@ func (e *ephemeralRequest) push() error {
 		}
 	})
 	partition := cmp.Or(e.parameter("partition"), broker.DefaultPartition)
-	err := e.invalid()
-	switch owner := e.service.Cluster.Members().Owner(e.name, partition); {
-	case err != nil:
-	case owner.Self:
-		err = e.service.Push(e.name, partition, payloads)
-	case e.forwarded:
-		err = errOwnerMoved
-	default:
-		err = e.forward(e.ctx, owner, serveLocally, "", e.body, &struct{}{})
+	if err := e.invalid(); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := e.pushToOwner(partition, payloads); err != nil {
 		return err
 	}
 	return e.respond(http.StatusCreated, map[string]int{"pushed": len(payloads)})
+}
+
+// pushToOwner retries a push that a peer has refused, because brokers notice a change of membership at different times.
+func (e *ephemeralRequest) pushToOwner(partition string, payloads [][]byte) error {
+	began, backoff := time.Now(), ownerRetry.Start()
+	for {
+		owner := e.service.Cluster.Members().Owner(e.name, partition)
+		if owner.Self {
+			return e.service.Push(e.name, partition, payloads)
+		}
+		if e.forwarded {
+			return errOwnerMoved
+		}
+
+		err := e.forward(e.ctx, owner, serveLocally, "", e.body, &struct{}{})
+		refusal, refused := errors.AsType[*feature.Error](err)
+		if !refused || refusal.Code != errOwnerMoved.Code || time.Since(began) > ephemeralForwardTimeout {
+			return err
+		}
+		if retry.Sleep(e.ctx, backoff.Next()) != nil {
+			return err
+		}
+	}
 }
 
 func (e *ephemeralRequest) pop() error {
@@ -126,7 +146,9 @@ func (e *ephemeralRequest) poll(r ephemeral.Pop, deadline time.Time) (messages [
 	for ready := !e.service.Windowed(r.Name); !e.clientGone(); {
 		left := time.Until(deadline)
 		if last := left <= 0 || e.server.parts.Draining(); ready || last {
-			if messages, err = e.take(r); len(messages) > 0 || last || err != nil && err != errForwardFailed {
+			messages, err = e.take(r)
+			peerIsGone := errors.Is(err, errForwardFailed) || errors.Is(err, errPeerRefused)
+			if len(messages) > 0 || last || err != nil && !peerIsGone {
 				break
 			}
 		}
@@ -165,7 +187,7 @@ func (e *ephemeralRequest) take(r ephemeral.Pop) (messages []ephemeral.Message, 
 			// A cancellation would lose the messages that the peer has already taken.
 			err = e.forward(context.WithoutCancel(e.ctx), m, serveLocally, popQuery(r), nil, &got)
 		}
-		messages, failure = append(messages, got.Messages...), cmp.Or(failure, err)
+		messages, failure = append(messages, got.Messages...), cmp.Or(failure, unlessStarting(err))
 		r.Batch -= len(got.Messages)
 		if r.Batch <= 0 || e.clientGone() {
 			break
@@ -235,6 +257,12 @@ func (e *ephemeralRequest) forwardAcks(owner ephemeral.Member, group string, ack
 	body := fmt.Appendf(appendField(appendField(nil, `{"queue":`, e.name.Queue), `,"group":`, group), `,"acks":%s}`, list)
 	var got struct{ Results []ephemeralAck }
 	err := e.forward(e.ctx, owner, serveLocally, "", body, &got)
+	if errors.Is(err, errPeerStarting) {
+		for _, ack := range acks {
+			ack.Outcome = "stale"
+		}
+		return nil
+	}
 	for i := range min(len(acks), len(got.Results)) {
 		acks[i].Outcome = got.Results[i].Outcome
 	}

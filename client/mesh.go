@@ -13,7 +13,8 @@ type MeshMember struct {
 	StartID string `json:"startId"`
 	Self    bool   `json:"self"`
 	Address string `json:"address"`
-	// State is alive, suspect, left, dead, unheard (only in the registry) or off (without a mesh).
+	// State is alive, suspect, left, dead, unheard (only in the registry) or off (without a mesh). It is
+	// unregistered for a broker that does not use the responding broker's database.
 	State      string `json:"state"`
 	Registered bool   `json:"registered"`
 	Version    string `json:"version"`

@@ -98,6 +98,10 @@ func lost(f *Facts, live []liveBroker) []Finding {
 
 // hears tells whether a broker lives although it has lost its database: it answers us, or another broker.
 func (f *Facts) hears(b pg.Broker) bool {
+	tried := f.probeOf(b.StartID.String(), httpFlag)
+	if tried.healthy || tried.alive && tried.err == nil && !tried.misdirected {
+		return true
+	}
 	return slices.ContainsFunc(f.Brokers, func(asked BrokerFacts) bool {
 		return b.HTTP == "" || asked.URL == b.HTTP && !asked.unreachable() || slices.ContainsFunc(asked.Members, func(m client.MeshMember) bool {
 			return m.StartID == b.StartID.String() && m.State == "alive"

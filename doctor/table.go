@@ -151,6 +151,20 @@ var table = []Kind{
 		"Allow TCP and UDP traffic to --mesh-listen on every broker, and use the same mesh keys on all of them.",
 	},
 	{
+		"unregistered-peer", Warning,
+		"A broker has this cluster's ID but does not write to its database, so it gets no work.",
+		"If one database is a copy, stop its brokers and run `waggle migrate new-identity` on it. " +
+			"Otherwise check that broker's database connection.",
+	},
+	{
+		"wrong-address", Warning, "An advertised address leads to another broker, or fails while others respond.",
+		"Set --http-advertise or --kafka-advertise to the broker's outer address.",
+	},
+	{
+		"address-not-reached", Remark, "Advertised addresses do not respond from this host.",
+		"If peers or Kafka clients use this network, set --http-advertise or --kafka-advertise.",
+	},
+	{
 		"mesh-off", Remark, "Brokers are running without the mesh. Delivery to their consumers is delayed by up to one second.",
 		"Remove --mesh=off.",
 	},

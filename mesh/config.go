@@ -103,6 +103,10 @@ type Config struct {
 	// that keys do not change.
 	ReloadKeys func(ctx context.Context) ([][]byte, error)
 
+	// Trusts reports whether a broker, which may be this one, is known to use this broker's database. Its result may
+	// change with each Registry.Live, and it must not block. Nil trusts every broker that has the label and a key.
+	Trusts func(startID uuid.UUID) bool
+
 	Registry Registry
 	Handler  Handler
 	// Interests lets peers leave out wakes that do nothing here, and this broker those that do nothing there. Nil wants

@@ -13,6 +13,9 @@
 // restarted broker is a new peer and names never conflict. Every packet is labelled with the cluster id, so separate
 // clusters cannot merge.
 //
+// A physical copy of the database has the same cluster id and keys. A node therefore becomes a peer only once
+// [Config.Trusts] accepts it. Until then it is in [View.Unregistered], is sent no frames, and its hints are dropped.
+//
 // A peer's metadata ([Meta]) holds its start id, build, frame and schema version ranges, HTTP address and flags. New
 // fields may only be appended to the layout.
 //
@@ -67,7 +70,7 @@
 //
 // A missed beacon echo marks a live peer as lossy for 30 s. During that time, a wake or invalidation frame with no
 // later frame to reveal its loss is resent after 5, 15, 35, 75 and 155 ms, each time with a new sequence number. These
-// repeats do not count against the rate limit.
+// repeats have their own limit of 400 per second across all peers, beyond which they are skipped.
 //
 // # Interest
 //

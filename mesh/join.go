@@ -80,7 +80,8 @@ func (j *joiner) look(ctx context.Context, join bool) {
 			return
 		}
 	}
-	if !join {
+	// Peers look for this broker's row as soon as it joins them.
+	if !join || !j.m.trusts(j.m.cfg.StartID) {
 		return
 	}
 	for _, seed := range j.m.cfg.Seeds {
@@ -170,7 +171,8 @@ func (j *joiner) join(ctx context.Context, address string) {
 
 // present says whether an ip:port belongs to this broker or to a peer that is in the view.
 func (j *joiner) present(address string) bool {
-	for _, member := range j.m.View().Members {
+	view := j.m.View()
+	for _, member := range slices.Concat(view.Members, view.Unregistered) {
 		if member.Address == address && member.State.listed() {
 			return true
 		}

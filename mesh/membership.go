@@ -16,6 +16,7 @@ type routes struct {
 	byStart map[uuid.UUID]route
 	senders []*sender
 	beacon  time.Duration // the interval of beacons
+	hasV1   bool          // a peer uses frame version 1
 }
 
 type route struct {
@@ -70,9 +71,11 @@ func (s *membership) run(ctx context.Context) {
 				s.apply(*change)
 			}
 		case read := <-s.m.rows:
+			s.admitRegistered(time.Now())
 			s.applyAll(s.table.registry(read.rows, read.asked, time.Now()))
 		case <-s.m.selfChanged:
 		case now := <-tick.C:
+			s.pollRegistrations(now)
 			s.applyAll(s.table.tick(now, beaconEvery(s.table.listed())))
 			unheard := s.table.unheard(s.m.cfg.StartID, now)
 			s.m.meters.unheard.Set(float64(len(unheard)))
@@ -84,6 +87,9 @@ func (s *membership) run(ctx context.Context) {
 
 func (s *membership) applyRoster(now time.Time) {
 	for name, c := range s.m.roster.take() {
+		if s.holdUnregistered(c, now) {
+			continue
+		}
 		var change *transition
 		if c.present {
 			change = s.table.joined(c.node, c.joined, now)
@@ -148,6 +154,7 @@ func (s *membership) open(p *peer) {
 	steady := s.m.base.Add(time.Since(s.m.base))
 	p.sender = newSender(s.m.cfg.StartID, p, s.m.sendTo, s.m.meters, s.m.log, steady)
 	p.sender.announcer = s.m.announcer
+	p.sender.repeats = s.m.repeats
 	p.sender.peers = func() int { return len(s.m.routes.Load().senders) }
 	s.m.running.Go(p.sender.run)
 }
@@ -195,6 +202,7 @@ func (s *membership) publish() {
 	count := make(map[State]int)
 	for _, p := range s.table.peers {
 		count[p.state]++
+		next.hasV1 = next.hasV1 || p.version == 1
 		next.byStart[p.start] = route{peer: p, sender: p.sender}
 		if p.sender != nil {
 			next.senders = append(next.senders, p.sender)

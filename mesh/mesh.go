@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 )
 
 // Bounds of leaving and stopping.
@@ -36,6 +37,8 @@ type Mesh struct {
 	roster *roster
 	// announcer is nil when this broker has no part in telling interest.
 	announcer *announcer
+	// repeats is the budget for repeated frames, which all senders share.
+	repeats *rate.Limiter
 
 	meta   atomic.Pointer[Meta]
 	routes atomic.Pointer[routes]
@@ -88,6 +91,7 @@ func New(cfg Config) (*Mesh, error) {
 		joinNow: make(chan struct{}, 1), reload: make(chan struct{}, 1),
 		selfChanged: make(chan struct{}, 1), republish: make(chan struct{}, 1),
 	}
+	m.repeats = rate.NewLimiter(repeatRate, repeatBurst)
 	m.announcer = newAnnouncer(m, cfg.Interests)
 	meta := cfg.meta()
 	m.meta.Store(&meta)

@@ -21,11 +21,13 @@ const (
 	dropOversize  = "oversize"        // received, longer than a frame; to be sent, a name beyond its limit
 	dropSend      = "send_failed"     // the socket refused it
 	dropNoVersion = "no_version"      // to be sent to a peer that has no frame version in common
+
+	dropUnregistered = "unregistered" // hints from a broker that is not trusted
 )
 
 var dropReasons = []string{
 	dropInbox, dropHandler, dropLibrary, dropMalformed, dropVersion, dropKind, dropReplayed, dropStale, dropBacklog,
-	dropOversize, dropSend, dropNoVersion,
+	dropOversize, dropSend, dropNoVersion, dropUnregistered,
 }
 
 // meters are the metrics of a mesh. All label combinations exist from the start, so that an absent line is never

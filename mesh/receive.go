@@ -102,7 +102,9 @@ func (r *receiver) frame(data []byte, now time.Time) {
 	case KindWake, KindInvalidation:
 		r.items(f)
 	case KindLeaderHint:
-		m.hand(hint{leader: true})
+		if m.acceptsHints(f) {
+			m.hand(hint{leader: true})
+		}
 	case KindLeave:
 		offer(m.leaves, f.Origin)
 	case KindBeacon:
@@ -139,7 +141,7 @@ func offer[T any](to chan<- T, value T) {
 }
 
 func (r *receiver) items(f *Frame) {
-	if len(f.Wakes) == 0 && len(f.Invalidations) == 0 {
+	if len(f.Wakes) == 0 && len(f.Invalidations) == 0 || !r.m.acceptsHints(f) {
 		return
 	}
 	for i := range f.Wakes {

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
@@ -29,6 +30,13 @@ const (
 var resendRetry = retry.Policy{Initial: 5 * time.Millisecond, Max: 80 * time.Millisecond}
 
 const resendLimit = 5
+
+// The budget for repeats to all peers together. A repeat beyond it is skipped, so it never delays a new frame.
+const (
+	repeatRate = 400 // per second
+	// repeatBurst covers all repeats of one frame to 40 peers.
+	repeatBurst = 40 * resendLimit
+)
 
 // lossyFor is how long packets are taken to get lost after an echo was missing.
 const lossyFor = 30 * time.Second
@@ -53,6 +61,7 @@ type sender struct {
 	destination uint64
 	deliver     func(to *memberlist.Node, frame []byte) error
 	peers       func() int // how many there are
+	repeats     *rate.Limiter
 	meters      *meters
 	tally       *tally
 	log         *zap.Logger
@@ -220,7 +229,7 @@ func (s *sender) run() {
 			}
 			return
 		case <-last.due.C:
-			if s.again(encoder, &last.frame) {
+			if !s.repeats.Allow() || s.again(encoder, &last.frame) {
 				last.next()
 			}
 			continue

@@ -60,6 +60,8 @@ type table struct {
 	ours  FrameRange
 	base  time.Time
 	peers map[string]*peer // by the library's name
+	// unregistered are the nodes that are not trusted, by the same name. They have no sender and no changes of state.
+	unregistered map[string]*peer
 
 	// firstSeen is when a live registry row was first read, for rows that never make it into the view.
 	rows      []RegistryMember
@@ -67,7 +69,10 @@ type table struct {
 }
 
 func newTable(ours FrameRange, base time.Time) *table {
-	return &table{ours: ours, base: base, peers: make(map[string]*peer), firstSeen: make(map[uuid.UUID]time.Time)}
+	return &table{
+		ours: ours, base: base, peers: make(map[string]*peer), unregistered: make(map[string]*peer),
+		firstSeen: make(map[uuid.UUID]time.Time),
+	}
 }
 
 // joined notes that the library lists a peer, for the first time, again, or with other meta.
@@ -238,16 +243,25 @@ func (t *table) view(self Member) *View {
 	members := make([]Member, 0, len(t.peers)+1)
 	members = append(members, self)
 	for _, p := range t.peers {
-		members = append(members, Member{
-			Name: p.name, StartID: p.start, State: p.state, Since: p.since, Address: p.node.address,
-			Build: p.meta.Build, HTTP: p.meta.HTTP, Frames: p.meta.Frames, Schema: p.meta.Schema,
-			Draining: p.meta.Draining, Leader: p.meta.Leader,
-		})
+		members = append(members, p.member())
 	}
 	slices.SortFunc(members, func(a, b Member) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), slices.Compare(a.StartID[:], b.StartID[:]))
 	})
-	return &View{Members: members}
+
+	view := &View{Members: members}
+	for _, p := range t.unregistered {
+		view.Unregistered = append(view.Unregistered, p.member())
+	}
+	return view
+}
+
+func (p *peer) member() Member {
+	return Member{
+		Name: p.name, StartID: p.start, State: p.state, Since: p.since, Address: p.node.address,
+		Build: p.meta.Build, HTTP: p.meta.HTTP, Frames: p.meta.Frames, Schema: p.meta.Schema,
+		Draining: p.meta.Draining, Leader: p.meta.Leader,
+	}
 }
 
 // nodeName is how the library knows a broker.

@@ -46,6 +46,8 @@ type Member struct {
 type View struct {
 	// Members are ordered by name, then by start id.
 	Members []Member
+	// Unregistered are the nodes that gossip with this broker, but that Config.Trusts refuses. They are in no order.
+	Unregistered []Member
 }
 
 // Self is this broker.

@@ -107,7 +107,7 @@ func (c *cluster) forward(ctx context.Context, path string, caller api.Caller) (
 	if leader == nil {
 		return nil, api.ErrNoLeader
 	}
-	brokers, err := c.db.LiveBrokers(ctx)
+	brokers, err := (*Node)(c).trustedBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func (c *cluster) post(ctx context.Context, address string, caller api.Caller) (
 	if caller.Authorization != "" {
 		request.Header.Set("Authorization", caller.Authorization)
 	}
-	response, err := (&http.Client{Transport: transport}).Do(request)
+	response, err := (&http.Client{Transport: c.peers.Transport(transport)}).Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("forward request to leader: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/lib/retry"
 	"waggle/internal/storage/migration"
 	"waggle/mesh"
 	"waggle/pg"
@@ -18,15 +19,24 @@ import (
 // registryCache is how long the member list is reused when the mesh is off.
 const registryCache = 2 * time.Second
 
+const (
+	// pendingWait is how long after the start ephemeral requests wait for pending brokers.
+	pendingWait = heartbeatEvery + registryCache
+	pendingPoll = 50 * time.Millisecond
+)
+
 func (n *Node) startEphemeral(ctx context.Context) error {
-	peers := &ephemeralPeers{node: n, transport: n.peerTransport()}
+	transport := n.peerTransport()
+	peers := &ephemeralPeers{
+		node: n, transport: n.peers.Transport(transport), pending: n.peers.Pending(), started: time.Now(),
+	}
 	n.ephemeral = ephemeral.New(n.featureEnv(), peers, cmp.Or(n.config.Features.EphemeralBytes, 256<<20))
 	if err := n.ephemeral.Reload(ctx); err != nil {
 		return &DatabaseError{err}
 	}
 	sweeper := n.parts.start("ephemeral queues", n.ephemeral.Run)
 	n.parts.undo("ephemeral queues", func(ctx context.Context) error {
-		peers.transport.CloseIdleConnections()
+		transport.CloseIdleConnections()
 		return sweeper.stop(ctx)
 	})
 	return nil
@@ -35,7 +45,10 @@ func (n *Node) startEphemeral(ctx context.Context) error {
 // ephemeralPeers implements ephemeral.Cluster.
 type ephemeralPeers struct {
 	node      *Node
-	transport *http.Transport
+	transport http.RoundTripper
+	// pending are the brokers that had not written to this database server when this one started.
+	pending []pg.ListedBroker
+	started time.Time
 
 	refreshing sync.Mutex // guards refreshed
 	refreshed  time.Time
@@ -56,7 +69,8 @@ func (p *ephemeralPeers) Members() (members ephemeral.Members) {
 		}
 	} else {
 		for _, m := range n.mesh.View().Members {
-			if m.State == mesh.StateAlive || m.State == mesh.StateSuspect {
+			listed := m.State == mesh.StateAlive || m.State == mesh.StateSuspect
+			if listed && n.peers.Trusts(m.StartID) {
 				add(m.HTTP, int(m.Schema.Knows))
 			}
 		}
@@ -65,6 +79,20 @@ func (p *ephemeralPeers) Members() (members ephemeral.Members) {
 		members = append(members, ephemeral.Member{URL: n.httpURL, Self: true})
 	}
 	return members
+}
+
+// AwaitMembers gives the peers of a broker that starts right after a failover time for their first heartbeat. Without
+// them it would take all partitions, and drop their messages a moment later.
+func (p *ephemeralPeers) AwaitMembers(ctx context.Context) {
+	for time.Since(p.started) < pendingWait && slices.ContainsFunc(p.pending, p.lacks) {
+		if retry.Sleep(ctx, pendingPoll) != nil {
+			return
+		}
+	}
+}
+
+func (p *ephemeralPeers) lacks(b pg.ListedBroker) bool {
+	return b.HTTP != "" && !slices.ContainsFunc(p.Members(), func(m ephemeral.Member) bool { return m.URL == b.HTTP })
 }
 
 func (p *ephemeralPeers) registered() []pg.Broker {

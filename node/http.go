@@ -110,8 +110,9 @@ func (n *Node) serve(ctx context.Context) error {
 
 	var routes http.Handler = handler
 	if n.config.Dashboard != nil {
-		routes = n.config.Dashboard(handler, n.peerTransport(), n.logger.Named("dashboard"))
+		routes = n.config.Dashboard(handler, n.peers.Transport(n.peerTransport()), n.logger.Named("dashboard"))
 	}
+	routes = n.peers.Guard(routes, n.logger)
 	if n.spoolOnly != nil {
 		n.spoolOnly.started.Store(&routes)
 	} else {

@@ -107,6 +107,10 @@ func (k *kafkaProtocol) serve(ctx context.Context, listener net.Listener) (front
 
 	k.logger.Info("kafka listener open", zap.Stringer("listen", listener.Addr()), zap.String("advertise", address),
 		zap.Int32("node_id", n.config.Kafka.NodeID(address)))
+	if doubt := n.config.kafkaAddressDoubt(address); doubt != "" {
+		k.logger.Warn("Kafka clients may not reach the advertised address; set --kafka-advertise",
+			zap.String("code", "WG0907"), zap.String("advertise", address), zap.String("reason", doubt))
+	}
 	if n.verifier == nil && !isLoopback(listener.Addr()) {
 		k.logger.Warn("authentication is off: Kafka clients have full access; --jwt-enabled turns it on",
 			zap.String("code", "WG0041"), zap.Stringer("kafka", listener.Addr()))

@@ -78,7 +78,7 @@ func (p *kafkaPeers) read(ctx context.Context) ([]pg.Broker, error) {
 	defer cancel()
 
 	began := time.Now()
-	brokers, err := p.node.db.LiveBrokers(ctx)
+	brokers, err := p.node.trustedBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -67,6 +67,6 @@ func (n *Node) currentLeader() *pg.Leader {
 	return heard.row
 }
 
-func (n *Node) liveBrokers() []pg.Broker { return look(n, &n.known.brokers, n.db.LiveBrokers) }
+func (n *Node) liveBrokers() []pg.Broker { return look(n, &n.known.brokers, n.trustedBrokers) }
 
 func (n *Node) jobStates() []pg.JobState { return look(n, &n.known.jobs, n.db.ListJobs) }

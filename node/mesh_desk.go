@@ -26,7 +26,7 @@ type meshDesk Node
 
 // MeshMembers implements api.Mesh.
 func (d *meshDesk) MeshMembers(ctx context.Context) ([]api.MeshMember, error) {
-	rows, err := d.db.LiveBrokers(ctx)
+	rows, err := (*Node)(d).checkedBrokers(ctx)
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -39,7 +39,9 @@ func (d *meshDesk) MeshMembers(ctx context.Context) ([]api.MeshMember, error) {
 	if d.mesh != nil {
 		view = d.mesh.View()
 	}
-	return meshMembers(d.startID, view, rows, now, (*Node)(d).heldFingerprints()), nil
+	members := meshMembers(d.startID, view, rows, now, (*Node)(d).heldFingerprints())
+	(*Node)(d).markUnregistered(members)
+	return members, nil
 }
 
 // meshMembers puts together what a broker sees and what the registry knows. held are the keys that it decrypts with, nil
@@ -51,7 +53,7 @@ func meshMembers(self uuid.UUID, view *mesh.View, rows []pg.Broker, now pg.MeshR
 	}
 	own, meshOn := registered[self], len(view.Members) > 0
 	var members []api.MeshMember
-	for _, m := range view.Members {
+	for _, m := range slices.Concat(view.Members, view.Unregistered) {
 		row := registered[m.StartID]
 		delete(registered, m.StartID)
 		member := api.MeshMember{

@@ -1,6 +1,7 @@
 package ephemeral
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -14,6 +15,8 @@ import (
 type Cluster interface {
 	// Members returns the live brokers that can own partitions. There is at least one.
 	Members() Members
+	// AwaitMembers waits, for a few seconds after the start at most, until Members is complete.
+	AwaitMembers(context.Context)
 	// Send sends a request to a peer.
 	Send(*http.Request) (*http.Response, error)
 }
