@@ -3,11 +3,14 @@ package cli
 import (
 	"encoding/json"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
@@ -148,7 +151,17 @@ func TestMigrateMakesAPhysicalCopyAnotherInstallation(t *testing.T) {
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), registerBroker)
 	require.NoError(t, err)
+
+	var beating sync.WaitGroup
+	stop := make(chan struct{})
+	beating.Go(func() {
+		for range chans.Ticks(stop, 50*time.Millisecond) {
+			_, _ = conn.Exec(t.Context(), "update waggle.broker set seen_at = clock_timestamp()")
+		}
+	})
 	got := run(t, "", "migrate", "new-identity", "--database-url", db.URL)
+	close(stop)
+	beating.Wait()
 	requireCode(t, ExitRefused, got)
 	require.Regexp(t, `broker-7 \(version 0.1.0, seen \d+ s ago\)`, got.stdout)
 	require.Contains(t, got.stderr, "stop them")

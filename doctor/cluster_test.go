@@ -109,6 +109,8 @@ func TestBrokersWhoseOwnAddressesLeadNowhere(t *testing.T) {
 	require.Equal(t, 1, report.Brokers)
 	f := requireFinding(t, report, "broker-not-asked")
 	require.Contains(t, f.Text, "broker-2 is alive")
+	require.Contains(t, requireFinding(t, report, "address-not-reached").Text, outside.Replace(urls[1]))
+	require.False(t, report.Has("wrong-address"))
 	require.Contains(t, f.Remedy, "--url "+front+","+outside.Replace(urls[1]))
 }
 
@@ -204,13 +206,13 @@ func TestRoomForBrokers(t *testing.T) {
 	db := pgtest.New(t, pgtest.On(server), pgtest.Finalized())
 	config := Config{DirectURL: db.SuperURL}
 	startBrokers(t, db.URL, asIs, func(c *node.Config) { c.Pool = 23 })
-	f := saying(t, config, "no-room-for-restart", "need 35 connections, but max_connections leaves them 34")
-	require.Equal(t, "Set max_connections to 46 or more.", f.Remedy)
+	f := saying(t, config, "no-room-for-restart", "need 55 connections, but max_connections leaves them 34")
+	require.Equal(t, "Set max_connections to 71 or more.", f.Remedy)
 
 	startBrokers(t, db.URL, func(c *node.Config) { c.Name = "broker-3" })
 	f = saying(t, config, "too-few-connections", "the brokers need 35 connections, but max_connections leaves them 34")
-	require.Contains(t, f.Remedy, "Set max_connections to 53 or more")
-	allow(53)
+	require.Contains(t, f.Remedy, "Set max_connections to 78 or more")
+	allow(78)
 	require.False(t, settled(t, config, "too-few-connections", false).Has("no-room-for-restart"))
 }
 

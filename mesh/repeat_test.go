@@ -1,6 +1,7 @@
 package mesh_test
 
 import (
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,5 +79,39 @@ func TestRareLossesCountAsThreeSecondsEach(t *testing.T) {
 			c.missAnEcho(b[0], b[1])
 		}
 		require.InDelta(t, 9, b[0].beaconSum(), 0.1)
+	})
+}
+
+func TestRepeatsHaveTheirOwnBudget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		b := c.startMany(9)
+		for _, peer := range b[1:] {
+			c.network.CutPackets(b[0].address, peer.address)
+		}
+		time.Sleep(time.Second)
+		for _, peer := range b[1:] {
+			c.network.Heal(b[0].address, peer.address)
+		}
+		time.Sleep(4 * time.Second)
+
+		// Without a budget, each of these frames would be repeated twice: 4,000 repeats in 5 s.
+		repeats := 0
+		for i := range 250 {
+			c.forget()
+			sent := wake("orders", strconv.Itoa(i))
+			b[0].SendWake(sent)
+			time.Sleep(2 * time.Millisecond)
+			for _, peer := range b[1:] {
+				require.Contains(t, peer.Wakes(), sent, "a new frame does not wait")
+			}
+
+			time.Sleep(18 * time.Millisecond)
+			for _, peer := range b[1:] {
+				repeats += len(peer.Wakes()) - 1
+			}
+		}
+		require.InDelta(t, 200+5*400, repeats, 20)
 	})
 }

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"flag"
 	"fmt"
 	"net/url"
 	"os"
@@ -50,7 +51,8 @@ func enterLab(t *testing.T) bool {
 	}
 	runtime.LockOSThread() // the other process is to end with this one, which means with this thread
 	defer runtime.UnlockOSThread()
-	inside := exec.Command("/proc/self/exe", append(os.Args[1:], "-test.run=^"+t.Name()+"$", "-test.v")...)
+	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	inside := exec.Command("/proc/self/exe", append(os.Args[1:], "-test.run=^"+t.Name()+"$/"+subtests, "-test.v")...)
 	inside.Env = append(os.Environ(), inLab+"=1")
 	inside.Stdout, inside.Stderr = os.Stdout, os.Stderr
 	inside.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
@@ -174,6 +176,7 @@ func newHost(t testing.TB, number int) *host {
 	ip(t, fmt.Sprintf("link add %s type veth peer name eth0 netns %d", cable, thread))
 	t.Cleanup(func() { ip(t, "link del "+cable) })
 	ip(t, "link set "+cable+" master bridge up")
+	ip(t, "neigh flush dev bridge") // an earlier host may have had the address
 	h.inside(t, func() {
 		ip(t, "link set lo up")
 		ip(t, "addr add "+h.mesh+networkBits+" dev eth0")

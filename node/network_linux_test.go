@@ -30,6 +30,8 @@ func TestNetwork(t *testing.T) {
 	t.Run("a broker cut from the database leaves the work to others", func(t *testing.T) { cutFromDatabase(t, server) })
 	t.Run("three of ten datagrams lost", func(t *testing.T) { lossyNetwork(t, server) })
 	t.Run("all brokers restart and move", func(t *testing.T) { rollingMove(t, server) })
+	t.Run("another cluster takes an address", func(t *testing.T) { reusedAddress(t, server) })
+	t.Run("a broker behind NAT", func(t *testing.T) { behindNAT(t, server) })
 }
 
 // couriers go round the first brokers of the lab.

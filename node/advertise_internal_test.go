@@ -1,0 +1,50 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAdvertisedHTTPAddress(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ listen, mesh, http, want string }{
+		{":80", "", "", "local:80"},
+		{":80", "outer:7000", "", "outer:80"},
+		{"[::]:80", "fd00::1", "", "[fd00::1]:80"},
+		{"10.0.0.1:80", "outer", "", "10.0.0.1:80"},
+		{"10.0.0.1:80", "outer", "web", "web:80"},
+		{":80", "outer", "[fd00::2]:8080", "[fd00::2]:8080"},
+		{":80", strings.Repeat("a", 120), "", "local:80"},
+	} {
+		c := Config{Listen: test.listen, MeshAdvertise: test.mesh, HTTPAdvertise: test.http}
+		require.NoError(t, c.checkHTTPAdvertise())
+		require.Equal(t, test.want, c.advertisedHTTP("local", "80"))
+	}
+
+	for _, wrong := range []string{":80", "0.0.0.0", "a:0", "a:65536", "http://a:1", "u@a", strings.Repeat("a", 120)} {
+		c := DefaultConfig("test")
+		c.HTTPAdvertise = wrong
+		require.ErrorContains(t, c.Validate(), "--http-advertise", wrong)
+	}
+}
+
+func TestAdvertisedKafkaAddressIsDoubtedBehindNAT(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		mesh, http, kafka string
+		doubted           bool
+	}{
+		{"", "", "", false},
+		{"10.0.0.1:6633", "", "", false},
+		{"10.0.0.1:7000", "", "", true},
+		{"", "10.0.0.1:7000", "", true},
+		{"10.0.0.2", "", "", true},
+		{"10.0.0.2:7000", "", "10.0.0.1:9092", false},
+	} {
+		c := Config{Listen: ":6632", MeshListen: ":6633", MeshAdvertise: test.mesh, HTTPAdvertise: test.http}
+		c.Kafka.Advertise = test.kafka
+		require.Equal(t, test.doubted, c.kafkaAddressDoubt("10.0.0.1:9092") != "", "%+v", test)
+	}
+}
