@@ -13,12 +13,14 @@ import (
 	"waggle/fault"
 	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/fairshare"
 	"waggle/internal/lib/textfile"
 )
 
 var (
 	errBodyTooLarge = errors.New("body too large")
 	errBodyMemory   = errors.New("request body memory limit reached")
+	overloaded      = fault.Cause{Reason: fault.Overloaded}
 )
 
 const (
@@ -29,12 +31,15 @@ const (
 	hugeBody = 32 << 20
 	// bodyMemoryWait is how long a request may wait for others to give up body memory.
 	bodyMemoryWait = 2 * time.Second
+	// quietReserve is the part of the body memory, one in so many, by which quiet callers may exceed it.
+	quietReserve = 16
 )
 
 // body is the whole body of a request. Its bytes are good until release.
 type body struct {
 	*buffer
 	server   *Server
+	caller   fairshare.Caller
 	reserved budget.Hold
 	// admitted is the body's share of Server.largeBodies.
 	admitted budget.Hold
@@ -61,6 +66,11 @@ func (x *exchange) limitBody() {
 
 // readBody reads the body, whatever its Content-Type says. When it cannot, it answers and returns nil.
 func (x *exchange) readBody() *body {
+	if x.r.ContentLength != 0 { // a request whose method rarely has a body has entered the gate already
+		x.ticket.Leave()
+		x.ticket = nil
+	}
+
 	b, err := x.fetchBody()
 	switch {
 	case err == nil && x.keyHasEnded(): // a slow upload must not outlast a revocation
@@ -69,14 +79,17 @@ func (x *exchange) readBody() *body {
 	case err == nil:
 		// The deadline would also end the wait for the client's going away.
 		_ = http.NewResponseController(x.w).SetReadDeadline(time.Time{})
-		return b
+		if x.enterGate(len(b.data)) {
+			return b
+		}
+		b.release()
 	case errors.Is(err, errBodyTooLarge):
 		x.text(http.StatusRequestEntityTooLarge, "length limit exceeded")
 	case errors.Is(err, errBodyEncoding):
 		x.w.Header().Set("Accept-Encoding", "gzip")
 		x.fail(http.StatusUnsupportedMediaType, inbound.UnsupportedEncoding, "unsupported_encoding")
 	case errors.Is(err, errBodyMemory):
-		x.failServer("too many concurrent request bodies; retry later", fault.Cause{Reason: fault.Overloaded})
+		x.failServer("too many concurrent request bodies; retry later", overloaded)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		x.fail(http.StatusBadRequest, fmt.Sprintf("bad body: read timed out after %v", x.server.settings.BodyTimeout), "")
 	default:
@@ -100,7 +113,7 @@ func (x *exchange) fetchBody() (_ *body, err error) {
 	if x.r.ContentLength >= 0 && !compressed {
 		whole = x.r.ContentLength + 1
 	}
-	b := &body{buffer: takeBuffer(), server: x.server}
+	b := &body{buffer: takeBuffer(), server: x.server, caller: x.gateCaller()}
 	b.reserved = x.server.bodyMemory.NewHold()
 	b.admitted = x.server.largeBodies.NewHold()
 	defer func() {
@@ -158,7 +171,7 @@ func (x *exchange) admitLarge(b *body, size int64) error {
 // grow makes room for size bytes in all, once the memory of all bodies together allows it. Memory is taken as bytes
 // arrive, not as they are announced.
 func (b *body) grow(ctx context.Context, size int64) error {
-	if b.reserved.Resize(ctx, size, bodyMemoryWait) != nil {
+	if !b.reserveNow(size) && b.reserved.Resize(ctx, size, bodyMemoryWait) != nil {
 		return memoryError(ctx)
 	}
 	if int64(cap(b.data)) < size {
@@ -167,6 +180,15 @@ func (b *body) grow(ctx context.Context, size int64) error {
 		b.data = larger
 	}
 	return nil
+}
+
+// reserveNow takes memory if that needs no wait. A quiet caller gets some even if a flood has filled the budget.
+func (b *body) reserveNow(size int64) bool {
+	if b.reserved.TryResize(size) {
+		return true
+	}
+	whole := b.server.bodyMemory.Size()
+	return b.server.parts.Gate.IsQuiet(b.caller) && b.reserved.ResizeWithin(size, whole+whole/quietReserve)
 }
 
 // memoryError returns why a request has stopped waiting for memory.

@@ -14,6 +14,7 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/internal/domain/grant"
+	"waggle/internal/lib/fairshare"
 	"waggle/internal/lib/poison"
 )
 
@@ -47,6 +48,9 @@ type exchange struct {
 	looked  func()     // ends the turn of a request that reads much; nil for others
 	// settle waits for the standbys before the response; nil for requests that need not.
 	settle func() error
+	// operation is empty unless the request passes the gate. ticket is nil until it has entered.
+	operation string
+	ticket    *fairshare.Ticket
 }
 
 // statusClientGone counts requests whose client left before the answer. It is never sent.
@@ -89,6 +93,7 @@ const (
 
 // begin writes the status line and headers. A negative length is unknown: the answer goes out in chunks.
 func (x *exchange) begin(status int, content []string, length int) {
+	x.leaveGate(status)
 	if x.looked != nil {
 		x.looked()
 	}

@@ -98,7 +98,7 @@ func readStage(path string, raw []byte, room int) (flow.Stage, error) {
 
 // showFlow is GET /api/v1/flows/:id.
 func (s *Server) showFlow(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	wait, err := readStatusWait(&typed{query: parseQuery(x.r.URL.RawQuery)})
+	wait, err := x.readStatusWait(&typed{query: parseQuery(x.r.URL.RawQuery)})
 	if err != nil {
 		return nil, job.Invalid("%v", err)
 	}

@@ -120,7 +120,7 @@ func (x *exchange) readStatusQuery() (name job.Name, wait time.Duration, err err
 		}
 	}
 
-	if wait, err = readStatusWait(&parameters); err != nil {
+	if wait, err = x.readStatusWait(&parameters); err != nil {
 		return name, 0, err
 	}
 
@@ -129,13 +129,17 @@ func (x *exchange) readStatusQuery() (name job.Name, wait time.Duration, err err
 }
 
 // readStatusWait reads the parameters wait and timeout. It also returns the errors of those that were read before.
-func readStatusWait(parameters *typed) (time.Duration, error) {
+// A request that may wait gives up its share of the gate.
+func (x *exchange) readStatusWait(parameters *typed) (time.Duration, error) {
 	wait := time.Duration(parameters.number("timeout", defaultStatusWaitMs)) * time.Millisecond
 	if wait < 0 || wait > job.MaxWait {
 		return 0, fmt.Errorf("timeout must be from 0 to %d milliseconds", job.MaxWait.Milliseconds())
 	}
 	if !parameters.flag("wait") {
 		wait = 0
+	}
+	if wait > 0 {
+		x.ticket.Leave()
 	}
 	return wait, parameters.err
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/lib/fairshare"
 )
 
 func TestMessageScansWaitForTheirTurn(t *testing.T) {
@@ -30,10 +32,14 @@ func TestMessageScansWaitForTheirTurn(t *testing.T) {
 	for _, path := range []string{
 		"/api/v1/resources/messages?contains=x", "/api/v1/status/message?id=t&partitionId=" + uuid.NewString(),
 	} {
-		require.True(t, server.looks.TryAcquire(turns))
+		for range turns {
+			require.NoError(t, server.looks.Acquire(gaveUp, fairshare.Caller{}))
+		}
 		require.False(t, reads(gaveUp, path), path)
 
-		server.looks.Release(turns)
+		for range turns {
+			server.looks.Release()
+		}
 		require.True(t, reads(t.Context(), path), path)
 	}
 }

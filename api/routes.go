@@ -9,11 +9,11 @@ import (
 // client may take his time.
 func (s *Server) inTurn(h handler) handler {
 	return func(x *exchange) {
-		if s.looks.Acquire(x.r.Context(), 1) != nil {
+		if s.looks.Acquire(x.r.Context(), x.gateCaller()) != nil {
 			x.status = statusClientGone
 			return
 		}
-		x.looked = sync.OnceFunc(func() { s.looks.Release(1) })
+		x.looked = sync.OnceFunc(s.looks.Release)
 		defer x.looked()
 		h(x)
 	}
@@ -172,6 +172,7 @@ func (s *Server) routes() []*route {
 	for _, r := range all {
 		s.settleChanges(r)
 		s.auditChanges(r)
+		s.shareFairly(r)
 	}
 	return all
 }

@@ -14,7 +14,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
-	"golang.org/x/sync/semaphore"
 
 	"waggle/api/auth"
 	"waggle/fault"
@@ -35,6 +34,7 @@ import (
 	"waggle/internal/feature/workerfilter"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/fairshare"
 )
 
 // Settings are the numbers and switches of the HTTP side. The zero value of a field means its default.
@@ -86,6 +86,8 @@ type Parts struct {
 	AckPopper AckPopper
 	// Waits may be nil: pops then keep their timeout parameter, and cannot be ended.
 	Waits *longpoll.Registry
+	// Gate shares the broker between tenants and credentials. It may be nil.
+	Gate *fairshare.Gate
 	// Settler may be nil: administrative responses then do not wait for synchronous standbys.
 	Settler Settler
 	// Spool is nil for a broker without a spool.
@@ -148,7 +150,7 @@ type Server struct {
 	largeBodies *budget.Budget
 	parameters  map[operation][]parameter
 	warned      warningLog
-	looks       *semaphore.Weighted
+	looks       *fairshare.Semaphore
 	inbound     *inbound.Memory
 	logger      *zap.Logger
 	openAPI     []byte
@@ -185,7 +187,7 @@ func New(settings Settings, parts Parts) (*Server, error) {
 		bodyMemory:  budget.New(settings.BodyMemory),
 		largeBodies: budget.New(settings.MaxBodyBytes + 1),
 		inbound:     inbound.NewMemory(inboundMemory),
-		looks:       semaphore.NewWeighted(settings.Looks),
+		looks:       fairshare.NewSemaphore(int(settings.Looks)),
 		logger:      parts.Logger.Named("http"),
 	}
 	if s.openAPI, err = openAPI(settings.Version, slices.Collect(maps.Keys(s.features()))...); err != nil {
@@ -255,6 +257,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, trusted *uuid.UUI
 // finish turns a panic into a 500, then counts and logs the request.
 func (s *Server) finish(x *exchange) {
 	s.metrics.inFlight.Dec()
+	x.ticket.Leave()
 	failure := recover()
 	deliberate := failure == http.ErrAbortHandler //nolint:errorlint // net/http compares it the same way
 	if failure != nil && !deliberate {

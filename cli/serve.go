@@ -93,6 +93,7 @@ type ServeCmd struct {
 
 	TenancyHeader    bool   `env:"QUEEN_TENANCY_HEADER" help:"Select the tenant from the x-queen-tenant header."`
 	TrustedProxy     bool   `env:"QUEEN_KV_TRUSTED_PROXY" help:"Confirm that a trusted proxy sets x-queen-tenant."`
+	FairShare        bool   `default:"true" negatable:"" help:"Slow a tenant or credential that delays quiet ones."`
 	MaxBodyBytes     int64  `env:"QUEEN_MAX_BODY_BYTES" default:"67108864" help:"Maximum request body size in bytes."`
 	MaxQueues        int64  `default:"100000" help:"Maximum number of queues per tenant."`
 	MaxPartitions    int64  `default:"10000000" help:"Maximum number of partitions per tenant."`
@@ -277,6 +278,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.StatsInterval = duration("stats-interval", c.StatsInterval)
 	config.MetricsFlush = duration("metrics-flush", c.MetricsFlush)
 	config.MetricsRetention = time.Duration(c.MetricsRetentionDays) * 24 * time.Hour
+	config.NoFairShare = !c.FairShare
 	config.Tenancy, config.TrustedProxy, config.MaxBodyBytes = c.TenancyHeader, c.TrustedProxy, c.MaxBodyBytes
 	config.Limits = node.Limits{Queues: c.MaxQueues, Partitions: c.MaxPartitions, Groups: c.MaxGroups}
 	config.PopTimeout = duration("default-timeout", c.DefaultTimeout)

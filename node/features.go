@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature/sizelimit"
 	"waggle/internal/feature/task"
 	"waggle/internal/feature/timer"
+	"waggle/internal/lib/fairshare"
 	"waggle/mesh"
 	"waggle/pg"
 )
@@ -57,6 +58,7 @@ type features struct {
 	flows      *flow.Service
 	clock      *clock.Monitor
 	connectors *host.Host
+	gate       *fairshare.Gate
 	// loops are woken by an invalidation of their name under the nil tenant, which earlier releases take for an unknown queue.
 	loops   map[string]*feature.Loop
 	running sync.WaitGroup
@@ -72,6 +74,7 @@ func (n *Node) featureEnv() feature.Env {
 func (n *Node) startFeatures(ctx context.Context) (err error) {
 	limits, env := n.config.Features, n.featureEnv()
 	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
+	f.gate = n.newGate()
 	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
 	f.jobs = job.New(env, f.timers)
 	f.tasks = task.New(env, f.jobs, f.timers, f.schedules)

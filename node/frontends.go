@@ -95,6 +95,7 @@ func (n *Node) shutdownFrontends(ctx context.Context) error {
 func (n *Node) frontendHost(logger *zap.Logger) frontend.Host {
 	host := frontend.Host{
 		Env:         n.featureEnv(),
+		Gate:        n.features.Load().gate,
 		Timers:      n.features.Load().timers,
 		ClusterID:   n.installation.ClusterID.String(),
 		Verifier:    n.verifier,

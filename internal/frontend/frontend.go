@@ -14,12 +14,15 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
 	"waggle/internal/lib/browser"
+	"waggle/internal/lib/fairshare"
 )
 
 // Host is what a node gives to a front end.
 type Host struct {
 	// Env holds the data plane, the database, the logger and the metrics registry.
 	Env feature.Env
+	// Gate shares the broker between tenants and credentials. It may be nil.
+	Gate *fairshare.Gate
 	// Timers stores delayed messages.
 	Timers *timer.Service
 	// ClusterID identifies the installation.

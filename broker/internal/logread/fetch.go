@@ -6,6 +6,7 @@ import (
 
 	"waggle/broker/internal/logwatch"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/fairshare"
 	"waggle/pg"
 )
 
@@ -83,6 +84,7 @@ func (f *fetch) run(ctx context.Context) error {
 		}
 
 		f.discard(woken)
+		fairshare.Leave(ctx)
 		select {
 		case <-f.subscription.Changed():
 		case <-deadline.C:

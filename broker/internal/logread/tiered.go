@@ -9,6 +9,7 @@ import (
 	"waggle/broker/internal/logwatch"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/fairshare"
 	"waggle/internal/lib/retry"
 	"waggle/internal/storage/objectread"
 	"waggle/internal/storage/objectref"
@@ -152,6 +153,7 @@ func (f *fetch) pauseAfterFailure(ctx context.Context) error {
 	}
 
 	f.memory.Release()
+	fairshare.Leave(ctx)
 	if err := retry.Sleep(ctx, minFailurePause); err != nil {
 		return err
 	}

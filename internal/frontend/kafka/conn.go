@@ -12,6 +12,7 @@ import (
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/frontend/kafka/produce"
 	"waggle/internal/lib/chans"
+	"waggle/internal/lib/fairshare"
 )
 
 // readBufferBytes holds several small requests. Larger ones are read past the buffer.
@@ -34,6 +35,8 @@ type conn struct {
 	produced produce.Session
 	// setupDeadline is zero once a request has arrived on an authenticated connection.
 	setupDeadline time.Time
+	// behindPoll counts the requests from the last long poll on. It is 0 once that is known to have finished.
+	behindPoll int32
 
 	// reading ends when no more requests will be read, and is the context of long polls. Its cause is a *closeError.
 	reading    context.Context
@@ -62,7 +65,8 @@ type started struct {
 	metrics  *apiMetrics
 	received time.Time
 
-	hold memory.Hold
+	ticket *fairshare.Ticket
+	hold   memory.Hold
 	// buffer is nil unless the frame is recycled.
 	buffer *memory.Buffer
 }
@@ -127,6 +131,7 @@ func (c *conn) run(ctx context.Context) {
 
 // release frees what a request held, and lets the reader continue.
 func (c *conn) release(request *started) {
+	request.ticket.Leave()
 	request.buffer.Recycle()
 	request.hold.Release()
 

@@ -13,6 +13,7 @@ import (
 
 	"waggle/internal/frontend/kafka/decode"
 	"waggle/internal/frontend/kafka/memory"
+	"waggle/internal/lib/fairshare"
 )
 
 const (
@@ -40,6 +41,7 @@ func (c *conn) read(ctx context.Context, queue chan<- *started) error {
 
 		request := &started{hold: c.account.NewHold()}
 		if err := c.startRequest(ctx, request); err != nil {
+			request.ticket.Leave()
 			request.hold.Release()
 			return err
 		}
@@ -154,12 +156,15 @@ func (c *conn) startRequest(ctx context.Context, request *started) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := c.enterGate(ctx, request, a.key, size); err != nil {
+		return err
+	}
 	if err := c.checkToken(ctx, a.key); err != nil {
 		return err
 	}
 	request.recheck = c.tokenRecheck(ctx, a.key)
 	if longPolls(a.key) {
-		ctx = c.reading
+		ctx = fairshare.With(c.reading, request.ticket)
 	}
 	request.correlation = header.Correlation
 	request.finish = a.start(ctx, c.newCall(a.key, header.ClientID), decoded)

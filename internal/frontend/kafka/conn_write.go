@@ -23,6 +23,7 @@ func (c *conn) respond(request *started, writes bool) (err error) {
 	}
 
 	outcome := request.finish()
+	request.ticket.Done()
 	if outcome.release != nil {
 		defer outcome.release()
 	}

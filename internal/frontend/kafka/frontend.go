@@ -15,6 +15,7 @@ func Frontend(autoCreate bool, maxTimeout time.Duration) frontend.Start {
 	return func(host frontend.Host, listener net.Listener) frontend.Server {
 		return Start(Config{
 			Env:          host.Env,
+			Gate:         host.Gate,
 			ClusterID:    host.ClusterID,
 			Self:         brokerAt(host.Address),
 			Peers:        func() []Broker { return brokersAt(host.Peers()) },

@@ -17,6 +17,7 @@ import (
 	"waggle/internal/frontend/kafka/leaderepoch"
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/fairshare"
 	"waggle/internal/lib/retry"
 )
 
@@ -24,6 +25,8 @@ import (
 type Config struct {
 	// Env holds the data plane, the database, the logger and the metrics registry.
 	Env feature.Env
+	// Gate shares the broker between tenants and credentials. It may be nil.
+	Gate *fairshare.Gate
 	// ClusterID identifies the installation to clients.
 	ClusterID string
 	// Self is the advertised address of this listener.

@@ -32,6 +32,7 @@ func (Frontend) Start(
 
 	server := Start(Config{
 		Env:          host.Env,
+		Gate:         host.Gate,
 		Timers:       host.Timers,
 		Region:       settings.Region,
 		Advertise:    settings.Advertise,

@@ -20,6 +20,7 @@ import (
 	"waggle/internal/frontend/sqs/protocol"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/fairshare"
 )
 
 var (
@@ -54,6 +55,8 @@ type exchange struct {
 
 	// action is empty until the request has been decoded.
 	action string
+	// bodyBytes is the size of the body.
+	bodyBytes int
 	// done is action.Result.Done, or nil.
 	done func(written bool)
 	// result is the label of the response. It is empty until the response has begun.
@@ -153,6 +156,7 @@ func (x *exchange) read() (action.Caller, any, *protocol.Error) {
 
 	request, refusal := x.encoding.Decode(x.r, body)
 	x.action = request.Action
+	x.bodyBytes = len(body)
 	return caller, request.Input, refusal
 }
 
@@ -252,7 +256,7 @@ func (x *exchange) baseURL() string {
 func (x *exchange) run(caller *action.Caller, input any) (action.Result, *protocol.Error) {
 	ctx := tally.WithSender(x.r.Context(), x.r, caller.Subject)
 	if _, receives := input.(*protocol.ReceiveMessage); !receives {
-		return x.server.do(ctx, caller, input)
+		return x.doInTurn(ctx, caller, input)
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
@@ -264,7 +268,7 @@ func (x *exchange) run(caller *action.Caller, input any) (action.Result, *protoc
 		defer unwatch()
 	}
 
-	result, refusal := x.server.do(ctx, caller, input)
+	result, refusal := x.doInTurn(ctx, caller, input)
 	if caller.Validity != nil && caller.Validity.Err() != nil {
 		if result.Done != nil {
 			result.Done(false)
@@ -273,6 +277,25 @@ func (x *exchange) run(caller *action.Caller, input any) (action.Result, *protoc
 	}
 	if refusal != nil && !refusal.Code.SenderFault() && x.server.polling.Err() != nil {
 		return action.Result{Output: &protocol.Received{}}, nil
+	}
+	return result, refusal
+}
+
+// doInTurn waits at the gate, and carries out the action.
+func (x *exchange) doInTurn(ctx context.Context, caller *action.Caller, input any) (action.Result, *protocol.Error) {
+	sender := fairshare.Caller{Tenant: caller.Tenant, Credential: caller.Subject}
+	ticket, err := x.server.config.Gate.Enter(ctx, sender, fairshare.KindOf(x.action, x.bodyBytes))
+	if err != nil {
+		return action.Result{}, errCancelled
+	}
+	defer ticket.Leave()
+	if caller.Validity != nil && caller.Validity.Err() != nil {
+		return action.Result{}, errRevoked
+	}
+
+	result, refusal := x.server.do(fairshare.With(ctx, ticket), caller, input)
+	if refusal == nil {
+		ticket.Done()
 	}
 	return result, refusal
 }

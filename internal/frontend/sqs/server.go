@@ -22,12 +22,15 @@ import (
 	"waggle/internal/frontend/sqs/protocol"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/fairshare"
 )
 
 // Config is what a Server is made of.
 type Config struct {
 	// Env holds the data plane, the database, the logger and the metrics registry.
 	Env feature.Env
+	// Gate shares the broker between tenants and credentials. It may be nil.
+	Gate *fairshare.Gate
 	// Timers stores delayed messages.
 	Timers *timer.Service
 	// Region appears in ARNs.

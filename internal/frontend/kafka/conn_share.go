@@ -1,0 +1,45 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"waggle/internal/lib/fairshare"
+)
+
+// takesTurns reports whether requests of a type wait at the gate. Those that keep a session or a group alive do not.
+func takesTurns(key kmsg.Key) bool {
+	switch key {
+	case kmsg.ApiVersions, kmsg.Heartbeat, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.LeaveGroup:
+		return false
+	default:
+		return !isSASL(key)
+	}
+}
+
+// enterGate waits for a request's turn. Only the reader calls it, so no request waits for a later one's share.
+func (c *conn) enterGate(ctx context.Context, request *started, key kmsg.Key, size int) (err error) {
+	mayWait := c.behindPoll > 0 && c.behindPoll <= c.unfinished.Load()
+	switch {
+	case longPolls(key):
+		c.behindPoll = 1
+	case mayWait:
+		c.behindPoll++
+	default:
+		c.behindPoll = 0
+	}
+	if !takesTurns(key) {
+		return nil
+	}
+
+	caller := fairshare.Caller{Tenant: c.session.tenant, Credential: c.session.subject}
+	request.ticket, err = c.server.config.Gate.Enter(ctx, caller, fairshare.KindOf(key.Name(), size))
+	if err != nil {
+		return &closeError{reason: closedShutdown}
+	}
+	if mayWait { // responses are in order, so this one would hold its share until the poll ends
+		request.ticket.Leave()
+	}
+	return nil
+}
