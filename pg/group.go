@@ -50,22 +50,38 @@ func (d *DB) FindGroup(ctx context.Context, queue int64, name string) (Group, bo
 }
 
 func findGroup(ctx context.Context, db runner, queue int64, name string) (g Group, found bool, err error) {
-	var at *time.Time
-	err = db.QueryRow(ctx, statement("find_group"), queue, name).
-		Scan(&g.ID, &g.Registered, &g.Start.Mode, &at, &g.Generation, &g.Conflation,
-			&g.Settings.Delivery, &g.Settings.MaxInFlight, &g.Settings.RatePerSecond, &g.Settings.Paused,
-			&g.Settings.Topics, &g.Settings.Filter,
-			&g.Settings.MaxOpen, &g.Settings.Fair, &g.Settings.MaxInFlightPerPartition, &g.Settings.HistorySeconds)
+	var row groupColumns
+	err = db.QueryRow(ctx, statement("find_group"), queue, name).Scan(row.targets()...)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return g, false, nil
 	}
 	if err != nil {
 		return g, false, fmt.Errorf("find group: %w", err)
 	}
-	if at != nil {
-		g.Start.At = *at
+	return row.result(), true, nil
+}
+
+// groupColumns receives a row of find_group.sql.
+type groupColumns struct {
+	group   Group
+	startAt *time.Time
+}
+
+func (c *groupColumns) targets() []any {
+	g, s := &c.group, &c.group.Settings
+	return []any{
+		&g.ID, &g.Registered, &g.Start.Mode, &c.startAt, &g.Generation, &g.Conflation,
+		&s.Delivery, &s.MaxInFlight, &s.RatePerSecond, &s.Paused, &s.Topics, &s.Filter,
+		&s.MaxOpen, &s.Fair, &s.MaxInFlightPerPartition, &s.HistorySeconds,
 	}
-	return g, true, nil
+}
+
+func (c *groupColumns) result() Group {
+	g := c.group
+	if c.startAt != nil {
+		g.Start.At = *c.startAt
+	}
+	return g
 }
 
 // RegisterGroup fixes where the group starts, unless it is registered already, and gives it a cursor in every

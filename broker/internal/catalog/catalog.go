@@ -50,6 +50,9 @@ type Catalog struct {
 	tail          *tail.Cache
 	queueDefaults *QueueDefaults
 
+	queueReads     *process.Batcher[QueueKey, *Queue]
+	partitionReads *process.Batcher[PartitionKey, *Partition]
+
 	mu         sync.RWMutex // guards everything below
 	queues     map[QueueKey]*queueSlot
 	byName     map[string]map[QueueKey]struct{} // for hints without a tenant
@@ -72,6 +75,8 @@ func New(config Config) *Catalog {
 		tail:          config.Segments,
 		queueDefaults: config.QueueDefaults,
 	}
+	c.queueReads = process.NewBatcher(c.refreshAll)
+	c.partitionReads = process.NewBatcher(c.readPartitions)
 	c.Reset()
 
 	config.Metrics.Gauge("cached_queues", "Queues in the catalog cache.", func() int {
@@ -396,21 +401,11 @@ func (c *Catalog) StoredVersions(ctx context.Context, ids []int64) (map[int64]in
 //
 // It does not go through the cache, where a concurrent reader could put an older row, and evicts only a deleted queue.
 func (c *Catalog) Refresh(ctx context.Context, key QueueKey) (*Queue, error) {
-	ctx = pg.OneHistory(ctx)
-	before := c.Cached(key)
-	generation := c.generation(key)
-	rows, err := c.db.FindQueues(ctx, []pg.QueueName{{Tenant: key.Tenant, Name: key.Name}})
+	queues, err := c.refreshAll(ctx, []QueueKey{key})
 	if err != nil {
 		return nil, err
 	}
-	if len(rows) > 0 {
-		return c.store(pg.HistoryOf(ctx), rows[0], generation), nil
-	}
-
-	if before != nil {
-		c.Evict(before)
-	}
-	return nil, nil
+	return queues[0], nil
 }
 
 // CheckCurrent returns ErrQueueChanged if this broker knows that q is outdated.

@@ -44,7 +44,17 @@ func (d *Dispatcher) build(s *ReadySet) {
 	d.metrics.buildSeconds.Observe(time.Since(started).Seconds())
 }
 
+// readPage first tries to share a statement if other sets are being read.
 func (d *Dispatcher) readPage(s *ReadySet, after string) ([]pg.Readiness, string, error) {
+	if after == "" && len(d.building) == cap(d.building) {
+		ctx, cancel := d.contextOf(s, d.timing.PageLoad)
+		set, err := d.smallSets.Get(ctx, s.key)
+		cancel()
+		if err != nil || !set.Incomplete {
+			return set.Partitions, "", err
+		}
+	}
+
 	select {
 	case d.building <- struct{}{}:
 		defer func() { <-d.building }()
@@ -54,6 +64,21 @@ func (d *Dispatcher) readPage(s *ReadySet, after string) ([]pg.Readiness, string
 	ctx, cancel := d.contextOf(s, d.timing.PageLoad)
 	defer cancel()
 	return d.db.ReadyPage(ctx, s.key.queue, s.key.group, after, pg.ReadyPageSize)
+}
+
+func (d *Dispatcher) readSmallSets(ctx context.Context, keys []setKey) ([]pg.ReadySet, error) {
+	select {
+	case d.building <- struct{}{}:
+		defer func() { <-d.building }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+
+	queues, groups := make([]int64, len(keys)), make([]int64, len(keys))
+	for i, key := range keys {
+		queues[i], groups[i] = key.queue, key.group
+	}
+	return d.db.ReadySets(ctx, queues, groups, pg.ReadyPageSize/len(keys))
 }
 
 // rest lets those who have something to do go first: while the set serves somebody, and nobody has to wait for all of
@@ -134,6 +159,11 @@ func (d *Dispatcher) StartPolling(ctx context.Context) error {
 	if begun {
 		return nil
 	}
+	_, err := d.pollStarts.Get(ctx, struct{}{})
+	return err
+}
+
+func (d *Dispatcher) readPollPoint(ctx context.Context) error {
 	at, err := d.db.PollPoint(ctx, d.timing.LateWriterAge)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -101,6 +102,11 @@ type Dispatcher struct {
 	logs *logread.Reader
 	// building bounds the concurrent reads of ready set pages: on a cold disk, one can take a minute.
 	building chan struct{}
+	// smallSets and pollStarts let sets that are created together share their first reads.
+	smallSets  *process.Batcher[setKey, pg.ReadySet]
+	pollStarts *process.Batcher[struct{}, struct{}]
+	// firstClaims spreads the loading of groups with key or message delivery.
+	firstClaims firstClaims
 	// unknown bounds the concurrent lookups of partitions that wakes have named.
 	unknown chan struct{}
 
@@ -186,6 +192,10 @@ func New(config Config) *Dispatcher {
 		pauseMoved:  make(chan struct{}),
 		signal:      make(chan struct{}, 1),
 	}
+	d.smallSets = process.NewBatcher(d.readSmallSets)
+	d.pollStarts = process.NewBatcher(func(ctx context.Context, sets []struct{}) ([]struct{}, error) {
+		return sets, d.readPollPoint(ctx)
+	})
 
 	config.Metrics.Gauge("parked_pops", "Waiting long polls.", d.Waiting)
 	config.Metrics.Gauge("ready_sets", "Ready sets in memory.", func() int { return d.Stats().Sets })

@@ -49,6 +49,8 @@ type messageSet struct {
 	changed map[string]struct{}
 	// retryAt delays claims after a failed round.
 	retryAt time.Time
+	// deferred says that the set waits in firstClaims. It never does once it has made a claim or been told of work.
+	deferred, hasClaimed, hasWork bool
 
 	// due fires when a lease, a retry delay or a wait for the rate limit ends, and peerDue when one ends that only the
 	// poll has seen.
@@ -70,6 +72,8 @@ type messageClaim struct {
 	group *delivery.Group
 	claim delivery.Claim
 	seq   uint64
+	// first is set for the first claim of a set.
+	first bool
 	// reserved are the partitions that the peers must hear of unless the round takes everything.
 	reserved []*catalog.Partition
 	// claimed is set when the round has ended.
@@ -126,6 +130,10 @@ func (c *Call) listName() string {
 
 // owes reports whether the call needs a claim: none has left nothing since the last news, or since askedAt.
 func (m *messageSet) owes(c *Call) bool {
+	if m.deferred && c.req.Wait {
+		return false
+	}
+
 	state := m.lists[c.listName()]
 	news := max(m.news, state.news)
 	if c.cutoff != 0 {
@@ -193,6 +201,8 @@ func (d *Dispatcher) tell(s *ReadySet, partition string) {
 // tellAppended is tell for messages that this broker has appended.
 func (d *Dispatcher) tellAppended(s *ReadySet, partition string) {
 	m := s.messages
+	m.hasWork = true
+	m.resume()
 	d.seq++
 	for _, name := range []string{partition, anyPartition} {
 		if s.waitingFor(name) == nil {
@@ -226,6 +236,7 @@ func (d *Dispatcher) dispatchMessages(s *ReadySet) []*Claim {
 		maps.DeleteFunc(m.lists, func(name string, _ listState) bool { return s.waitingFor(name) == nil })
 	}
 
+	d.firstClaims.deferIfBusy(s)
 	var jobs []*Claim
 	for name := range m.changed {
 		if calls := s.waitingFor(name); calls != nil {
@@ -297,6 +308,7 @@ func (d *Dispatcher) messageJob(s *ReadySet, c *Call, pinned *catalog.Partition)
 	}
 
 	job := &messageClaim{group: d.delivery.Group(s.GroupRef()), claim: claim, seq: d.seq}
+	job.first = d.firstClaims.begin(s.messages)
 	if m := s.messages; !c.req.Pinned {
 		job.claim.OnlyAppended = m.lists[anyPartition].emptyAt >= max(m.otherNews, m.askedAt(c))
 		job.reserved = m.reservations.partitions
@@ -370,6 +382,9 @@ func (d *Dispatcher) messageClaimEnded(j *Claim, err error) (unwanted bool) {
 			at.set.messages.revisit(c)
 			jobs = append(jobs, d.dispatch(at.set)...)
 		}
+	}
+	if j.messages.first {
+		jobs = append(jobs, d.firstClaimEnded(s)...)
 	}
 	s.messages.revisit(c)
 	jobs = append(jobs, d.dispatch(s)...)

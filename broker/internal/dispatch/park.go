@@ -14,6 +14,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/longpoll"
 	"waggle/internal/lib/chans"
+	"waggle/internal/lib/fairshare"
 	"waggle/pg"
 )
 
@@ -47,6 +48,8 @@ type Call struct {
 	// reading at allowedAt.
 	allowance int
 	allowedAt time.Time
+	// undecidedChecks counts how often the call has waited for the claims of others.
+	undecidedChecks int
 	// cutoff is the dispatcher's sequence number from which news no longer keep a concluding call waiting, or 0.
 	cutoff uint64
 	// displaced says that the call's set was dropped, and that interrupt has added the call to Dispatcher.expecting.
@@ -216,8 +219,12 @@ func (d *Dispatcher) Serve(ctx context.Context, c *Call, sets []*ReadySet, deadl
 	for _, s := range sets {
 		jobs = append(jobs, d.dispatch(s)...)
 	}
+	waits := c.req.Wait && !c.claiming
 	d.mu.Unlock()
 	d.send(jobs)
+	if waits {
+		fairshare.Leave(ctx)
+	}
 	chans.Signal(c.req.Submitted)
 	patience := c.arrived.Add(d.timing.Database)
 	if c.req.Wait {
@@ -246,16 +253,23 @@ func (d *Dispatcher) waitUntil(
 ) (outcome Outcome, over bool, err error) {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
-	select {
-	case outcome = <-c.done:
-		return outcome, true, outcome.err
-	case <-ctx.Done():
-		outcome, err = d.cancel(ctx, c)
-		return outcome, true, err
-	case <-timer.C:
-	case <-longpoll.Ended(ctx):
+	for firstClaim := c.settled; ; firstClaim = nil {
+		select {
+		case outcome = <-c.done:
+			return outcome, true, outcome.err
+		case <-ctx.Done():
+			outcome, err = d.cancel(ctx, c)
+			return outcome, true, err
+		case <-firstClaim:
+			if len(c.done) == 0 { // it has brought nothing
+				fairshare.Leave(ctx)
+			}
+		case <-timer.C:
+			return outcome, false, nil
+		case <-longpoll.Ended(ctx):
+			return outcome, false, nil
+		}
 	}
-	return outcome, false, nil
 }
 
 // cancel ends a call whose context has ended. An autoAck claim that was already sent cannot be given back, so the call
@@ -381,7 +395,7 @@ func (d *Dispatcher) lastTry(c *Call, sets []*ReadySet) (next <-chan struct{}, o
 		return nil, true
 	case awaitsDownload, d.undecided(c, sets):
 		again := make(chan struct{})
-		time.AfterFunc(d.timing.UndecidedRetry, func() { close(again) })
+		time.AfterFunc(d.undecidedDelay(c, sets), func() { close(again) })
 		return again, false
 	case unreadable != nil:
 		d.finish(c, Outcome{err: unreadable})
@@ -393,6 +407,20 @@ func (d *Dispatcher) lastTry(c *Call, sets []*ReadySet) (next <-chan struct{}, o
 	c.finished = true
 	d.unpark(c)
 	return nil, true
+}
+
+// undecidedDelay backs off where many pops compete, whose checks would otherwise take the processor from their claims.
+// A partition that becomes ready is offered to the call without a check.
+func (d *Dispatcher) undecidedDelay(c *Call, sets []*ReadySet) time.Duration {
+	const popsPerStep, maxSteps = 8, 100
+	pops := 0
+	for _, s := range sets {
+		pops += s.parked.Len()
+	}
+
+	steps := min(c.undecidedChecks*c.undecidedChecks, pops/popsPerStep, maxSteps)
+	c.undecidedChecks++
+	return d.timing.UndecidedRetry * time.Duration(1+steps)
 }
 
 // reviveFor lets entries be tried that were not since the call came: leases may have been released by acks, and delays
@@ -540,6 +568,7 @@ func (d *Dispatcher) AwaitResume(ctx context.Context, wait bool, deadline time.T
 		if !wait {
 			return !paused
 		}
+		fairshare.Leave(ctx)
 		over := outlast(ctx, left, moved, drained)
 		d.mu.Lock()
 		d.waiting--

@@ -15,6 +15,7 @@ import (
 	"waggle/broker/internal/pollscope"
 	"waggle/broker/internal/safepoint"
 	"waggle/internal/domain/longpoll"
+	"waggle/internal/lib/fairshare"
 	"waggle/pg"
 )
 
@@ -389,6 +390,7 @@ func (d *Dispatcher) endLooks() {
 
 // AwaitQueue waits until the queue may exist. It reports false after the deadline, a cancellation or Drain.
 func (d *Dispatcher) AwaitQueue(ctx context.Context, key catalog.QueueKey, deadline time.Time) bool {
+	fairshare.Leave(ctx)
 	d.Interested(key)
 	d.mu.Lock()
 	arrived := d.missing.Add(key)
@@ -494,12 +496,14 @@ func (d *Dispatcher) discoverAgain(ctx context.Context) error {
 func (d *Dispatcher) pollOpenMessages(ctx context.Context, l *look) error {
 	var groups []delivery.GroupRef
 	sets := map[int64]*ReadySet{}
+	d.mu.Lock()
 	for s := range l.sets {
-		if s.messages != nil && d.db.IsCurrent(s.history) {
+		if s.messages != nil && !s.messages.deferred && d.db.IsCurrent(s.history) {
 			groups = append(groups, s.GroupRef())
 			sets[s.key.group] = s
 		}
 	}
+	d.mu.Unlock()
 	if len(groups) == 0 {
 		return nil
 	}

@@ -64,7 +64,7 @@ func (d *Dispatcher) widen(ctx context.Context, l *look, selector *pollscope.Sel
 	defer d.mu.Unlock()
 	for _, s := range d.sets {
 		mayHaveOpen := s.messages != nil && d.delivery.Group(s.GroupRef()).MayHaveOpen() // also keeps it cached
-		if mayHaveOpen || !s.resting || changes.Has(s.key.queue) {
+		if mayHaveOpen && !s.messages.deferred || !s.resting || changes.Has(s.key.queue) {
 			l.sets[s] = true
 			s.resting = s.isBuilt()
 		}

@@ -14,7 +14,7 @@ import (
 // nextRider returns the pop that would be the first to get a new message, or nil unless that is all it could get.
 func (s *ReadySet) nextRider() *Call {
 	m := s.messages
-	if m == nil || m.stale || m.reservations.behind || len(s.pinned) > 0 || s.ready.Len() > 0 {
+	if m == nil || m.stale || m.deferred || m.reservations.behind || len(s.pinned) > 0 || s.ready.Len() > 0 {
 		return nil
 	}
 

@@ -225,11 +225,10 @@ func (svc *Service) openQueue(ctx context.Context, req dispatch.Request) ([]*dis
 	}
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	queues, err := svc.catalog.Ensure(ctx, []catalog.QueueKey{key})
+	q, err := svc.ensureQueue(ctx, key)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
-	q := queues[key]
 	if q == nil {
 		return nil, contract.ErrGone
 	}
@@ -240,14 +239,23 @@ func (svc *Service) openQueue(ctx context.Context, req dispatch.Request) ([]*dis
 	return []*dispatch.ReadySet{set}, nil
 }
 
+func (svc *Service) ensureQueue(ctx context.Context, key catalog.QueueKey) (*catalog.Queue, error) {
+	q, err := svc.catalog.FindShared(ctx, key)
+	if q != nil || err != nil {
+		return q, err
+	}
+	queues, err := svc.catalog.Ensure(ctx, []catalog.QueueKey{key})
+	return queues[key], err
+}
+
 func (svc *Service) openGroup(ctx context.Context, q *catalog.Queue, req dispatch.Request) (*dispatch.ReadySet, error) {
 	if s := svc.dispatcher.FindRegistered(q, req.Group); s.Serves(req.Mode()) {
 		return s, nil
 	}
-	ctx, settle := svc.db.SettleAfter(ctx)
-	group, found, err := svc.db.FindGroup(ctx, q.ID, req.Group)
+	ctx = pg.OneHistory(ctx)
+	group, found, err := svc.groups.find(ctx, q, req.Group)
 	if err == nil && group.Registered && group.Start.Mode == pg.StartNew {
-		err = settle() // if a failover lost the registration, the next one would start later
+		err = svc.groups.settle(ctx) // if a failover lost the registration, the next one would start later
 	}
 	if err == nil && !found {
 		err = svc.limits.Admit(ctx, q.Tenant, pg.TenantCounts{Groups: 1})
@@ -280,7 +288,7 @@ func (svc *Service) pin(
 	defer cancel()
 
 	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
-	q, err := svc.catalog.Find(setup, key)
+	q, err := svc.catalog.FindShared(setup, key)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
@@ -296,11 +304,11 @@ func (svc *Service) pin(
 	if err != nil {
 		return nil, err
 	}
-	found, err := svc.catalog.FindPartitions(setup, []catalog.PartitionKey{{QueueID: q.ID, Name: req.Partition}})
+	p, err := svc.catalog.FindPartitionShared(setup, catalog.PartitionKey{QueueID: q.ID, Name: req.Partition})
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
-	if p := found[catalog.PartitionKey{QueueID: q.ID, Name: req.Partition}]; p != nil {
+	if p != nil {
 		// Whatever is remembered, the claim itself is the look at the database.
 		svc.dispatcher.Probe(set, p)
 	} else {
@@ -334,7 +342,7 @@ func (svc *Service) openPinned(
 	ctx context.Context, q *catalog.Queue, req dispatch.Request,
 ) (*dispatch.ReadySet, error) {
 	name := req.Group
-	group, found, err := svc.db.FindGroup(ctx, q.ID, name)
+	group, found, err := svc.groups.find(ctx, q, name)
 	if err == nil && !found {
 		if err = svc.limits.Admit(ctx, q.Tenant, pg.TenantCounts{Groups: 1}); err == nil {
 			err = svc.slots.ForQueue(ctx, q.Activity, func() (err error) {

@@ -92,6 +92,7 @@ type Service struct {
 	timing           *Timing
 
 	metrics *metrics
+	groups  groupFinder
 	// registering lets concurrent first pops of a group share one registration.
 	registering singleflight.Group
 }
@@ -122,5 +123,6 @@ func New(config Config) *Service {
 		timing:           config.Timing,
 
 		metrics: newMetrics(config.Metrics),
+		groups:  newGroupFinder(config.DB),
 	}
 }

@@ -52,7 +52,7 @@ func (svc *Service) RefreshSQSQueue(ctx context.Context, tenant uuid.UUID, name 
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	q, err := svc.catalog.Refresh(ctx, catalog.QueueKey{Tenant: tenant, Name: name})
+	q, err := svc.catalog.RefreshShared(ctx, catalog.QueueKey{Tenant: tenant, Name: name})
 	if err != nil {
 		return SQSQueue{}, contract.MarkUnreachable(err)
 	}
