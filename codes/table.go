@@ -305,6 +305,11 @@ var table = []Code{
 			"a pooler.",
 	},
 	{
+		ID: "WG0121", Text: `connection share not updated`,
+		Meaning: `The connection limits or the registry could not be read. The broker keeps its last share, if any.`,
+		Remedy:  `See the logged error. The broker tries again every second.`,
+	},
+	{
 		ID: "WG0201", Text: `this broker does not campaign for leadership`,
 		Meaning: `The leader connection goes through a pooler, or its session settings do not persist.`,
 		Remedy:  "Point `--direct-url` directly at PostgreSQL.",

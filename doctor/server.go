@@ -147,7 +147,7 @@ func connections(f *Facts) []Finding {
 // sharedConnections examines a cluster whose registry says how many connections the brokers need.
 func sharedConnections(census connshare.Census, server *pg.ServerState) []Finding {
 	needed := census.Needed()
-	withAnother := needed + connshare.Minimum
+	withAnother := needed + max(census.Largest, connshare.Minimum)
 	available, required := census.Budget(), connshare.AllowedFor(withAnother)
 	if census.Dividing == 0 { // the operator has decided what to leave to others
 		available, required = census.Allowed, withAnother

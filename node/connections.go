@@ -77,8 +77,12 @@ func (n *Node) registerWhenRoom(ctx context.Context) error {
 	delays := roomRetry.Start()
 	for {
 		n.connections.waitsForRoom = n.connections.fixed == 0 && time.Now().Before(deadline)
-		if err := n.register(ctx); !errors.Is(err, pg.ErrNoRoom) {
+		err := n.register(ctx)
+		if err == nil || !n.connections.waitsForRoom {
 			return err
+		}
+		if !errors.Is(err, pg.ErrNoRoom) {
+			deadline = time.Now() // only the check for room may have failed
 		}
 		if err := delays.Wait(ctx); err != nil {
 			return err
@@ -87,17 +91,14 @@ func (n *Node) registerWhenRoom(ctx context.Context) error {
 }
 
 // startDivider keeps a registered broker within its share, if it takes one.
-func (n *Node) startDivider(ctx context.Context) error {
+func (n *Node) startDivider(ctx context.Context) {
 	if n.connections.fixed != 0 {
-		return nil
-	}
-	if err := n.connections.divider.Refresh(ctx); err != nil {
-		return &DatabaseError{err}
+		return
 	}
 
+	n.connections.divider.Refresh(ctx)
 	divider := n.parts.start("connection share", n.connections.divider.Run)
 	n.parts.undo("connection share", divider.stop)
-	return nil
 }
 
 // publishConnections completes a registration that may have preceded the registry's column for it.

@@ -119,8 +119,12 @@ func (c *poolCollector) Collect(out chan<- prometheus.Metric) {
 		gauge(c.conns, float64(s.IdleConns()), "idle")
 		gauge(c.limit, float64(s.MaxConns()))
 		out <- prometheus.MustNewConstMetric(c.waits, prometheus.CounterValue, float64(s.EmptyAcquireCount()), name)
-		out <- prometheus.MustNewConstMetric(c.seconds, prometheus.CounterValue, s.AcquireDuration().Seconds(), name)
-		out <- prometheus.MustNewConstMetric(c.givenUp, prometheus.CounterValue, float64(s.CanceledAcquireCount()), name)
+
+		waited, gaveUp := c.db.LimitWaits(name)
+		waited += s.AcquireDuration()
+		gaveUp += s.CanceledAcquireCount()
+		out <- prometheus.MustNewConstMetric(c.seconds, prometheus.CounterValue, waited.Seconds(), name)
+		out <- prometheus.MustNewConstMetric(c.givenUp, prometheus.CounterValue, float64(gaveUp), name)
 	}
 }
 

@@ -116,7 +116,8 @@ func (n *Node) admit(ctx context.Context) error {
 		return n.db.Leave(ctx, n.startID)
 	})
 	n.liveBrokers() // to be shown when the database goes away before anybody asks
-	return n.startDivider(ctx)
+	n.startDivider(ctx)
+	return nil
 }
 
 func (n *Node) refusedByGate(err error) {

@@ -25,6 +25,18 @@ func (d *DB) SetConnectionShare(connections int) {
 	d.group.SetShare(max(connections, connshare.Minimum) - 1)
 }
 
+// HasFewConnections reports whether a cap or share is so small that two blocked statements could occupy a pool.
+func (d *DB) HasFewConnections() bool { return d.group.Tight() }
+
+// LimitWaits completes Stats for one of its pools: how long requests have waited at a connection limit, and how many
+// have given up.
+func (d *DB) LimitWaits(pool string) (total time.Duration, gaveUp int64) {
+	if p := d.poolsByName()[pool]; p != nil {
+		return p.LimitWaits()
+	}
+	return 0, 0
+}
+
 // BehindPooler reports whether the pools reach the server through a connection pooler.
 func (d *DB) BehindPooler(ctx context.Context) (bool, error) {
 	conn, err := d.acquire(ctx, d.pool, 0)
@@ -48,7 +60,7 @@ func (e *Examination) ConnectionCensus(ctx context.Context) (connshare.Census, e
 func connectionCensus(ctx context.Context, db runner) (c connshare.Census, err error) {
 	row := db.QueryRow(ctx, statement("registry_census"),
 		LiveWithin.Seconds(), joiningTime.Seconds(), migration.ConnectionShares)
-	if err := row.Scan(&c.Allowed, &c.Free, &c.Dividing, &c.Older, &c.Fixed, &c.Joining); err != nil {
+	if err := row.Scan(&c.Allowed, &c.Free, &c.Dividing, &c.Older, &c.Fixed, &c.Largest, &c.Joining); err != nil {
 		return c, fmt.Errorf("count connections: %w", err)
 	}
 	return c, nil

@@ -51,7 +51,7 @@ func TestTheCensusCountsBrokersAndTheLowestLimit(t *testing.T) {
 	require.Equal(t, 60, census().Allowed)
 
 	database.Administer(t, fmt.Sprintf("alter role %q connection limit 8", role))
-	require.Equal(t, connshare.Census{Allowed: 8, Free: 7, Dividing: 3, Older: 1, Fixed: 7}, census())
+	require.Equal(t, connshare.Census{Allowed: 8, Free: 7, Dividing: 3, Older: 1, Fixed: 7, Largest: 7}, census())
 
 	require.NoError(t, admit(pg.Registration{Name: "first", WaitsForRoom: true}))
 	require.ErrorIs(t, admit(pg.Registration{Name: "second", WaitsForRoom: true}), pg.ErrNoRoom)

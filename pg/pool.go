@@ -321,7 +321,15 @@ func (d *DB) General() Queries { return d.pool }
 
 // Stats describe the pools, by the names that metrics give them.
 func (d *DB) Stats() map[string]*pgxpool.Stat {
-	return map[string]*pgxpool.Stat{"general": d.pool.Stat(), "flush": d.flushes.Stat(), "bundle": d.bundles.Stat(), "probe": d.probes.Stat()}
+	stats := map[string]*pgxpool.Stat{}
+	for name, pool := range d.poolsByName() {
+		stats[name] = pool.Stat()
+	}
+	return stats
+}
+
+func (d *DB) poolsByName() map[string]*pgconnect.Pool {
+	return map[string]*pgconnect.Pool{"general": d.pool, "flush": d.flushes, "bundle": d.bundles, "probe": d.probes}
 }
 
 // Conns is how many connections the pools have open, and how many of them are idle.
@@ -335,8 +343,8 @@ func (d *DB) Conns() (open, idle int64) {
 // FlushConns is how many connections serve flushes.
 func (d *DB) FlushConns() int { return d.config.FlushConns }
 
-// Capped reports whether a connection cap or share keeps the pools from opening all their connections.
-func (d *DB) Capped() bool { return d.group.Limited() }
+// Capped reports whether a connection cap or a small share keeps the pools from opening all their connections.
+func (d *DB) Capped() bool { return d.group.Scarce() }
 
 // BundleConns is how many connections serve bundles.
 func (d *DB) BundleConns() int { return int(d.bundles.Config().MaxConns) }

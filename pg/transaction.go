@@ -106,6 +106,7 @@ func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool
 		return true, err
 	}
 	gate.on, gate.cause = serverOf(conn.Conn()), err
+	conn.Release() // its slot may be the only one
 	_, err = d.recover(&Flush{}, gate.doubt)
 	return false, err
 }

@@ -73,7 +73,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Requests on {{ $labels.instance }} are waiting for a PostgreSQL connection (pool {{ $labels.pool }}).
-          description: On average more than one request is waiting for a connection, or requests give up before getting one. Check PostgreSQL for slow statements and locks first. If it is healthy, raise `--pool` within `max_connections`; for the `flush` pool, also raise `--lanes`.
+          description: On average more than one request is waiting for a connection, or requests give up before getting one. Check PostgreSQL for slow statements and locks first. If it is healthy, raise `max_connections` while `waggle_pg_connection_share` is from 5 to 17, and otherwise `--pool` within it; for the `flush` pool, also raise `--lanes`.
           runbook: docs/operate/sizing.md#connections
       - alert: WaggleDedupMemoryShort
         expr: increase(waggle_broker_dedup_windows_evicted_total[10m]) > 5

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,7 +26,6 @@ import (
 
 const (
 	jobsPerSecond = 50
-	keysPerQueue  = 2
 	measureTime   = 10 * time.Second
 	// settleTime lets a new broker end its frequent readings of the registry.
 	settleTime = 16 * time.Second
@@ -34,8 +33,8 @@ const (
 
 // application is a set of queues with key delivery. It is the same for every size of cluster.
 type application struct {
-	name                string
-	queues, workersEach int
+	name                          string
+	queues, keysEach, workersEach int
 }
 
 // BenchmarkBrokers counts everything that a cluster sends, including its background work.
@@ -54,7 +53,7 @@ func BenchmarkBrokers(b *testing.B) {
 			b.Run("idle", func(b *testing.B) {
 				c.measure(b, "broker/s", float64(size)*measureTime.Seconds(), func() { testkit.Pace(measureTime) })
 			})
-			for _, a := range []application{{"one-queue", 1, 30}, {"many-queues", 20, 3}} {
+			for _, a := range []application{{"one-queue", 1, 40, 30}, {"many-queues", 20, 2, 3}} {
 				b.Run(a.name, func(b *testing.B) { c.run(b, a) })
 			}
 		})
@@ -70,20 +69,29 @@ type measuredCluster struct {
 func (c *measuredCluster) run(b *testing.B, a application) {
 	handled := c.startWorkers(b, a)
 	var sending errgroup.Group
-	var sent int64
+	var sent int
 	send := func(broker, queue, key int) {
 		sent++
-		stream := client.NewStream[int](c.clients[broker], fmt.Sprint(a.name, queue), client.WithKey(fmt.Sprint(key)))
-		sending.Go(func() error { return stream.Send(b.Context(), 1) })
+		name := fmt.Sprint(a.name, queue)
+		stream := client.NewStream[time.Time](c.clients[broker], name, client.WithKey(fmt.Sprint(key)))
+		sending.Go(func() error { return stream.Send(b.Context(), time.Now()) })
 	}
-	await := func() {
+	await := func() (latencies []time.Duration) {
 		require.NoError(b, sending.Wait())
-		testkit.Eventually(b, "all jobs have run", func() bool { return handled.Load() >= sent })
+		for ; sent > 0; sent-- {
+			select {
+			case latency := <-handled:
+				latencies = append(latencies, latency)
+			case <-time.After(testkit.Timeout):
+				b.Fatalf("%d jobs have not run", sent)
+			}
+		}
+		return latencies
 	}
 
 	for broker := range c.clients {
-		for n := range a.queues * keysPerQueue {
-			send(broker, n/keysPerQueue, n%keysPerQueue)
+		for n := range a.queues * a.keysEach {
+			send(broker, n/a.keysEach, n%a.keysEach)
 		}
 		await()
 	}
@@ -96,17 +104,20 @@ func (c *measuredCluster) run(b *testing.B, a application) {
 		began := time.Now()
 		for n := range int(jobs) {
 			testkit.AwaitTime(began.Add(time.Duration(n) * time.Second / jobsPerSecond))
-			send(random.IntN(len(c.clients)), random.IntN(a.queues), random.IntN(keysPerQueue))
+			send(random.IntN(len(c.clients)), random.IntN(a.queues), random.IntN(a.keysEach))
 		}
-		await()
+		latencies := await()
+		slices.Sort(latencies)
+		b.ReportMetric(1000*latencies[len(latencies)/2].Seconds(), "median-ms")
+		b.ReportMetric(testkit.P99Milliseconds(latencies), "p99-ms")
 	})
 }
 
-// startWorkers spreads the workers evenly over the brokers, and returns their count of jobs.
-func (c *measuredCluster) startWorkers(b *testing.B, a application) *atomic.Int64 {
-	var handled atomic.Int64
-	handler := worker.Handle(func(context.Context, worker.Message[int]) error {
-		handled.Add(1)
+// startWorkers spreads the workers evenly over the brokers, and returns the latency of each job.
+func (c *measuredCluster) startWorkers(b *testing.B, a application) <-chan time.Duration {
+	handled := make(chan time.Duration, 10_000)
+	handler := worker.Handle(func(_ context.Context, m worker.Message[time.Time]) error {
+		handled <- time.Since(m.Value)
 		return nil
 	})
 
@@ -119,7 +130,7 @@ func (c *measuredCluster) startWorkers(b *testing.B, a application) *atomic.Int6
 		}
 		running.Go(func() { assert.NoError(b, worker.Run(b.Context(), c.clients[n%len(c.clients)], config, handler)) })
 	}
-	return &handled
+	return handled
 }
 
 // measure reports what the cluster spends during work, divided by count.

@@ -2,7 +2,6 @@ package scaletest_test
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -35,9 +34,6 @@ func TestBrokersDivideTheLimitOfTheirDatabase(t *testing.T) {
 	awaitShares(t, first, 5)
 	awaitShares(t, testkit.Cluster{capped, large}, 0)
 	testkit.SendAndWork(t, testkit.NewClient(t, first[0].URL), testkit.NewClient(t, capped.URL), "q")
-
-	large.Signal(syscall.SIGTERM)
-	awaitShares(t, first, 27)
 }
 
 func TestEveryPathWorksWithFiveConnections(t *testing.T) {

@@ -358,13 +358,13 @@ func (f *flight) sendAlone(p *part) {
 	l.suspend(p.partition)
 	l.svc.metrics.soloFlushes.Inc()
 	l.svc.tasks.Go(func() {
-		l.svc.slots.AcquireSolo()
-		defer l.svc.slots.ReleaseSolo()
 		alone := newFlight(l)
 		alone.solo, alone.flush.History = true, f.flush.History
 		alone.parts = []*part{p}
-		alone.assemble()
-		l.deliver(alone)
+		l.svc.slots.ForBlockingFlush(func() {
+			alone.assemble()
+			l.deliver(alone)
+		})
 	})
 }
 

@@ -24,6 +24,8 @@ type Activity struct {
 	// locking bounds the calls that may wait for locks of the queue, enrolling those among them that register a group,
 	// which takes long.
 	locking, enrolling chan struct{}
+	// alone replaces locking in a broker with few connections.
+	alone chan struct{}
 	// lockedUntil is until when transactions expect locks of the queue to be held, in Unix nanoseconds.
 	lockedUntil atomic.Int64
 	// registrations counts those of groups that have ended here.
@@ -55,6 +57,7 @@ const maxActivities = 50_000
 func NewActivities(locking int) *Activities {
 	a := &Activities{byQueue: map[int64]*Activity{}, locking: locking}
 	a.rest.all, a.rest.locking, a.rest.enrolling = &a.all, make(chan struct{}, locking), make(chan struct{}, 1)
+	a.rest.alone = newSemaphore(1)
 	return a
 }
 
@@ -75,6 +78,7 @@ func (a *Activities) Of(queue int64) *Activity {
 			return &a.rest
 		}
 		found = &Activity{all: &a.all, locking: make(chan struct{}, a.locking), enrolling: make(chan struct{}, 1)}
+		found.alone = newSemaphore(1)
 		a.byQueue[queue] = found
 	}
 	return found

@@ -40,6 +40,7 @@ func TestWaitIncludesTheTasksThatOthersStartDuringShutdown(t *testing.T) {
 func TestALockedQueueTakesOnlyItsShareOfTheSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slots, activities := &Slots{locking: newSemaphore(3)}, NewActivities(2)
+		slots.hasFewConnections = func() bool { return false }
 		waitForLock := func() error {
 			<-t.Context().Done()
 			return t.Context().Err()

@@ -15,9 +15,13 @@ type Slots struct {
 	tasks  *Tasks
 	timing *Timing
 	lanes  int
+	// hasFewConnections is that method of db.
+	hasFewConnections func() bool
 
 	// solo bounds the flushes that run beside the lanes, and wide those that claim very many partitions.
 	solo, wide chan struct{}
+	// blockingFlush bounds the solo flushes that wait for locks in a broker with few connections.
+	blockingFlush chan struct{}
 	// locking bounds the statements that may wait for locks, and enrolling those of them that register a group.
 	locking, enrolling chan struct{}
 	// bundling has a slot for each transaction connection. joint bounds the transactions that may wait for locks.
@@ -28,16 +32,20 @@ type Slots struct {
 func NewSlots(db *pg.DB, tasks *Tasks, lanes int, timing *Timing) *Slots {
 	conns := int(db.Pool().Config().MaxConns)
 	return &Slots{
-		db:        db,
-		tasks:     tasks,
-		timing:    timing,
-		lanes:     lanes,
-		solo:      newSemaphore(db.FlushConns() - lanes - 2),
-		wide:      newSemaphore(1),
-		locking:   newSemaphore(conns - 1),
-		enrolling: newSemaphore(conns - 2),
-		bundling:  newSemaphore(db.BundleConns()),
-		joint:     newSemaphore(db.BundleConns() - 1),
+		db:     db,
+		tasks:  tasks,
+		timing: timing,
+		lanes:  lanes,
+
+		hasFewConnections: db.HasFewConnections,
+
+		solo:          newSemaphore(db.FlushConns() - lanes - 2),
+		wide:          newSemaphore(1),
+		blockingFlush: newSemaphore(1),
+		locking:       newSemaphore(conns - 1),
+		enrolling:     newSemaphore(conns - 2),
+		bundling:      newSemaphore(db.BundleConns()),
+		joint:         newSemaphore(db.BundleConns() - 1),
 	}
 }
 
@@ -56,7 +64,15 @@ func tryAcquire(semaphore chan struct{}) bool {
 // ForQueue runs a statement that may wait for the locks of one queue. A queue whose locks are held for long, as during
 // its deletion, can then occupy only its share of the connections.
 func (s *Slots) ForQueue(ctx context.Context, of *Activity, run func() error) error {
-	return withSemaphores(ctx, run, of.locking, s.locking) // waiting for the queue's own takes nobody else's
+	return withSemaphores(ctx, run, s.ofQueue(of), s.locking) // waiting for the queue's own takes nobody else's
+}
+
+// ofQueue returns the semaphore that keeps one queue from occupying the general pool, which heartbeats need.
+func (s *Slots) ofQueue(of *Activity) chan struct{} {
+	if s.hasFewConnections() {
+		return of.alone
+	}
+	return of.locking
 }
 
 // ForManyQueues runs a statement that may wait for the locks of several queues.
@@ -67,7 +83,7 @@ func (s *Slots) ForManyQueues(ctx context.Context, run func() error) error {
 // ForRegistration runs the registration of a consumer group, which can take minutes. A queue has one at a time.
 func (s *Slots) ForRegistration(ctx context.Context, of *Activity, run func() error) error {
 	defer of.registrations.Add(1)
-	return withSemaphores(ctx, run, of.enrolling, s.enrolling, of.locking, s.locking)
+	return withSemaphores(ctx, run, of.enrolling, s.enrolling, s.ofQueue(of), s.locking)
 }
 
 // ForTransaction runs a transaction that has a short lock timeout.
@@ -86,13 +102,22 @@ func (s *Slots) TryAcquireBlocking() bool { return tryAcquire(s.joint) }
 // ReleaseBlocking returns the slot of TryAcquireBlocking.
 func (s *Slots) ReleaseBlocking() { <-s.joint }
 
-// AcquireSolo waits for the slot of a flush that runs beside the lanes.
-func (s *Slots) AcquireSolo() { s.solo <- struct{}{} }
+// ForBlockingFlush runs a flush beside the lanes that may wait for locks.
+func (s *Slots) ForBlockingFlush(run func()) {
+	if s.hasFewConnections() {
+		s.blockingFlush <- struct{}{}
+		defer func() { <-s.blockingFlush }()
+	}
 
-// TryAcquireSolo is AcquireSolo if a slot is free, and otherwise reports false.
+	s.solo <- struct{}{}
+	defer s.ReleaseSolo()
+	run()
+}
+
+// TryAcquireSolo takes the slot of a flush that runs beside the lanes, if one is free.
 func (s *Slots) TryAcquireSolo() bool { return tryAcquire(s.solo) }
 
-// ReleaseSolo returns the slot of AcquireSolo or TryAcquireSolo.
+// ReleaseSolo returns the slot of TryAcquireSolo.
 func (s *Slots) ReleaseSolo() { <-s.solo }
 
 // AcquireWide waits for the single slot of flushes that claim very many partitions.

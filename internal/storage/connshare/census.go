@@ -24,6 +24,8 @@ type Census struct {
 	Dividing, Older int
 	// Fixed is the sum of the connections of the remaining brokers, whose settings decide their number.
 	Fixed int
+	// Largest is the highest number in that sum.
+	Largest int
 	// Joining counts the brokers that registered so recently that their peers may not have made room yet.
 	Joining int
 }

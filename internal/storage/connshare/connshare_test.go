@@ -85,7 +85,7 @@ func TestADividerFollowsTheCluster(t *testing.T) {
 		divider := connshare.NewDivider(db, zap.New(core))
 		divider.SetLeader(true)
 		require.Empty(t, db.shares, "a broker that does not divide has no limit")
-		require.NoError(t, divider.Refresh(t.Context()))
+		divider.Refresh(t.Context())
 		require.Equal(t, 27, <-db.shares)
 		divider.SetLeader(false)
 		require.Equal(t, 25, <-db.shares)
@@ -102,6 +102,11 @@ func TestADividerFollowsTheCluster(t *testing.T) {
 
 		require.Equal(t, 5, <-db.shares)
 		require.Equal(t, 1, logs.FilterField(zap.Int("required", 100)).Len())
+
+		db.set(1) // as it seems right after an outage
+		divider.PeersChanged()
+		synctest.Wait()
+		require.Empty(t, db.shares)
 		db.set(12)
 		require.Equal(t, 6, <-db.shares)
 		require.Equal(t, 1, logs.FilterMessageSnippet("enough connections again").Len())

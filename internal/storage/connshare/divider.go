@@ -1,6 +1,7 @@
 package connshare
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -14,7 +15,9 @@ const (
 	// refreshInterval is how soon a changed limit is noticed. Changes of the registry do not wait for it.
 	refreshInterval = time.Minute
 	retryInterval   = time.Second
-	censusTimeout   = 5 * time.Second
+	// increaseDelay is how long a larger share must persist. After an outage, peers look dead until their heartbeats.
+	increaseDelay = 10 * time.Second
+	censusTimeout = 5 * time.Second
 )
 
 // Database is what a Divider needs of a broker's pools.
@@ -31,6 +34,12 @@ type Divider struct {
 	logger  *zap.Logger
 	changed chan struct{}
 
+	// Only Refresh and Run use these. interval is the time until the next refresh.
+	interval time.Duration
+	failing  bool
+	// largerSince is when a pending increase was first seen, or zero.
+	largerSince time.Time
+
 	mu     sync.Mutex // guards the rest
 	census *Census    // nil before the first Refresh
 	leads  bool
@@ -41,43 +50,53 @@ func NewDivider(db Database, logger *zap.Logger) *Divider {
 	return &Divider{db: db, logger: logger, changed: make(chan struct{}, 1)}
 }
 
-// Run refreshes the share until ctx ends. The last share stays in force while the database is unavailable.
+// Run follows the first Refresh, and repeats it until ctx ends.
 func (d *Divider) Run(ctx context.Context) error {
-	interval := refreshInterval
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-d.changed:
-		case <-time.After(interval):
+		case <-time.After(d.interval):
 		}
-
-		interval = refreshInterval
-		if err := d.Refresh(ctx); err != nil {
-			d.logger.Debug("connection share not refreshed", zap.Error(err))
-			interval = retryInterval
-		}
+		d.Refresh(ctx)
 	}
 }
 
 // PeersChanged makes Run refresh the share. It does not wait.
 func (d *Divider) PeersChanged() { chans.Signal(d.changed) }
 
-// Refresh reads a census and applies it. It must not be called beside Run.
-func (d *Divider) Refresh(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, censusTimeout)
+// Refresh reads a census and applies it. After a failure the last share stays in force. It must not be called beside
+// Run.
+func (d *Divider) Refresh(ctx context.Context) {
+	reading, cancel := context.WithTimeout(ctx, censusTimeout)
 	defer cancel()
-	census, err := d.db.ConnectionCensus(ctx)
-	if err != nil {
-		return err
+	census, err := d.db.ConnectionCensus(reading)
+	if err != nil && !d.failing && ctx.Err() == nil {
+		d.logger.Warn("connection share not updated", zap.String("code", "WG0121"), zap.Error(err))
+	}
+	d.failing = err != nil
+	if d.failing {
+		d.interval = retryInterval
+		d.largerSince = time.Time{}
+		return
 	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.census != nil && census.Share(false) > d.census.Share(false) {
+		d.largerSince = cmp.Or(d.largerSince, time.Now())
+		d.interval = increaseDelay - time.Since(d.largerSince)
+		if d.interval > 0 {
+			return
+		}
+	}
+
+	d.interval = refreshInterval
+	d.largerSince = time.Time{}
 	d.reportFit(census)
 	d.census = &census
 	d.apply()
-	return nil
 }
 
 // SetLeader says whether this broker leads, which entitles it to more connections.

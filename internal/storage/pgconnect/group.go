@@ -3,6 +3,7 @@ package pgconnect
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -51,6 +52,8 @@ type Group struct {
 	borrowed  atomic.Int32
 	starving  atomic.Int32 // requests that are taking over a slot; other pools must not grow into it
 	refusal   atomic.Pointer[refusal]
+
+	rebalancedAt atomic.Pointer[time.Time]
 
 	watchdog *watchdog
 	stop     context.CancelFunc
@@ -154,7 +157,8 @@ func (g *Group) nearLimit() bool {
 func (g *Group) reclaim(taker *Pool, keep int32) bool {
 	var largest *Pool
 	most := keep
-	for _, p := range g.pools {
+	for _, i := range rand.Perm(len(g.pools)) { // among equals, the first may release nothing for a long time
+		p := g.pools[i]
 		open := p.open()
 		if p == taker || open <= keep {
 			continue

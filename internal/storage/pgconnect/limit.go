@@ -19,6 +19,8 @@ const (
 	blockedAfter = 500 * time.Millisecond
 	// overdraftTime is how long a share stays enlarged after a pool was blocked.
 	overdraftTime = 8 * time.Second
+	// rebalanceInterval bounds the reconnects of pools that are busy in turn.
+	rebalanceInterval = time.Second
 )
 
 // errCapped carries the server's SQLSTATE, so that callers treat all kinds of limit alike.
@@ -59,15 +61,27 @@ func (g *Group) limit() int {
 		return g.cap
 	}
 	if g.share.blockedAt.Load() != nil {
-		size += max(size/5, 1)
+		size += overdraft(size)
 	}
 	return size
 }
 
-// isScarce reports whether the pools should keep no spare connections open.
-func (g *Group) isScarce() bool {
+// Scarce reports whether the pools should open no connection that they can do without.
+func (g *Group) Scarce() bool {
 	return g.Limited() && (g.cap > 0 || g.limit() < 2*len(g.pools))
 }
+
+// Tight reports whether a pool can have at most three connections, even when it is blocked.
+func (g *Group) Tight() bool {
+	const spare = 2
+	if g.cap > 0 {
+		return g.cap <= len(g.pools)+spare
+	}
+	size := int(g.share.size.Load())
+	return size > 0 && size+overdraft(size) <= len(g.pools)+spare
+}
+
+func overdraft(share int) int { return max(share/5, 1) }
 
 // overLimit counts a reserved slot for each empty pool. Like overCap, it includes connections that are being opened, so
 // concurrent attempts cannot share the last slot.
@@ -95,8 +109,11 @@ func (g *Group) onlyReservedSlots() bool {
 
 // admit decides whether p may open the connection it has just counted.
 func (g *Group) admit(p *Pool) error {
-	if g.onlyReservedSlots() && g.overCap() {
+	if g.overCap() {
 		return errCapped
+	}
+	if g.onlyReservedSlots() && g.starving.Load() > 0 && !p.starving.Load() {
+		return errCapped // the free slot has just been taken from this pool
 	}
 	if p.Stat().TotalConns() <= 1 {
 		return nil
@@ -127,6 +144,19 @@ func (p *Pool) mayTakeReserved() bool {
 		}
 	}
 	return true
+}
+
+// rebalance closes an idle spare connection for a pool that makes progress, but has a backlog.
+func (g *Group) rebalance(taker *Pool) {
+	last := g.rebalancedAt.Load()
+	if last != nil && time.Since(*last) < rebalanceInterval || !g.rebalancedAt.CompareAndSwap(last, new(time.Now())) {
+		return
+	}
+	for _, p := range g.pools {
+		if p != taker && p.open() > 1 && p.closeIdle(1) {
+			return
+		}
+	}
 }
 
 // endOverdraft returns to the share once no pool has been blocked for a while.

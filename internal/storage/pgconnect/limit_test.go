@@ -52,6 +52,9 @@ func TestABlockedPoolExceedsItsShareByALittleAndForAWhile(t *testing.T) {
 
 	release := hold(t, a, 2)
 	requireExhausted(t, a)
+	waited, gaveUp := a.LimitWaits()
+	require.Positive(t, waited)
+	require.Positive(t, gaveUp)
 	require.NoError(t, b.Ping(t.Context()))
 	release()
 
@@ -82,13 +85,43 @@ func TestPoolsTakeTurnsWhileAReservedSlotIsBorrowed(t *testing.T) {
 	giveBack, err := pgconnect.BorrowIn(group.Lend(t.Context()))
 	require.NoError(t, err)
 	require.LessOrEqual(t, a.Stat().TotalConns()+b.Stat().TotalConns(), int32(1))
-	var requests errgroup.Group
-	for i := range 20 {
-		requests.Go(func() error { return group.Pools()[i%2].Ping(t.Context()) })
+	stop := keepBusy(t, a, 2)
+	for range 3 {
+		require.NoError(t, a.Ping(t.Context()))
+		require.NoError(t, b.Ping(t.Context()))
 	}
-	require.NoError(t, requests.Wait())
+	stop()
 
 	giveBack()
 	hold(t, a, 1)
 	hold(t, b, 1)
+}
+
+func TestAPoolWithABacklogGetsIdleSlots(t *testing.T) {
+	t.Parallel()
+	group, a, b := twoPools(t, limitedDatabase(t, -1), 0)
+	group.ManualTrim()
+	group.SetShare(3)
+	hold(t, b, 2)()
+
+	defer keepBusy(t, a, 50)()
+	awaitOpen(t, b, 1)
+}
+
+// keepBusy runs short statements until stop is called.
+func keepBusy(t *testing.T, pool *pgconnect.Pool, clients int) (stop func()) {
+	busy, cancel := context.WithCancel(t.Context())
+	var requests errgroup.Group
+	for range clients {
+		requests.Go(func() (err error) {
+			for busy.Err() == nil && err == nil {
+				_, err = pool.Exec(t.Context(), "select pg_sleep(0.005)")
+			}
+			return err
+		})
+	}
+	return func() {
+		cancel()
+		require.NoError(t, requests.Wait())
+	}
 }

@@ -66,6 +66,9 @@ type Pool struct {
 	owes     atomic.Bool   // another pool needs the slot of the next connection released
 	peak     atomic.Int32  // most connections in use at once since the last trim
 
+	// waited and gaveUp are the results of LimitWaits.
+	waited, gaveUp atomic.Int64
+
 	keeper keeper
 
 	// Only Group.trim uses these: the requests until its last call, and its calls since it trimmed this pool.

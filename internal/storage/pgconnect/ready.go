@@ -81,7 +81,7 @@ func (p *Pool) readyConnections() int32 {
 	if readiness == nil || p.group.nearLimit() {
 		return 0
 	}
-	if p.group.isScarce() {
+	if p.group.Scarce() {
 		return 1
 	}
 	return min(readiness.Connections, p.config.Size)

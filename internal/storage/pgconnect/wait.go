@@ -42,11 +42,13 @@ func (p *Pool) repeat(ctx context.Context, request func(context.Context) error) 
 			return err
 		}
 	}
+	queued := time.Now()
 	waiting, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	select {
 	case p.head <- struct{}{}:
 	case <-waiting.Done():
+		p.waited.Add(int64(time.Since(queued)))
 		return p.exhausted(ctx)
 	}
 	leave := sync.OnceFunc(func() {
@@ -54,6 +56,7 @@ func (p *Pool) repeat(ctx context.Context, request func(context.Context) error) 
 			p.group.starving.Add(-1)
 		}
 		p.blocked.Store(false)
+		p.waited.Add(int64(time.Since(queued)))
 		<-p.head
 	})
 	defer leave()
@@ -64,12 +67,22 @@ func (p *Pool) repeat(ctx context.Context, request func(context.Context) error) 
 		if !isLimit(err) {
 			return err
 		}
-		w.wait(waiting, errors.Is(err, errCapped))
+		capped := errors.Is(err, errCapped)
+		if capped && time.Since(queued) > takeoverDelay && time.Since(w.since) < takeoverDelay {
+			p.group.rebalance(p)
+		}
+		w.wait(waiting, capped)
 	}
 	return p.exhausted(ctx)
 }
 
+// LimitWaits returns how long requests have waited at a connection limit, and how many in vain. Stat has neither.
+func (p *Pool) LimitWaits() (total time.Duration, gaveUp int64) {
+	return time.Duration(p.waited.Load()), p.gaveUp.Load()
+}
+
 func (p *Pool) exhausted(ctx context.Context) error {
+	p.gaveUp.Add(1)
 	var cause error = errCapped
 	if last := p.group.refusal.Load(); last != nil && (p.group.limit() == 0 || time.Since(last.at) < waitTimeout) {
 		cause = last.err
@@ -93,7 +106,7 @@ func (w *waiter) wait(ctx context.Context, capped bool) {
 	delay := w.polls.Next()
 	waited := time.Since(w.since)
 	overdue := waited > takeoverDelay
-	empty := p.open() == 0 && (!capped || p.group.onlyReservedSlots())
+	empty := p.open() == 0 && (!capped || overdue && p.group.onlyReservedSlots())
 	blocked := capped && waited > blockedAfter
 	if blocked {
 		p.group.share.blockedAt.Store(new(time.Now()))
@@ -111,7 +124,7 @@ func (w *waiter) wait(ctx context.Context, capped bool) {
 		}
 		delay = w.takeovers.Next()
 		if capped { // the server is not asked, so an attempt costs little
-			delay = min(delay, takeoverDelay)
+			delay = min(delay, takeoverDelay/2)
 		}
 	}
 	select {

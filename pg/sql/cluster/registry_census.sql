@@ -19,6 +19,6 @@ with limits (allowed, used) as (
   order by name, coalesce(nullif(http, ''), start_id::text), started_at desc
 )
 select (select min(allowed) from limits), (select min(allowed - used) from limits),
-  count(*) filter (where not older and fixed is null), count(*) filter (where older), coalesce(sum(fixed), 0),
+  count(*) filter (where not older and fixed is null), count(*) filter (where older), coalesce(sum(fixed), 0), coalesce(max(fixed), 0),
   count(*) filter (where started_at between clock_timestamp() - make_interval(secs => $2::float8) and clock_timestamp())
 from live
