@@ -58,7 +58,7 @@ type ServeCmd struct {
 	Mesh          string   `default:"on" enum:"on,off" help:"Gossip with peer brokers: on or off."`
 	MeshListen    string   `default:":6633" help:"Gossip listen address (TCP and UDP)."`
 	MeshAdvertise string   `help:"Gossip host or host:port to advertise to peers."`
-	HTTPAdvertise string   `help:"HTTP host or host:port for peers. Default: --listen, or for a wildcard the mesh host."`
+	HTTPAdvertise string   `help:"HTTP host or host:port for peers. Default: --listen, or else the mesh host."`
 	MeshJoin      []string `sep:"," help:"Additional peers to join, as host:port. Brokers that share a database discover each other automatically."`
 	MeshFrameMax  int      `default:"2" help:"Highest mesh frame version to use, for upgrades."`
 	MeshInterest  string   `default:"on" enum:"on,off" help:"Send wake-up notifications only to interested peers: on or off."`

@@ -284,7 +284,7 @@ var table = []Code{
 	},
 	{
 		ID: "WG0107", Text: `forwarded request refused`,
-		Meaning: "The request was for another broker, or its sender uses another database. Logged at most once in 10 s.",
+		Meaning: "It was for another broker, or its sender uses another database. Logged at most once in 10 s.",
 		Remedy:  "After an address was reused, this ends by itself. Otherwise run `waggle doctor` on the sender.",
 	},
 	{

@@ -133,7 +133,8 @@ func addresses(f *Facts) []Finding {
 				p.broker, p.address))
 		case p.err == nil:
 		case f.shouldReach(p):
-			finding := found("wrong-address", "%s advertises %s, which does not respond: %v", p.broker, p.address, p.err)
+			finding := found("wrong-address", "%s advertises %s, which does not respond: %v",
+				p.broker, p.address, p.err)
 			out = append(out, finding.with("Open that port, or set %s to the broker's outer address.", p.flag))
 		default:
 			unreached = append(unreached, p.broker+" at "+p.address)
