@@ -2,6 +2,7 @@
 # Called by `make test-deploy`: builds the image, brings docker-compose.yml and its overlays up on a real engine, and does to them what
 # an operator or a bad day does, while a producer and a consumer work through the proxy. No message may be lost or stored twice;
 # scaling and a rolling upgrade may not even fail a call.
+# With SKIP_CONTAINERS=1, it needs no engine and checks only the binaries and the Compose files.
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -9,6 +10,9 @@ export PROXY_PORT="${PROXY_PORT:-16632}" PROMETHEUS_PORT="${PROMETHEUS_PORT:-190
 url=http://127.0.0.1:$PROXY_PORT
 project=waggle-test-deploy
 this=waggle:test earlier=waggle:test-earlier
+
+# docker-compose 1.29 passes unset build arguments as empty ones. `make image` must match, or the image compiles twice.
+export GOPROXY="${GOPROXY:-}" GOSUMDB="${GOSUMDB:-}" GONOSUMDB="${GONOSUMDB:-}"
 
 caller=test-deploy patience=60
 . deploy/test/steps.sh
@@ -119,6 +123,45 @@ use_the_dashboard() {
 		fail "the dashboard does not accept a form through the proxy"
 }
 
+# objects ARGUMENTS: runs `waggle objects` with a broker's database and object store.
+objects() {
+	docker exec "$($COMPOSE ps -q broker | head -n 1)" /waggle objects "$@"
+}
+
+all_is_tiered() {
+	objects status --json | tr -d ' \n' | grep -q '"databaseBytes":0,"tieredBytes":[1-9]'
+}
+
+# Each message is random, so that even compressed it is large enough to be tiered.
+tier_messages() {
+	head -c 300000 /dev/urandom | base64 | tr -d '\n' | fold -w 800 | awk '{ print "\"" $0 "\"" }' >"$folder/pushed"
+	bin/waggle queue configure tiered storage=tiered tierAfterSeconds=1 --url "$url" >/dev/null
+	bin/waggle push tiered "$folder/pushed" --url "$url"
+	await "all messages have moved to SeaweedFS" all_is_tiered
+}
+
+# New containers have empty caches, so the messages can only come from SeaweedFS's volume.
+read_tiered_messages() {
+	$COMPOSE down >/dev/null 2>&1
+	$COMPOSE up -d >/dev/null 2>&1
+	await "three new brokers in one mesh" see_each_other 3
+	await "SeaweedFS serves every object" objects verify --read
+
+	bin/waggle pop tiered --group readers --from all --limit 1000 --ack --data-only --url "$url" >"$folder/popped"
+	cmp "$folder/pushed" "$folder/popped" || fail "the tiered messages differ from those that were pushed"
+	echo "read $(wc -l <"$folder/popped") messages back from SeaweedFS"
+}
+
+check_compose_files() {
+	compose=$(deploy/compose/find.sh) || {
+		echo '*** LEFT OUT: the Compose files, because there is no compose command' >&2
+		return
+	}
+	for overlay in deploy/compose/*.yml; do
+		WAGGLE_SECOND_IMAGE=$this $compose -f docker-compose.yml -f "$overlay" config --quiet
+	done
+}
+
 # compile MACHINE [COMMAND...]: what the image's build step does. The command gets the program.
 compile() {
 	machine=$1 program=$(mktemp -d)/waggle
@@ -139,7 +182,8 @@ try_make_image() {
 	docker run --rm "$image:$version" version | grep -F "$version" || fail "the program of make image has another version"
 }
 
-# build_earlier: the newest earlier release, from this history. 0.1.0 had no Dockerfile, so its program takes the place of today's.
+# build_earlier: the newest earlier release, from this history. Its program replaces the one in today's image.
+# It is compiled in that image's build stage, which has most of its dependencies compiled already.
 build_earlier() {
 	release=$(sed 's/ *#.*//' deploy/test/releases | grep . | tail -n 1)
 	version=${release% *}
@@ -148,11 +192,22 @@ build_earlier() {
 		docker tag "$this" "$earlier"
 		return
 	}
-	mkdir "$folder/source" "$folder/image"
+	mkdir "$folder/source"
 	git archive "$commit" | tar -x -C "$folder/source"
-	CGO_ENABLED=0 go -C "$folder/source" build -trimpath -buildvcs=false -o "$folder/image/waggle" .
-	printf 'FROM %s\nCOPY waggle /waggle\nHEALTHCHECK --interval=5s --timeout=4s --start-period=60s CMD ["/waggle", "health"]\n' "$this" |
-		docker build --quiet --tag "$earlier" --file - "$folder/image" >/dev/null
+	build="docker build --quiet --build-arg GOPROXY --build-arg GOSUMDB --build-arg GONOSUMDB"
+	$build --tag "$this-build" --target build --file deploy/Dockerfile . >/dev/null
+	$build --tag "$earlier" --file - "$folder/source" >/dev/null <<-END
+		FROM $this-build AS build
+		ARG GOPROXY
+		ARG GOSUMDB
+		ARG GONOSUMDB
+		COPY . /earlier
+		RUN /earlier/deploy/release/compile.sh /waggle
+
+		FROM $this
+		COPY --from=build /waggle /waggle
+		HEALTHCHECK --interval=5s --timeout=4s --start-period=60s CMD ["/waggle", "health"]
+	END
 	docker run --rm "$earlier" version | grep -F "$version" || fail "the image of $version has another version"
 }
 
@@ -183,18 +238,19 @@ if [ $# -gt 0 ]; then
 	exit
 fi
 
+if [ "${SKIP_CONTAINERS:-}" != 1 ]; then
+	deploy/test/ensure-engine.sh || fail "no Docker engine is available; set SKIP_CONTAINERS=1 to test without one"
+fi
+check_compose_files
+
 # An engine builds for its own machine only.
 compile arm64 deploy/test/run-arm64.sh
-deploy/test/ensure-engine.sh || {
-	echo '*** LEFT OUT: all that takes containers. Tried are the build step of the image, by hand, and docker-compose.yml.' >&2
+if [ "${SKIP_CONTAINERS:-}" = 1 ]; then
 	compile "$(go env GOHOSTARCH)"
-	if compose=$(deploy/compose/find.sh); then
-		for overlay in deploy/compose/*.yml; do
-			WAGGLE_SECOND_IMAGE=$this $compose -f docker-compose.yml -f "$overlay" config --quiet
-		done
-	fi
+	echo '*** LEFT OUT: all tests in containers, because SKIP_CONTAINERS is set' >&2
 	exit 0
-}
+fi
+
 plain="$(deploy/compose/find.sh) -p $project -f docker-compose.yml"
 observed="$plain -f deploy/compose/observability.yml"
 export COMPOSE="$plain" WAGGLE_IMAGE=$this
@@ -226,7 +282,7 @@ if docker image inspect "$grafana" >/dev/null 2>&1; then
 	await "Grafana has the dashboard" grafana_has_the_dashboard
 else
 	echo '*** LEFT OUT: Grafana, whose image cannot be had. Only the files that it would read are checked.' >&2
-	go test -C test -count=1 -run '^TestGrafana' ./repotest
+	go test -C test -vet=off -count=1 -run '^TestGrafana' ./repotest
 	COMPOSE="$observed -f deploy/test/without-grafana.yml"
 	$COMPOSE up -d
 fi
@@ -270,5 +326,13 @@ COMPOSE="$plain -f deploy/compose/pgbouncer.yml"
 $COMPOSE up -d
 await "three brokers in one mesh" see_each_other 3
 deploy/compose/witness.sh "$url" "$0" scale_behind_pgbouncer
+
+say "a new start with SeaweedFS: tiered messages survive the replacement of every container"
+sweep >/dev/null
+COMPOSE="$plain -f deploy/compose/objects.yml"
+$COMPOSE up -d
+await "three brokers in one mesh" see_each_other 3
+tier_messages
+read_tiered_messages
 
 say "all is well"

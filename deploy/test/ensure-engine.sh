@@ -8,8 +8,18 @@ refuse() {
 	exit 1
 }
 
-if ! command -v docker >/dev/null || ! deploy/compose/find.sh >/dev/null 2>&1; then
-	[ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || refuse "install Docker and its compose plugin"
+# A client needs either a running engine or a dockerd to start.
+is_installed() {
+	command -v docker || return 1
+	deploy/compose/find.sh || return 1
+	docker info || command -v dockerd
+}
+
+# Debian installs dockerd and iptables there.
+PATH=$PATH:/usr/sbin
+
+if ! is_installed >/dev/null 2>&1; then
+	[ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || refuse "install and start Docker, with its compose plugin"
 	echo "installing Docker from the system's packages" >&2
 	export DEBIAN_FRONTEND=noninteractive
 	{ apt-get update -qq && apt-get install -qq -y --no-install-recommends docker.io docker-compose iptables; } >/dev/null 2>&1 ||
