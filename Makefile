@@ -35,7 +35,7 @@ TEST_SHUFFLED  = $(GOTESTSUM) --format pkgname-and-test-fails -- -vet=off -p 2 -
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-growth test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-plans test-postgres test-proxies test-race test-restore test-scale test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers bench-scale clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-growth test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-plans test-postgres test-proxies test-race test-restore test-scale test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-load bench-objects bench-peers bench-scale clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -122,7 +122,7 @@ test-modules: postgres ## Vet and test the separate modules deploy/kubernetes an
 	$(GO) -C bench/peers vet ./...
 	$(GO) -C bench/peers test -run 'TestTheLedger|TestTheTable|TestTheProxy|TestJobFlags' ./...
 
-test-deploy: build ## Test the image, compose and its overlays under load. Requires Docker, or root to install it.
+test-deploy: build ## Test the image, compose and its overlays under load. Requires Docker, or root to install it. SKIP_CONTAINERS=1 runs without it.
 	@deploy/test/deploy.sh
 
 test-kubernetes: build ## Test the manifests on a local three-node cluster. Requires root on Debian.
@@ -223,6 +223,9 @@ bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 bench-objects: postgres ## Measure the targets of tiered storage. ONLY=Consumer selects; ARGS: see test/objecttest/doc.go.
 	@deploy/dev/ensure-seaweedfs.sh
 	WAGGLE_TEST_CONNECTORS=1 $(GO) test -C test -timeout 60m -run '^$$' -bench '.*$(ONLY)' -benchtime 1x ./objecttest $(ARGS)
+
+bench-load: postgres ## Measure a restart under 5,000 polls, and a quiet caller beside floods. ONLY=Flood/tenant selects.
+	$(GO) test -C test -vet=off -timeout 30m -run '^$$' -bench '.*$(ONLY)' -benchtime 1x ./loadtest $(ARGS)
 
 bench-scale: postgres ## Measure the cost of a job and of an idle broker with 3, 12 and 30 brokers. ONLY=12 selects; ARGS=-v lists statements.
 	$(GO) test -C test -vet=off -timeout 30m -run '^$$' -bench 'Brokers/$(ONLY)' -benchtime 1x ./scaletest $(ARGS)

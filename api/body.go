@@ -72,17 +72,18 @@ func (x *exchange) readBody() *body {
 	}
 
 	b, err := x.fetchBody()
+	if err == nil {
+		// The deadline would also end the wait for the client's going away.
+		_ = http.NewResponseController(x.w).SetReadDeadline(time.Time{})
+	}
 	switch {
+	case err == nil && !x.enterGate(len(b.data)):
+		b.release()
 	case err == nil && x.keyHasEnded(): // a slow upload must not outlast a revocation
 		b.release()
 		x.refuseCredential(keyEnded)
 	case err == nil:
-		// The deadline would also end the wait for the client's going away.
-		_ = http.NewResponseController(x.w).SetReadDeadline(time.Time{})
-		if x.enterGate(len(b.data)) {
-			return b
-		}
-		b.release()
+		return b
 	case errors.Is(err, errBodyTooLarge):
 		x.text(http.StatusRequestEntityTooLarge, "length limit exceeded")
 	case errors.Is(err, errBodyEncoding):

@@ -49,6 +49,7 @@ func unlessStarting(err error) error {
 
 // forward repeats the request at a peer with the client's credentials, which the peer checks again.
 func (e *ephemeralRequest) forward(ctx context.Context, peer ephemeral.Member, mode, query string, body []byte, response any) error {
+	e.ticket.Leave() // two brokers must not hold shares while they wait for each other's
 	ctx, cancel := context.WithTimeout(ctx, ephemeralForwardTimeout)
 	defer cancel()
 	path := strings.Replace(e.pattern, ":queue", url.PathEscape(e.name.Queue), 1)

@@ -31,7 +31,13 @@ func (s *Server) shareFairly(r *route) {
 		uploads := method == http.MethodPost || method == http.MethodPut
 		r.methods[method] = func(x *exchange) {
 			x.operation = operation
-			if uploads && x.r.ContentLength != 0 || x.enterGate(0) {
+			switch {
+			case uploads && x.r.ContentLength != 0:
+				handle(x)
+			case !x.enterGate(0):
+			case x.keyHasEnded():
+				x.refuseCredential(keyEnded)
+			default:
 				handle(x)
 			}
 		}
@@ -55,10 +61,6 @@ func (x *exchange) enterGate(bodyBytes int) bool {
 	x.r = x.r.WithContext(fairshare.With(x.r.Context(), ticket))
 	if x.pattern == ephemeralPop {
 		ticket.Leave()
-	}
-	if x.keyHasEnded() {
-		x.refuseCredential(keyEnded)
-		return false
 	}
 	return true
 }

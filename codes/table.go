@@ -310,6 +310,12 @@ var table = []Code{
 		Remedy:  `See the logged error. The broker tries again every second.`,
 	},
 	{
+		ID: "WG0122", Text: `peers may not reach the advertised HTTP address; set --http-advertise`,
+		Meaning: "`--mesh-advertise` names a mapped port, so the HTTP port may be mapped too. Ephemeral queues need " +
+			"a reachable, distinct HTTP address for each broker.",
+		Remedy: "Set `--http-advertise`, and check it with `waggle doctor`.",
+	},
+	{
 		ID: "WG0201", Text: `this broker does not campaign for leadership`,
 		Meaning: `The leader connection goes through a pooler, or its session settings do not persist.`,
 		Remedy:  "Point `--direct-url` directly at PostgreSQL.",

@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/netip"
 
+	"go.uber.org/zap"
+
 	"waggle/mesh"
 )
 
@@ -87,6 +89,17 @@ func (c *Config) kafkaAddressDoubt(address string) string {
 		return "peers reach this broker at " + outerHost
 	}
 	return ""
+}
+
+// warnOfHTTPAddress reports a guess: the HTTP port is assumed to be the same outside, although the mesh port is not.
+func (n *Node) warnOfHTTPAddress() {
+	c := &n.config
+	listenHost, _ := splitAdvertised(c.Listen)
+	isWildcard := listenHost == "" || net.ParseIP(listenHost).IsUnspecified()
+	if n.listener != nil && isWildcard && c.HTTPAdvertise == "" && mapsPort(c.MeshAdvertise, c.MeshListen) {
+		n.logger.Warn("peers may not reach the advertised HTTP address; set --http-advertise",
+			zap.String("code", "WG0122"), zap.String("url", n.httpURL))
+	}
 }
 
 func mapsPort(advertised, listen string) bool {

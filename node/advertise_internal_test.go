@@ -1,10 +1,13 @@
 package node
 
 import (
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 func TestAdvertisedHTTPAddress(t *testing.T) {
@@ -28,6 +31,27 @@ func TestAdvertisedHTTPAddress(t *testing.T) {
 		c.HTTPAdvertise = wrong
 		require.ErrorContains(t, c.Validate(), "--http-advertise", wrong)
 	}
+}
+
+func TestAMappedMeshPortCastsDoubtOnTheOtherAddresses(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer listener.Close()
+	core, logs := observer.New(zap.WarnLevel)
+	n := &Node{config: DefaultConfig("test"), logger: zap.New(core), listener: listener}
+	n.config.MeshAdvertise = "outer:7000"
+	n.httpURL = n.advertisedURL("local")
+
+	kafka, err := (&kafkaProtocol{node: n}).advertised(listener)
+	require.NoError(t, err)
+	require.Equal(t, listener.Addr().String(), kafka, "a listener on one address keeps it")
+
+	n.warnOfHTTPAddress()
+	require.Len(t, logs.TakeAll(), 1)
+	n.config.HTTPAdvertise = "outer"
+	n.warnOfHTTPAddress()
+	require.Zero(t, logs.Len())
 }
 
 func TestAdvertisedKafkaAddressIsDoubtedBehindNAT(t *testing.T) {

@@ -26,9 +26,14 @@ const (
 )
 
 func (n *Node) startEphemeral(ctx context.Context) error {
+	recent, err := n.db.RecentBrokers(ctx)
+	if err != nil {
+		return &DatabaseError{err}
+	}
+
 	transport := n.peerTransport()
 	peers := &ephemeralPeers{
-		node: n, transport: n.peers.Transport(transport), pending: n.peers.Pending(), started: time.Now(),
+		node: n, transport: n.peers.Transport(transport), pending: n.pendingAmong(recent), started: time.Now(),
 	}
 	n.ephemeral = ephemeral.New(n.featureEnv(), peers, cmp.Or(n.config.Features.EphemeralBytes, 256<<20))
 	if err := n.ephemeral.Reload(ctx); err != nil {
@@ -42,12 +47,21 @@ func (n *Node) startEphemeral(ctx context.Context) error {
 	return nil
 }
 
+// pendingAmong returns the brokers that may be running, although they are not trusted yet. Silent ones count only if no
+// peer is trusted, because the database may then just have come back.
+func (n *Node) pendingAmong(recent []pg.Broker) []pg.Broker {
+	hasPeer := slices.ContainsFunc(recent, func(b pg.Broker) bool { return b.StartID != n.startID && !n.distrusts(b) })
+	return slices.DeleteFunc(recent, func(b pg.Broker) bool {
+		return !n.distrusts(b) || hasPeer && b.SeenAgo > pg.LiveWithin
+	})
+}
+
 // ephemeralPeers implements ephemeral.Cluster.
 type ephemeralPeers struct {
 	node      *Node
 	transport http.RoundTripper
 	// pending are the brokers that had not written to this database server when this one started.
-	pending []pg.ListedBroker
+	pending []pg.Broker
 	started time.Time
 
 	refreshing sync.Mutex // guards refreshed
@@ -91,7 +105,7 @@ func (p *ephemeralPeers) AwaitMembers(ctx context.Context) {
 	}
 }
 
-func (p *ephemeralPeers) lacks(b pg.ListedBroker) bool {
+func (p *ephemeralPeers) lacks(b pg.Broker) bool {
 	return b.HTTP != "" && !slices.ContainsFunc(p.Members(), func(m ephemeral.Member) bool { return m.URL == b.HTTP })
 }
 

@@ -146,7 +146,9 @@ func (k *kafkaProtocol) advertised(listener net.Listener) (string, error) {
 
 	// A listener on one IP address cannot be reached at another.
 	bound := listener.Addr().(*net.TCPAddr)
-	if ip := net.ParseIP(host); ip != nil && !bound.IP.IsUnspecified() {
+	listenHost, _ := splitAdvertised(k.node.config.Listen)
+	isLocalName := host == listenHost && net.ParseIP(host) == nil
+	if !isLocalName && !bound.IP.IsUnspecified() {
 		host = bound.IP.String()
 	}
 	return net.JoinHostPort(host, strconv.Itoa(bound.Port)), nil

@@ -28,6 +28,7 @@ func (n *Node) startMesh(ctx context.Context) error {
 		return err
 	}
 	n.httpURL = n.advertisedURL(advertise)
+	n.warnOfHTTPAddress()
 	if n.config.MeshOff {
 		return nil
 	}

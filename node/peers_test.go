@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,7 +19,6 @@ import (
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/internal/testkit/releasetest"
-	"waggle/pg"
 	"waggle/pg/pgtest"
 )
 
@@ -205,7 +203,7 @@ func TestPeersOfTheLastReleaseWithoutNames(t *testing.T) {
 	stop(older)
 	testkit.Eventually(t, "unnamed requests are refused", func() bool {
 		got := testkit.Call(t, http.MethodGet, newer.URL+"/api/v1/ephemeral/queues", "", api.ForwardedHeader, "1")
-		return got.Status == http.StatusMisdirectedRequest
+		return got.Status == http.StatusServiceUnavailable && strings.Contains(got.Body, "WG0107")
 	})
 	staging.Build = program
 	staging.Environ = append(staging.Environ, "WAGGLE_MESH_JOIN="+newer.Mesh(t).Self.Address)
@@ -263,19 +261,20 @@ func TestPeersThatAreStartingFailNoCall(t *testing.T) {
 }
 
 func TestPeersAreJudgedWithoutTheReplayFunction(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
-	database := pgtest.New(t, pgtest.Empty())
-	conn := testkit.ConnectTo(t, database.SuperURL)
-	testkit.RunSQL(t, conn, "revoke execute on function pg_last_xact_replay_timestamp from public")
-	var started time.Time
-	require.NoError(t, conn.QueryRow(t.Context(), "select pg_postmaster_start_time()").Scan(&started))
+	primary := pgtest.NewServer(t, nil)
+	database := pgtest.New(t, pgtest.On(primary), pgtest.Finalized())
+	database.Administer(t, "revoke execute on function pg_last_xact_replay_timestamp from public")
+	standby := pgtest.NewStandby(t, primary)
+	production := testkit.StartKafkaCluster(t, database.URL, 2)
+	standby.CatchUp()
+	standby.Promote()
 
-	db, err := pg.Open(t.Context(), pg.Config{URL: database.URL})
-	require.NoError(t, err)
-	defer db.Close()
-	since, err := db.PrimarySince(t.Context())
-	require.NoError(t, err)
-	require.WithinDuration(t, started, since, 0)
+	staging := testkit.StartKafkaCluster(t, database.On(standby.Server), 1, "WAGGLE_MESH=off")[0]
+	require.Equal(t, 1, countKafkaBrokers(t, staging))
+	production.AwaitMesh(t)
+	requireForwarding(t, production[0], production[1])
 }
 
 func TestPeersAtAWrongAddressGetNoRequests(t *testing.T) {

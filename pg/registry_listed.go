@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -32,15 +33,20 @@ func (d *DB) ListedBrokers(ctx context.Context) ([]ListedBroker, error) {
 	}, LiveWithin.Seconds())
 }
 
+// RecentBrokers is LiveBrokers, but includes those that have been silent for up to a day, as after an outage.
+func (d *DB) RecentBrokers(ctx context.Context) ([]Broker, error) {
+	return brokersWithin(ctx, d.pool, 24*time.Hour)
+}
+
 // PrimarySince returns a time that separates the heartbeats which this server has inherited, from a backup or as a
-// standby, from those written on it.
-func (d *DB) PrimarySince(ctx context.Context) (since time.Time, err error) {
+// standby, from those written on it. self is the start ID of the calling broker.
+func (d *DB) PrimarySince(ctx context.Context, self uuid.UUID) (since time.Time, err error) {
 	err = d.pool.QueryRow(ctx, statement("registry_primary_since")).Scan(&since)
 
 	// On a managed server, the function for the replay may be unsupported, forbidden or missing.
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	if ok && slices.Contains([]string{"0A000", "42501", "42883"}, refused.Code) {
-		err = d.pool.QueryRow(ctx, statement("registry_server_start")).Scan(&since)
+		err = d.pool.QueryRow(ctx, statement("registry_server_start"), self).Scan(&since)
 	}
 	if err != nil {
 		return time.Time{}, fmt.Errorf("read server start time: %w", err)

@@ -75,6 +75,12 @@ func TestSQSRequestsPassTheGate(t *testing.T) {
 
 	queue, err := b.Client.CreateQueue(t.Context(), &sdk.CreateQueueInput{QueueName: aws.String("q")})
 	require.NoError(t, err)
+	_, err = b.Client.ChangeMessageVisibility(t.Context(), &sdk.ChangeMessageVisibilityInput{
+		QueueUrl: queue.QueueUrl, ReceiptHandle: aws.String("unknown"), VisibilityTimeout: 30,
+	})
+	require.ErrorContains(t, err, "ReceiptHandle")
+	require.Equal(t, 1, gate.Stats().Entered, "an extension takes no turn")
+
 	receive := &sdk.ReceiveMessageInput{QueueUrl: queue.QueueUrl, WaitTimeSeconds: 20}
 	inBackground(t, func() { _, _ = b.Client.ReceiveMessage(t.Context(), receive) })
 	awaitNoShare(t, gate, 2)
@@ -97,6 +103,9 @@ func TestKafkaRequestsPassTheGate(t *testing.T) {
 	partition.PartitionMaxBytes = 1 << 20
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "idle", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	conn.Send(fetch)
+	commit := kmsg.NewPtrOffsetCommitRequest()
+	commit.Version = 7
+	conn.Send(commit)
 	conn.Send(kmsg.NewPtrHeartbeatRequest())
 	conn.Send(kmsg.NewPtrMetadataRequest())
 	awaitNoShare(t, gate, 3)

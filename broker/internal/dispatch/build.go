@@ -49,8 +49,9 @@ func (d *Dispatcher) readPage(s *ReadySet, after string) ([]pg.Readiness, string
 	if after == "" && len(d.building) == cap(d.building) {
 		ctx, cancel := d.contextOf(s, d.timing.PageLoad)
 		set, err := d.smallSets.Get(ctx, s.key)
+		timedOut := ctx.Err() != nil // perhaps only in the wait for a slot, which has no limit below
 		cancel()
-		if err != nil || !set.Incomplete {
+		if !timedOut && (err != nil || !set.Incomplete) {
 			return set.Partitions, "", err
 		}
 	}

@@ -26,7 +26,7 @@ const (
 // Registry is the part of pg.DB that a Directory reads.
 type Registry interface {
 	ListedBrokers(ctx context.Context) ([]pg.ListedBroker, error)
-	PrimarySince(ctx context.Context) (time.Time, error)
+	PrimarySince(ctx context.Context, self uuid.UUID) (time.Time, error)
 }
 
 // Directory tracks which brokers use this broker's database. It reads the registry only when it is asked to, and is
@@ -65,17 +65,6 @@ func NewDirectory(registry Registry, cluster, self uuid.UUID) *Directory {
 // Trusts reports whether the broker is known to use this database. It does not block.
 func (d *Directory) Trusts(startID uuid.UUID) bool { return d.current()[startID].trusted }
 
-// Pending returns the brokers that look live, but have not been seen to write to this database server.
-func (d *Directory) Pending() []pg.ListedBroker {
-	var pending []pg.ListedBroker
-	for _, e := range d.current() {
-		if !e.trusted {
-			pending = append(pending, e.ListedBroker)
-		}
-	}
-	return pending
-}
-
 // Read reads the registry, and returns the rows of trusted brokers.
 func (d *Directory) Read(ctx context.Context) ([]pg.ListedBroker, error) {
 	if err := d.lock(ctx); err != nil {
@@ -98,9 +87,14 @@ func (d *Directory) Refresh(ctx context.Context) {
 	if d.attemptedAt.After(called) {
 		return
 	}
-	if retry.Sleep(ctx, max(0, refreshEvery-time.Since(d.attemptedAt))) == nil {
-		_, _ = d.read(ctx) // the heartbeat reports outages
+	if retry.Sleep(ctx, max(0, refreshEvery-time.Since(d.attemptedAt))) != nil {
+		return
 	}
+
+	// Other calls rely on this reading, so it outlasts its caller.
+	shared, cancel := context.WithTimeout(context.WithoutCancel(ctx), senderTimeout)
+	defer cancel()
+	_, _ = d.read(shared) // the heartbeat reports outages
 }
 
 func (d *Directory) current() entries { return *d.entries.Load() }
@@ -135,7 +129,7 @@ func (d *Directory) read(ctx context.Context) ([]pg.ListedBroker, error) {
 				continue
 			}
 			if primarySince.IsZero() {
-				if primarySince, err = d.registry.PrimarySince(ctx); err != nil {
+				if primarySince, err = d.registry.PrimarySince(ctx, d.self); err != nil {
 					return nil, err
 				}
 			}

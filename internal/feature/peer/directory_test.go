@@ -42,7 +42,7 @@ func (r *registry) ListedBrokers(context.Context) (rows []pg.ListedBroker, err e
 	return slices.DeleteFunc(rows, func(row pg.ListedBroker) bool { return row.SeenAgo > pg.LiveWithin }), r.err
 }
 
-func (r *registry) PrimarySince(context.Context) (time.Time, error) {
+func (r *registry) PrimarySince(context.Context, uuid.UUID) (time.Time, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -104,7 +104,6 @@ func TestAnInheritedRowIsTrustedOnceItAdvancesOnThisServer(t *testing.T) {
 		a := r.add("a")
 		r.run(3*time.Second, a)
 		require.False(t, a.Trusts(original.StartID))
-		require.Len(t, a.Pending(), 1)
 
 		r.run(time.Second, original)
 		r.promote()

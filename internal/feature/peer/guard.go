@@ -96,7 +96,11 @@ func (g *guard) refuse(w http.ResponseWriter, r *http.Request, cause error) {
 			zap.Error(cause))
 	})
 
-	// Earlier releases pass the code on, and their clients retry this one.
+	// Earlier releases pass the status and the code on, and their clients retry these.
+	status := http.StatusMisdirectedRequest
+	if errors.Is(cause, errUnnamed) {
+		status = http.StatusServiceUnavailable
+	}
 	refusal := struct {
 		Error string `json:"error"`
 		Code  string `json:"code"`
@@ -105,7 +109,7 @@ func (g *guard) refuse(w http.ResponseWriter, r *http.Request, cause error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Connection", "close") // the address may lead to the right broker next time
-	w.WriteHeader(http.StatusMisdirectedRequest)
+	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(refusal)
 }
 

@@ -38,6 +38,9 @@ type conn struct {
 	// behindPoll counts the requests from the last long poll on. It is 0 once that is known to have finished.
 	behindPoll int32
 
+	// slowWriteAt is when the last slow write ended. Only the writer uses it.
+	slowWriteAt time.Time
+
 	// reading ends when no more requests will be read, and is the context of long polls. Its cause is a *closeError.
 	reading    context.Context
 	endReading context.CancelCauseFunc

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -12,6 +13,8 @@ import (
 func takesTurns(key kmsg.Key) bool {
 	switch key {
 	case kmsg.ApiVersions, kmsg.Heartbeat, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.LeaveGroup:
+		return false
+	case kmsg.OffsetCommit: // heartbeats share its connection
 		return false
 	default:
 		return !isSASL(key)
@@ -42,4 +45,16 @@ func (c *conn) enterGate(ctx context.Context, request *started, key kmsg.Key, si
 		request.ticket.Leave()
 	}
 	return nil
+}
+
+// slowWrite is a time in which a socket accepts a response, unless its client is not reading.
+const slowWrite = 5 * time.Millisecond
+
+// leaveGate ends a finished request's share. Time that it has waited for its own client is no sign of load.
+func (c *conn) leaveGate(request *started) {
+	if c.slowWriteAt.After(request.received) {
+		request.ticket.Leave()
+		return
+	}
+	request.ticket.Done()
 }

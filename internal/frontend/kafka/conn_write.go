@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,7 +24,7 @@ func (c *conn) respond(request *started, writes bool) (err error) {
 	}
 
 	outcome := request.finish()
-	request.ticket.Done()
+	c.leaveGate(request)
 	if outcome.release != nil {
 		defer outcome.release()
 	}
@@ -60,7 +61,11 @@ func (c *conn) write(request *started, outcome reply) error {
 	}
 
 	_ = c.socket.SetWriteDeadline(server.limits.transferDeadline(len(frame))) // the write reports a closed socket
+	began := time.Now()
 	n, err := c.send(frame, outcome)
+	if time.Since(began) > slowWrite {
+		c.slowWriteAt = time.Now()
+	}
 	server.metrics.sent.Add(float64(n))
 	if err != nil {
 		return socketError(err, "the client to receive a response")

@@ -283,6 +283,11 @@ func (x *exchange) run(caller *action.Caller, input any) (action.Result, *protoc
 
 // doInTurn waits at the gate, and carries out the action.
 func (x *exchange) doInTurn(ctx context.Context, caller *action.Caller, input any) (action.Result, *protocol.Error) {
+	switch input.(type) {
+	case *protocol.ChangeMessageVisibility, *protocol.ChangeMessageVisibilityBatch: // a delay would let a lease expire
+		return x.server.do(ctx, caller, input)
+	}
+
 	sender := fairshare.Caller{Tenant: caller.Tenant, Credential: caller.Subject}
 	ticket, err := x.server.config.Gate.Enter(ctx, sender, fairshare.KindOf(x.action, x.bodyBytes))
 	if err != nil {

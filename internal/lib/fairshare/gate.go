@@ -146,7 +146,15 @@ func (g *Gate) uncount(t *Ticket) {
 func (g *Gate) busiest() int { return g.callers.busiest.note(g.current.number, 0) }
 
 func (g *Gate) mayStart(owner *tenant, now time.Time) bool {
-	return g.probe.ticket == nil && g.limit.allows(owner.running) && !now.Before(owner.restUntil)
+	if g.probe.ticket != nil {
+		return false
+	}
+	if g.limit.allows(owner.running) && !now.Before(owner.restUntil) {
+		return true
+	}
+
+	// The limit that a flood needs must not serialize a quiet tenant.
+	return owner.running < maxPassing && quietRatio*owner.demand.note(g.current.number, 0) <= g.busiest()
 }
 
 func (g *Gate) start(t *Ticket, now time.Time) {

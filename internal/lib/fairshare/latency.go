@@ -49,6 +49,9 @@ func (l *latency) probed(took time.Duration, now time.Time) {
 	l.samples = append(l.samples, took)
 	l.baseline = slices.Sorted(slices.Values(l.samples))[(len(l.samples)-1)/2]
 	l.probedAt = now
+	if took > l.tolerated() { // the cause may not be the flood, which another probe will show
+		l.probedAt = time.Time{}
+	}
 	l.ended(now)
 }
 

@@ -25,6 +25,8 @@ type probe struct {
 	// single slow request must not keep the gate closed.
 	drained   chan struct{}
 	stalledAt time.Time
+	// movedAt is when the last running request ended during that wait, or when the probe began.
+	movedAt time.Time
 	// idleAt is when the wait for drained ended.
 	idleAt time.Time
 }
@@ -32,6 +34,7 @@ type probe struct {
 // moved notes that a running request has ended.
 func (p *probe) moved(now time.Time) {
 	if p.drained != nil {
+		p.movedAt = now
 		p.stalledAt = now.Add(max(2*p.ticket.latency.last, minPatience))
 	}
 }
@@ -39,7 +42,7 @@ func (p *probe) moved(now time.Time) {
 // startProbe closes the gate and waits for the running requests. It is called with mu held, and releases it meanwhile.
 func (g *Gate) startProbe(ctx context.Context, t *Ticket) {
 	t.latency.wantsProbe = false
-	g.probe = probe{ticket: t}
+	g.probe = probe{ticket: t, movedAt: t.arrived}
 	drained := g.running == 0 || g.drain(ctx)
 	g.probe.idleAt = time.Now()
 	if drained {
@@ -106,6 +109,6 @@ func (g *Gate) checkProbe(now time.Time) {
 func (g *Gate) endProbe(now time.Time) {
 	p := g.probe
 	g.probe = probe{}
-	g.nextProbe = now.Add(probeShare*now.Sub(p.idleAt) + p.idleAt.Sub(p.ticket.arrived))
+	g.nextProbe = now.Add(probeShare*now.Sub(p.movedAt) + p.movedAt.Sub(p.ticket.arrived))
 	g.admitAll(now)
 }

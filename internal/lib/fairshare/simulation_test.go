@@ -188,6 +188,34 @@ func TestASmallerFloodGetsItsShare(t *testing.T) {
 	}
 }
 
+func TestAThirdTenantKeepsItsConcurrency(t *testing.T) {
+	simulate(t, func(t *testing.T, s *simulation) {
+		s.request(busy, func() {})
+		s.limit = limit{requests: 1, protected: &latency{endedAt: time.Now(), gap: time.Minute}}
+		s.callers.busiest.current = 800
+
+		var requests sync.WaitGroup
+		for range maxPassing {
+			requests.Go(func() { s.request(otherTenant, func() { time.Sleep(ms) }) })
+		}
+		requests.Wait()
+		require.Zero(t, s.Stats().Waited)
+	})
+}
+
+func TestProbesBesideASlowRequestKeepToTheirShare(t *testing.T) {
+	simulate(t, func(t *testing.T, s *simulation) {
+		served := s.flood(busy, 8, ms)
+		s.clients.Go(func() { s.request(busy, func() { time.Sleep(time.Minute) }) })
+		rate := rateOf(served, func() {
+			for i := range 2000 {
+				s.request(Caller{Credential: fmt.Sprint(i / 2)}, func() { time.Sleep(ms) })
+			}
+		})
+		require.Greater(t, rate, 1800.0)
+	})
+}
+
 func TestAQuietCallerCannotStarveOthers(t *testing.T) {
 	simulate(t, func(t *testing.T, s *simulation) {
 		s.workers = make(chan struct{}, 100)
