@@ -15,6 +15,9 @@ import (
 // readyForJobs is how many connections stay open for flushes, and as many for bundles, so that two jobs can overlap.
 const readyForJobs = 2
 
+// defineSettings stands in for the locks that precede some statements. The planner may read what they set.
+const defineSettings = "select set_config('waggle.locked', '0', true), set_config('waggle.direct', 'true', true)"
+
 // pushStatements are those of flushStatements that a small push may use.
 var pushStatements = []statementName{
 	"flush_gate", "flush_lock", "flush_lock_wait", "flush_append_alone", "flush_append_one", "flush_append",
@@ -49,7 +52,7 @@ func (d *DB) planner(texts ...string) func(context.Context, *pgx.Conn) {
 			return
 		}
 
-		explains := []string{"set local lock_timeout = '100ms'"} // they form one transaction
+		explains := []string{"set local lock_timeout = '100ms'", defineSettings} // they form one transaction
 		explains = append(explains, d.explainPushes(ctx, conn.PgConn())...)
 		for _, text := range texts {
 			description, err := conn.Prepare(ctx, text, text)
