@@ -21,6 +21,7 @@ const (
 	registryInterval  = 5 * time.Second
 	registryTimeout   = 2 * time.Second
 	joinTimeout       = 2 * time.Second // for each address
+	registryRest      = 4               // times as long as a reading took
 	joinParallel      = 16
 )
 
@@ -49,7 +50,13 @@ func (j *joiner) run(ctx context.Context) {
 	join := true
 	delays := joinRetry.Start()
 	for {
+		began := time.Now()
 		j.look(ctx, join)
+		// Each new peer asks for a reading. When many start together, that must not overload a slow database.
+		if retry.Sleep(ctx, min(registryRest*time.Since(began), registryTimeout)) != nil {
+			return
+		}
+
 		pause := registryInterval
 		now := time.Now()
 		switch {

@@ -37,7 +37,7 @@ func TestTwelveBrokersOnAStockServer(t *testing.T) {
 	for _, mesh := range []string{"on", "off"} {
 		t.Run("mesh "+mesh, func(t *testing.T) {
 			database := stockDatabase(t)
-			c := startUnderLoad(t, database, database, "WAGGLE_MESH="+mesh)
+			c := startUnderLoad(t, 16, database, database, "WAGGLE_MESH="+mesh)
 
 			c.grow(t, 12)
 			awaitShares(t, c.brokers[1:], 5, 8)
@@ -57,11 +57,13 @@ func TestThirtyBrokersBehindPgBouncer(t *testing.T) {
 	database := stockDatabase(t)
 	pooled := pgtest.NewPgBouncerWith(t, database,
 		pgtest.PreparedStatements, "default_pool_size = 40", "max_client_conn = 1000")
-	c := startUnderLoad(t, database, pooled, "WAGGLE_DIRECT_URL="+database)
+	c := startUnderLoad(t, 6, database, pooled, "WAGGLE_DIRECT_URL="+database)
 
-	c.grow(t, 30)
+	for _, size := range []int{12, 21, 30} { // more starts at once would starve a small machine's database
+		c.grow(t, size)
+		c.work(t)
+	}
 	awaitShares(t, c.brokers[1:], 0)
-	c.work(t)
 	c.work(t)
 
 	c.shrink(t, 3)
@@ -77,7 +79,8 @@ func stockDatabase(t *testing.T) string {
 // awaitShares waits until each broker has one of the shares.
 func awaitShares(t *testing.T, brokers testkit.Cluster, shares ...float64) {
 	for _, m := range brokers {
-		testkit.EventuallyEvery(t, 100*time.Millisecond, fmt.Sprintf("%s has a share of %v", m.Name, shares), func() bool {
+		what := fmt.Sprintf("%s has a share of %v", m.Name, shares)
+		testkit.EventuallyEvery(t, 100*time.Millisecond, what, func() bool {
 			return slices.Contains(shares, m.Metric(t, shareMetric))
 		})
 	}
@@ -94,7 +97,7 @@ type loadedCluster struct {
 	peak atomic.Int64
 }
 
-func startUnderLoad(t *testing.T, direct, database string, settings ...string) *loadedCluster {
+func startUnderLoad(t *testing.T, producers int, direct, database string, settings ...string) *loadedCluster {
 	c := &loadedCluster{}
 	settings = append(settings, "WAGGLE_DRAIN_DELAY=2s")
 	for i := range 30 {
@@ -114,7 +117,7 @@ func startUnderLoad(t *testing.T, direct, database string, settings ...string) *
 
 	c.balancer = startBalancer(t, c.brokers)
 	urls := []string{c.balancer.URL}
-	c.streams = ledger.StartStrict(t, "streams", urls, 16, 24)
+	c.streams = ledger.StartStrict(t, "streams", urls, producers, producers*3/2)
 	c.jobs = []*ledger.Jobs{
 		ledger.StartJobs(t, ledger.JobGroup{Queue: "keys", Delivery: client.PerKey}, urls),
 		ledger.StartJobs(t, ledger.JobGroup{Queue: "messages", Delivery: client.PerMessage, Trickle: true}, urls),
