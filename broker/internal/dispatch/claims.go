@@ -65,6 +65,9 @@ func (d *Dispatcher) ClaimAnswered(claim commit.Claim, answers []pg.Claiming) {
 	} else {
 		c.empties = 0
 	}
+	if !got && c.concluding {
+		c.lostClaims++
+	}
 	given := got && !c.finished
 	switch {
 	case given:
@@ -117,6 +120,9 @@ func (d *Dispatcher) claimAgain(j *Claim, cursor int64) {
 func (d *Dispatcher) entryAnswered(j *Claim, e *readyEntry, a *pg.Claiming) bool {
 	if a.Outcome != pg.Locked {
 		e.locked = 0
+	}
+	if a.Outcome == pg.Empty || a.Outcome == pg.Leased {
+		e.unavailableAt = e.tried
 	}
 	switch a.Outcome {
 	case pg.Claimed:

@@ -43,7 +43,11 @@ func (d *Dispatcher) dispatch(s *ReadySet) []*Claim {
 		return jobs
 	}
 	for el := s.parked.Front(); el != nil && s.ready.Len()+s.suspects.Len() > 0; el = el.Next() {
-		if c := el.Value.(*Call); !c.claiming && !d.onHold(s, c, 0) {
+		c := el.Value.(*Call)
+		if c.isDoneWithAll(s.ready) && c.isDoneWithAll(s.suspects) {
+			continue
+		}
+		if !c.claiming && !d.onHold(s, c, 0) {
 			if !d.admit(s, c) {
 				break
 			}
@@ -72,7 +76,7 @@ func (d *Dispatcher) dispatchPinned(s *ReadySet) []*Claim {
 			continue
 		}
 		for at := l.Front(); at != nil; at = at.Next() {
-			if c := at.Value.(*Call); !c.claiming {
+			if c := at.Value.(*Call); !c.claiming && !c.isDoneWith(e) {
 				if !d.admit(s, c) {
 					return jobs
 				}
@@ -121,7 +125,7 @@ func (c *Call) wants(s *ReadySet) int {
 func (d *Dispatcher) candidates(s *ReadySet, c *Call) *Claim {
 	d.steer(s, c)
 	source, want := s.ready, c.wants(s)
-	if source.Len() == 0 {
+	if c.isDoneWithAll(source) {
 		source, want = s.suspects, max(want, maxCandidates)
 	}
 	switch {

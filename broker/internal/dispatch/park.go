@@ -48,6 +48,9 @@ type Call struct {
 	// reading at allowedAt.
 	allowance int
 	allowedAt time.Time
+	// concludingSince is when concluding was set, and lostClaims counts the claims without messages since then.
+	concludingSince time.Time
+	lostClaims      int
 	// undecidedChecks counts how often the call has waited for the claims of others.
 	undecidedChecks int
 	// cutoff is the dispatcher's sequence number from which news no longer keep a concluding call waiting, or 0.
@@ -362,6 +365,9 @@ func (d *Dispatcher) lastTry(c *Call, sets []*ReadySet) (next <-chan struct{}, o
 		d.mu.Unlock()
 		d.send(jobs)
 	}()
+	if !c.concluding {
+		c.concludingSince = time.Now()
+	}
 	c.concluding = true
 	d.setCutoff(c, sets)
 	switch {
@@ -456,12 +462,12 @@ func (d *Dispatcher) undecided(c *Call, sets []*ReadySet) bool {
 			return true
 		}
 		for e := range s.blocked {
-			if c.takes(e) && e.locked < maxLocked {
+			if c.takes(e) && !c.isDoneWith(e) && e.locked < maxLocked {
 				return true
 			}
 		}
 		for e := range s.claiming {
-			if c.takes(e) && (!e.pinned || c.req.Pinned || e.tried.Before(c.arrived)) {
+			if c.takes(e) && !c.isDoneWith(e) && (!e.pinned || c.req.Pinned || e.tried.Before(c.arrived)) {
 				return true
 			}
 		}

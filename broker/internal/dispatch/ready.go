@@ -121,6 +121,8 @@ type readyEntry struct {
 	pinned bool   // the claim under way is for a pop of this partition alone
 	until  time.Time
 	tried  time.Time
+	// unavailableAt is when the last claim was made that found the partition empty or leased.
+	unavailableAt time.Time
 }
 
 func newReadySet(q *catalog.Queue, name string, group pg.Group, timing *Timing) *ReadySet {
