@@ -28,7 +28,7 @@ type ServeCmd struct {
 
 	Database
 	Pool           int    `default:"16" help:"Number of PostgreSQL connections, excluding the leader session."`
-	MaxConnections int    `default:"0" help:"Hard limit on all PostgreSQL connections of this broker, at least 5. With 0, and a --pool of at most 16, the brokers divide the server's connections."`
+	MaxConnections int    `default:"0" help:"Hard limit on its PostgreSQL connections, at least 5. 0 is automatic."`
 	Lanes          int    `default:"0" help:"Number of concurrent group commits for pushes and acks. 0 selects 1 on up to 7 CPUs, otherwise 2."`
 	DedupBytes     int64  `default:"0" help:"Deduplication cache size in bytes; each transaction ID in the window uses 4. 0 selects one eighth of total memory, at least 268435456."`
 	ApplySchema    bool   `env:"QUEEN_APPLY_SCHEMA" default:"true" negatable:"" help:"Create or migrate the schema at startup."`

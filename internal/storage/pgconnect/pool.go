@@ -107,11 +107,13 @@ func (p *Pool) configure(settings *pgx.ConnConfig) {
 }
 
 func (p *Pool) afterConnect(ctx context.Context, conn *pgx.Conn) error {
+	began := time.Now()
 	if p.config.AfterConnect != nil {
 		if err := p.config.AfterConnect(ctx, conn); err != nil {
 			return err
 		}
 	}
+	p.keeper.setUpTime.Store(int64(time.Since(began)))
 	p.keeper.hasCold.Store(true)
 	p.group.watchdog.established(socketOf(conn))
 	return nil

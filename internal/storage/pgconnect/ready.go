@@ -19,6 +19,8 @@ import (
 const (
 	// maxSharing is how long a request waits for an open connection before it opens another, as all may be blocked.
 	maxSharing = 100 * time.Millisecond
+	// slowSharing bounds that wait where opening a connection takes longer than maxSharing.
+	slowSharing = time.Second
 	// sharingRetry covers a release that a waiting request has missed.
 	sharingRetry = 10 * time.Millisecond
 	// growAfter is how long requests must keep waiting before a pool grows. A short burst is over sooner without the
@@ -53,6 +55,8 @@ type keeper struct {
 	grow, review chan struct{}
 	// maxSharing is the constant, except in tests.
 	maxSharing time.Duration
+	// setUpTime is how long the last connection took to prepare.
+	setUpTime atomic.Int64
 	// hasCold says that a connection may need warming.
 	hasCold atomic.Bool
 
@@ -95,7 +99,7 @@ func (p *Pool) shareOpen(ctx context.Context, request func(context.Context) erro
 
 	sharing := context.WithValue(ctx, mayWaitKey{}, true)
 	delay := sharingRetry
-	for began := time.Now(); time.Since(began) < p.keeper.maxSharing; {
+	for began := time.Now(); time.Since(began) < p.keeper.sharingTime(); {
 		if err := p.repeat(sharing, request); !errors.Is(err, errInUse) {
 			return err
 		}
@@ -109,6 +113,11 @@ func (p *Pool) shareOpen(ctx context.Context, request func(context.Context) erro
 		}
 	}
 	return p.repeat(ctx, request)
+}
+
+// sharingTime is longer on a slow server, where a request is served sooner by a busy connection than by a new one.
+func (k *keeper) sharingTime() time.Duration {
+	return max(k.maxSharing, min(time.Duration(k.setUpTime.Load()), slowSharing))
 }
 
 // noteWait asks for another connection if requests keep waiting.
