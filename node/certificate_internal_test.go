@@ -201,7 +201,9 @@ func TestTokensGoToVerifiedPeersOnly(t *testing.T) {
 				scheme, peer.Listener = "https://", tls.NewListener(peer.Listener, row.peer.forListener())
 			}
 			peer.Start()
-			_, err := row.caller.post(t.Context(), scheme+peer.Listener.Addr().String(), api.Caller{Authorization: "Bearer secret"})
+			address := scheme + peer.Listener.Addr().String()
+			row.caller.peers = directoryOf(t, address)
+			_, err := row.caller.post(t.Context(), address, api.Caller{Authorization: "Bearer secret"})
 			peer.Close()
 			if row.says == "" {
 				require.NoError(t, err)
