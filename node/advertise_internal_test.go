@@ -37,7 +37,7 @@ func TestAMappedMeshPortCastsDoubtOnTheOtherAddresses(t *testing.T) {
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	defer listener.Close()
+	defer func() { _ = listener.Close() }()
 	core, logs := observer.New(zap.WarnLevel)
 	n := &Node{config: DefaultConfig("test"), logger: zap.New(core), listener: listener}
 	n.config.MeshAdvertise = "outer:7000"

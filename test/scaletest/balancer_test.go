@@ -34,7 +34,7 @@ func startBalancer(t *testing.T, brokers testkit.Cluster) *balancer {
 			if r.StatusCode < http.StatusTooManyRequests {
 				return nil
 			}
-			defer r.Body.Close()
+			defer func() { _ = r.Body.Close() }()
 			body, err := io.ReadAll(r.Body)
 			r.Body = io.NopCloser(bytes.NewReader(body))
 			t.Errorf("%s: %s: %s", r.Request.URL, r.Status, body)

@@ -49,7 +49,7 @@ func forward(t *testing.T, transport http.RoundTripper, to member) string {
 	if err != nil {
 		return err.Error()
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
 	return string(body)
