@@ -61,7 +61,36 @@ func (c ConfigureTx) EnableReferences(ctx context.Context) (unfit []Broker, err 
 	return nil, err
 }
 
-// HoldsReferences reports whether any body of the queue is in the object store.
+// EnableDirectWrites is EnableReferences, and also raises the system floor, because an earlier build would bring the
+// bodies of a direct queue back. Live brokers of such builds are unfit. One that registers at this moment is fenced at
+// its next write.
+func (c ConfigureTx) EnableDirectWrites(ctx context.Context) (unfit []Broker, err error) {
+	version, err := schema.Current(ctx, c.tx) // `migrate down` changes it under the gate's exclusive lock
+	if err != nil {
+		return nil, err
+	}
+	if version < migration.DirectWrites {
+		return nil, ErrNotFinalized
+	}
+
+	live, err := liveBrokers(ctx, c.tx)
+	if err != nil {
+		return nil, err
+	}
+	outdated := slices.DeleteFunc(live, func(b Broker) bool { return b.Build.Knows >= migration.DirectWrites })
+	if len(outdated) > 0 {
+		return outdated, nil
+	}
+
+	unfit, err = c.EnableReferences(ctx)
+	if err != nil || len(unfit) > 0 {
+		return unfit, err
+	}
+	_, err = c.tx.Exec(ctx, statement("direct_gate"), migration.DirectWrites)
+	return nil, err
+}
+
+// HoldsReferences reports whether any body of the queue is in the object store, or an upload may still put one there.
 func (c ConfigureTx) HoldsReferences(ctx context.Context) (bool, error) {
 	return holdsReferences(ctx, c.tx, c.queue)
 }

@@ -427,6 +427,9 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 		if err := m.needMore(ctx, tx, target, nil); err != nil {
 			return err
 		}
+		if err := checkDirect(ctx, tx, at.current, target); err != nil {
+			return err
+		}
 		if err := checkReferences(ctx, tx, at.current, target); err != nil {
 			return err
 		}

@@ -28,8 +28,27 @@ func checkTiered(ctx context.Context, q rowsQuerier, queues Queues, format int) 
 		return nil
 	}
 
-	const text = "the queues %q have storage=tiered, which needs record format 5, so nothing was changed; " +
-		"run `waggle queue configure QUEUE storage=database` first"
+	const text = "the queues %q have storage=tiered or storage=direct, which need record format 5, " +
+		"so nothing was changed; run `waggle queue configure QUEUE storage=database` first"
+	return &RefusedError{Text: fmt.Sprintf(text, names)}
+}
+
+// checkDirect returns a *RefusedError if going down to target would admit builds that do not know a queue's storage.
+func checkDirect(ctx context.Context, q rowsQuerier, current, target int) error {
+	if current < migration.DirectWrites || target >= migration.DirectWrites {
+		return nil
+	}
+
+	names, err := collect(ctx, q, pgx.RowTo[string], sqlText("direct_queues"), maxTieredQueues)
+	if err != nil {
+		return fmt.Errorf("find direct queues: %w", err)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	const text = "the queues %q have storage=direct, which earlier releases do not know, so nothing was changed; " +
+		"run `waggle queue configure QUEUE storage=tiered` first"
 	return &RefusedError{Text: fmt.Sprintf(text, names)}
 }
 

@@ -13,8 +13,8 @@ import (
 // QueueDefaults are the options that new queues start with. The zero value has none.
 type QueueDefaults struct {
 	options map[string]any
-	// tiered stands for storage=tiered. It is not among the options, because it yields where it would be refused.
-	tiered bool
+	// storage is "tiered", "direct" or empty. It is not among the options, because it yields where it would be refused.
+	storage string
 }
 
 // ParseQueueDefaults validates a JSON object of queue options. Empty text means none.
@@ -30,30 +30,40 @@ func ParseQueueDefaults(document string) (*QueueDefaults, error) {
 	if len(unknown) > 0 {
 		err = fmt.Errorf("unknown queue options: %s", strings.Join(unknown, ", "))
 	}
-	if err != nil || d.options["storage"] != objectref.StorageTiered {
+	if err != nil || !objectref.UsesStore(d.options["storage"]) {
 		return d, err
 	}
 
+	d.storage, _ = d.options["storage"].(string)
 	if d.options["compaction"] == true {
-		return d, errCompactedAndTiered
+		return d, compactionConflict(d.storage)
 	}
-	d.tiered = true
 	delete(d.options, "storage")
 	return d, nil
 }
 
-// TiersNewQueues reports whether the operator's defaults include storage=tiered.
-func (c *Catalog) TiersNewQueues() bool { return c.queueDefaults != nil && c.queueDefaults.tiered }
+// TiersNewQueues reports whether the operator's defaults include storage=tiered or storage=direct.
+func (c *Catalog) TiersNewQueues() bool {
+	return c.queueDefaults != nil && c.queueDefaults.storage != ""
+}
+
+// DefaultStorage returns the storage option that the operator's defaults give a new queue.
+func (c *Catalog) DefaultStorage() string {
+	if !c.TiersNewQueues() {
+		return objectref.StorageDatabase
+	}
+	return c.queueDefaults.storage
+}
 
 // DefaultsFor returns the defaults, storage included, of a queue that is created with the sent options.
 func (c *Catalog) DefaultsFor(sent map[string]any) options.Defaults {
 	if !c.TiersNewQueues() || sent["compaction"] == true {
 		return c.Defaults()
 	}
-	return c.Defaults().Under(map[string]any{"storage": objectref.StorageTiered})
+	return c.Defaults().Under(map[string]any{"storage": c.DefaultStorage()})
 }
 
-// Defaults returns the operator's defaults for new queues, without storage=tiered, which ApplyStorage adds.
+// Defaults returns the operator's defaults for new queues, without the storage that ApplyStorage adds.
 func (c *Catalog) Defaults() options.Defaults {
 	if c.queueDefaults == nil {
 		return nil

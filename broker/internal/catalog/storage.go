@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
+	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
@@ -34,23 +35,30 @@ func (e *StorageConflictError) Unwrap() error {
 	return &contract.InvalidOptionError{Invalid: []string{e.option}, Reason: e.reason}
 }
 
-// ErrStorageNotFinalized refuses storage=tiered before its migration.
-const ErrStorageNotFinalized = contract.NotFinalizedError("storage=tiered")
+var errTieredAndCompacted = &StorageConflictError{
+	Code: "storage_conflict", option: "compaction",
+	reason: "compaction needs all messages in the database: set storage=database, " +
+		"and wait until `waggle objects status` shows that they are back",
+}
 
-var (
-	errCompactedAndTiered = &StorageConflictError{
+// compactionConflict refuses a value of storage for a compacted queue.
+func compactionConflict(storage string) error {
+	return &StorageConflictError{
 		Code: "storage_conflict", option: "storage",
-		reason: "storage=tiered cannot be combined with compaction: set compaction=false, or keep storage=database",
+		reason: "storage=" + storage + " cannot be combined with compaction: " +
+			"set compaction=false, or keep storage=database",
 	}
-	errTieredAndCompacted = &StorageConflictError{
-		Code: "storage_conflict", option: "compaction",
-		reason: "compaction needs all messages in the database: set storage=database, " +
-			"and wait until `waggle objects status` shows that they are back",
-	}
-)
+}
+
+// storageConflict refuses compaction for a queue that has a value of storage.
+func storageConflict(storage string) error {
+	refusal := *errTieredAndCompacted
+	refusal.reason = "the queue has storage=" + storage + ", but " + refusal.reason
+	return &refusal
+}
 
 // ApplyStorage is the last step of every change of options, and returns the row to store. A new queue gets the
-// operator's default of storage=tiered unless that would be refused: a default must not make pushes fail.
+// operator's default storage unless that would be refused: a default must not make pushes fail.
 func (c *Catalog) ApplyStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue, created bool,
 ) (pg.Queue, error) {
 	if !created || !c.TiersNewQueues() {
@@ -66,7 +74,7 @@ func (c *Catalog) ApplyStorage(ctx context.Context, tx pg.ConfigureTx, before []
 	}
 
 	document, _, err := contract.MergeOptions(row.Options, false, false,
-		map[string]any{"storage": objectref.StorageTiered})
+		map[string]any{"storage": c.DefaultStorage()})
 	if err != nil {
 		return row, err
 	}
@@ -85,17 +93,20 @@ func (c *Catalog) ApplyStorage(ctx context.Context, tx pg.ConfigureTx, before []
 func ChangeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue) (pg.Queue, error) {
 	old, _ := options.Parse(before) // unreadable options count as defaults, as in the catalog
 	changed, _ := options.Parse(row.Options)
-	isTiered := changed.Storage == objectref.StorageTiered
-	becomesTiered := isTiered && old.Storage != objectref.StorageTiered
+	isTiered := objectref.UsesStore(changed.Storage)
+	becomesTiered := isTiered && old.Storage != changed.Storage
 
 	switch {
 	case becomesTiered && changed.Compaction:
-		return row, errCompactedAndTiered
+		return row, compactionConflict(changed.Storage)
+	case old.Storage == objectref.StorageDirect && changed.Storage == objectref.StorageTiered:
+		return row, nil // the way back needs nothing of the brokers
 	case becomesTiered:
 		row.WriteFormat = max(row.WriteFormat, objectref.Format)
-		return row, enableReferences(ctx, tx)
-	case isTiered && changed.Compaction:
-		return row, errTieredAndCompacted
+		return row, enableStorage(ctx, tx, changed.Storage)
+	case changed.Compaction && (isTiered || old.Storage == objectref.StorageDirect):
+		// A direct write does not lock the queue, so one could begin after HoldsReferences and before this commit.
+		return row, storageConflict(old.Storage)
 	case changed.Compaction && !old.Compaction && old.EverTiered():
 		holds, err := tx.HoldsReferences(ctx)
 		if holds {
@@ -106,10 +117,17 @@ func ChangeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg
 	return row, nil
 }
 
-func enableReferences(ctx context.Context, tx pg.ConfigureTx) error {
-	unfit, err := tx.EnableReferences(ctx)
+func enableStorage(ctx context.Context, tx pg.ConfigureTx, storage string) error {
+	setting := "storage=" + storage
+	isDirect := storage == objectref.StorageDirect
+	enable := tx.EnableReferences
+	if isDirect {
+		enable = tx.EnableDirectWrites
+	}
+
+	unfit, err := enable(ctx)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return ErrStorageNotFinalized
+		return contract.NotFinalizedError(setting)
 	}
 	if err != nil || len(unfit) == 0 {
 		return err
@@ -119,11 +137,15 @@ func enableReferences(ctx context.Context, tx pg.ConfigureTx) error {
 	for _, other := range unfit {
 		refusal.Brokers = append(refusal.Brokers, other.Name+" ("+other.Build.Version+")")
 	}
-	refusal.reason = "storage=tiered needs the object store on every live broker: restart " +
+	refusal.reason = setting + " needs the object store on every live broker: restart " +
 		strings.Join(refusal.Brokers, ", ") + " with this release and --object-store, then configure again"
 	if slices.ContainsFunc(unfit, func(b pg.Broker) bool { return b.ObjectStore != unfit[0].ObjectStore }) {
-		refusal.reason = "storage=tiered needs the same bucket and prefix on every live broker: " +
+		refusal.reason = setting + " needs the same bucket and prefix on every live broker: " +
 			"compare --object-store of " + strings.Join(refusal.Brokers, ", ")
+	}
+	if isDirect && unfit[0].Build.Knows < migration.DirectWrites {
+		refusal.reason = setting + " needs a finished upgrade: upgrade " + strings.Join(refusal.Brokers, ", ") +
+			" to this release, then configure again"
 	}
 	return refusal
 }

@@ -114,16 +114,17 @@ func optionWarnings(before []byte, after *options.Options, sent map[string]any) 
 
 var registryPoll = retry.Policy{Initial: 200 * time.Millisecond, Max: 200 * time.Millisecond}
 
-// admitStorage refuses storage=tiered before its migration. Just after it, it waits for the heartbeats with which
+// admitStorage refuses object storage before its migration. Just after it, it waits for the heartbeats with which
 // running brokers name their object stores.
 func (svc *Service) admitStorage(ctx context.Context, sent map[string]any) error {
-	if sent["storage"] != objectref.StorageTiered {
+	storage, _ := sent["storage"].(string)
+	if !objectref.UsesStore(storage) {
 		return nil
 	}
 
 	err := svc.db.RequireStep(ctx, migration.Objects)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return catalog.ErrStorageNotFinalized
+		return contract.NotFinalizedError("storage=" + storage)
 	}
 	if err != nil {
 		return err
@@ -146,7 +147,8 @@ func (svc *Service) previewStorage(ctx context.Context, req ConfigureRequest, be
 	sets := func(name string, value any) bool {
 		return before.Options[name] != value && after.Options[name] == value
 	}
-	if !sets("storage", objectref.StorageTiered) && (before.Version == 0 || !sets("compaction", true)) {
+	setsStore := sets("storage", objectref.StorageTiered) || sets("storage", objectref.StorageDirect)
+	if !setsStore && (before.Version == 0 || !sets("compaction", true)) {
 		return nil
 	}
 

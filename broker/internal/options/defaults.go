@@ -16,7 +16,7 @@ func (d Defaults) Under(sent map[string]any) map[string]any {
 		return sent
 	}
 	merged := maps.Clone(d)
-	if sent["storage"] == objectref.StorageTiered {
+	if objectref.UsesStore(sent["storage"]) {
 		delete(merged, "compaction")
 	}
 	maps.Copy(merged, sent)

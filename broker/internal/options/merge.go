@@ -138,7 +138,7 @@ func partitionName(v any) (any, bool) {
 }
 
 func storagePlace(v any) (any, bool) {
-	return v, v == objectref.StorageDatabase || v == objectref.StorageTiered
+	return v, v == objectref.StorageDatabase || objectref.UsesStore(v)
 }
 
 func boolean(v any) (any, bool) {
@@ -213,7 +213,7 @@ func Merge(stored []byte, created, replace bool, sent map[string]any) (document 
 	if merged["compaction"] == true {
 		merged[everCompacted] = true
 	}
-	if merged["storage"] == objectref.StorageTiered {
+	if objectref.UsesStore(merged["storage"]) {
 		merged[objectref.TieredMarker] = true
 	}
 	slices.Sort(ignored)

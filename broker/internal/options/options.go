@@ -57,7 +57,7 @@ type Options struct {
 	MaxBytes int64 `json:"maxBytes"`
 	// WhenFull is "reject" or "dropOldest".
 	WhenFull string `json:"whenFull"`
-	// Storage is "database", or "tiered" if old bodies move to the object store.
+	// Storage is "database", "tiered" if old bodies move to the object store, or "direct" if large batches start there.
 	Storage string `json:"storage"`
 	// TierAfterSeconds is the age at which a body of a tiered queue moves.
 	TierAfterSeconds int `json:"tierAfterSeconds"`

@@ -14,7 +14,6 @@ import (
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/audit"
 	"waggle/internal/storage/migration"
-	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 
@@ -51,9 +50,7 @@ func (svc *Service) TopicDefaults() (contract.Options, error) {
 	}
 
 	defaults, err := contract.ParseOptions(document)
-	if svc.catalog.TiersNewQueues() {
-		defaults.Storage = objectref.StorageTiered
-	}
+	defaults.Storage = svc.catalog.DefaultStorage()
 	return defaults, err
 }
 

@@ -96,9 +96,12 @@ func (q queue) storageRules() []rule {
 	age := q.number("retentionSeconds")
 	expiresFirst := q.on("retentionEnabled") && age > 0 && age <= 2*q.number("tierAfterSeconds")
 	return []rule{
-		{!tiered && q.chosen("tierAfterSeconds"), "tierAfterSeconds has no effect: set storage=tiered, or reset it"},
 		{
-			tiered && expiresFirst,
+			!objectref.UsesStore(q.values["storage"]) && q.chosen("tierAfterSeconds"),
+			"tierAfterSeconds has no effect: set storage=tiered, or reset it",
+		},
+		{
+			tiered && expiresFirst, // a direct queue uploads even then
 			"storage=tiered has no effect, because messages expire too soon: " +
 				"set tierAfterSeconds below half of retentionSeconds",
 		},

@@ -15,7 +15,7 @@ func Findings(ctx context.Context, db *pg.DB, report *Report) ([]*health.Finding
 		Lag: report.Lag, LastError: report.LastError, DeletionStopped: report.DeletionStopped,
 		Inherited: report.Inherited.Count, InheritedBytes: report.Inherited.Bytes,
 	}
-	needsStore := func(q QueueReport) bool { return q.Storage == objectref.StorageTiered || q.Objects.Count > 0 }
+	needsStore := func(q QueueReport) bool { return objectref.UsesStore(q.Storage) || q.Objects.Count > 0 }
 	if !slices.ContainsFunc(report.Queues, needsStore) {
 		return state.Check(), nil
 	}

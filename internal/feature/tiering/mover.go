@@ -125,7 +125,7 @@ func (m *Mover) serve(ctx context.Context, state *store.State, q queue, t *task)
 	case !q.isTiered():
 		return m.returnNext(ctx, q.ID, t)
 	case q.Format < objectref.Format:
-		return outcome{}, fmt.Errorf("it has record format %d; set storage=tiered again", q.Format)
+		return outcome{}, fmt.Errorf("it has record format %d; set storage=%s again", q.Format, q.Storage)
 	case q.lag() == 0:
 		return outcome{}, nil
 	}

@@ -47,7 +47,7 @@ func readQueues(ctx context.Context, db *pg.DB) ([]queue, error) {
 	return queues, nil
 }
 
-func (r rules) isTiered() bool { return r.Storage == objectref.StorageTiered }
+func (r rules) isTiered() bool { return objectref.UsesStore(r.Storage) }
 
 // age returns the age at which a body may move.
 func (r rules) age() time.Duration {

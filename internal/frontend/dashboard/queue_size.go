@@ -99,7 +99,7 @@ func adaptSizeField(f *field, value any) {
 		limit, _ := value.(float64)
 		f.Type, f.Value = "", choose(limit == 0, "0", queuesize.Exact(int64(limit)))
 	case "storage":
-		f.Choices = []string{objectref.StorageDatabase, objectref.StorageTiered}
+		f.Choices = []string{objectref.StorageDatabase, objectref.StorageTiered, objectref.StorageDirect}
 		f.Value = cmp.Or(f.Value, objectref.StorageDatabase)
 	case "whenFull":
 		f.Choices, f.Value = []string{queuesize.Reject, queuesize.DropOldest}, cmp.Or(f.Value, queuesize.Reject)

@@ -44,4 +44,6 @@ const (
 	Tasks = JobEndings
 	// ConnectionShares is the same migration. It adds broker.connections, and its builds divide the connections.
 	ConnectionShares = JobEndings
+	// DirectWrites is the same migration. Its builds know storage=direct, whose first use raises the floor to it.
+	DirectWrites = JobEndings
 )

@@ -69,7 +69,7 @@ var ageRules = map[string]func(broker.Options) int{
 }
 
 func inheritsTiering(current, defaults broker.Options) bool {
-	return current.Storage == objectref.StorageTiered && defaults.Storage == objectref.StorageTiered
+	return objectref.UsesStore(current.Storage) && current.Storage == defaults.Storage
 }
 
 // overrides adjusts the inherited options of a topic to a change of its declared settings.
