@@ -43,6 +43,9 @@ type Append struct {
 	ProducersKnown int64
 	// MaxTimestamp is the result of segment.Builder.MaxTimestamp. With zero, searches by time decode the segment.
 	MaxTimestamp int64
+	// ObjectID and ObjectName are set if Body is a reference to that object. Only a Flush stores them.
+	ObjectID   int64
+	ObjectName string
 }
 
 // AppendOutcome is what became of a partition's segments.
@@ -68,6 +71,8 @@ type Appending struct {
 	Missed []Segment
 	// Producers is nil if the flush had no idempotent batch, or if its connection broke.
 	Producers *ProducerCheck
+	// ObjectRefused says that nothing was appended because an object can gain no reference.
+	ObjectRefused bool
 }
 
 // Ack completes everything up to Upto under Lease.
@@ -411,11 +416,14 @@ func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 	if f.hasProducers() {
 		f.sendProducerCheck(send, parts)
 	}
+	if f.variant.objects {
+		f.sendObjectCheck(send)
+	}
 	if f.alone(parts) {
 		f.sendAppendsAlone(send, ids)
 		return
 	}
-	if len(f.Appends) == 1 && f.Company == Shared && !f.hasProducers() {
+	if len(f.Appends) == 1 && f.Company == Shared && !f.hasProducers() && !f.variant.objects {
 		f.sendAppendOne(send)
 		return
 	}
@@ -598,6 +606,11 @@ func (f *Flush) readAppendings(pipeline *pgconn.Pipeline, result *Flushed) error
 	}
 	if f.hasProducers() {
 		if err := readProducerCheck(pipeline, result.Appendings); err != nil {
+			return err
+		}
+	}
+	if f.variant.objects {
+		if err := readObjectCheck(pipeline, result.Appendings); err != nil {
 			return err
 		}
 	}

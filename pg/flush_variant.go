@@ -22,16 +22,20 @@ type variant struct {
 	producers bool
 	// timestamps is for segment.max_timestamp, in /*time ... time*/. It implies producers, whose parameter comes first.
 	timestamps bool
+	// objects is for the columns of references, in /*object ... object*/. It implies timestamps.
+	objects bool
 	// stamps is for the stamps of leases; see package stamps.
 	stamps bool
 }
 
 var (
 	producerStatements = []statementName{"flush_producers", "flush_append", "flush_append_alone", "flush_append_one"}
+	objectStatements   = []statementName{"flush_objects", "flush_append", "flush_append_alone"}
 	stampedClaims      = []statementName{"flush_claim_recalled", "flush_claim_one", "flush_claim_each", "flush_claim"}
 
 	uncommentProducers  = strings.NewReplacer("/*+", "", "+*/", "")
 	uncommentTimestamps = strings.NewReplacer("/*+", "", "+*/", "", "/*time", "", "time*/", "")
+	uncommentObjects    = strings.NewReplacer("/*object", "", "object*/", "")
 
 	// appendWithTimestamps is for bundles.
 	appendWithTimestamps = uncommentTimestamps.Replace(statement("flush_append"))
@@ -41,10 +45,12 @@ var (
 const variantsKey = "prepared variants"
 
 func (d *DB) variantOf(f *Flush) variant {
-	timestamps := d.storesTimestamps(f.Appends)
+	objects := f.hasObjects()
+	timestamps := objects || d.storesTimestamps(f.Appends)
 	return variant{
 		producers:  timestamps || f.hasProducers(),
 		timestamps: timestamps,
+		objects:    objects,
 		stamps:     d.stamped() && len(f.Claims) > 0,
 	}
 }
@@ -94,6 +100,11 @@ func (v variant) texts() map[statementName]string {
 			texts[name] = uncomment.Replace(statement(name))
 		}
 	}
+	if v.objects {
+		for _, name := range objectStatements {
+			texts[name] = uncommentObjects.Replace(uncomment.Replace(statement(name)))
+		}
+	}
 	if v.stamps {
 		for _, name := range stampedClaims {
 			texts[name] = stamps.Parse(statement(name)).Text(true)
@@ -109,6 +120,10 @@ func (f *Flush) withOptional(params ...[]byte) [][]byte {
 	}
 	if f.variant.timestamps {
 		params = append(params, int8s(f.Appends, func(a *Append) int64 { return a.MaxTimestamp }))
+	}
+	if f.variant.objects {
+		params = append(params, int8s(f.Appends, func(a *Append) int64 { return a.ObjectID }))
+		params = append(params, int4s(f.Appends, (*Append).storedBytes))
 	}
 	return params
 }

@@ -27,7 +27,7 @@ func TestStatementNames(t *testing.T) {
 	plain, prepared := pkg.Scope().Lookup("statementName").Type(), pkg.Scope().Lookup("preparedName").Type()
 	isName := func(e ast.Expr) bool { return info.TypeOf(e) == plain || info.TypeOf(e) == prepared }
 
-	sendable := slices.Concat(flushStatements, producerStatements)
+	sendable := slices.Concat(flushStatements, producerStatements, objectStatements)
 	used := map[string]bool{}
 	for expr, typed := range info.Types {
 		if typed.Value == nil || !isName(expr) {

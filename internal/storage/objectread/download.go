@@ -21,6 +21,9 @@ const (
 	// firstAheadPages are read ahead of a consumer that starts within a run, and maxAheadPages once it goes on.
 	firstAheadPages = (1 << 20) / pageSize
 	maxAheadPages   = (16 << 20) / pageSize
+	// maxWholePages covers the object of a direct write, which is one run of many partitions. The first consumer
+	// fetches it for all.
+	maxWholePages = (5 << 20) / pageSize
 
 	// stallTimeout bounds the wait for each page.
 	stallTimeout = 5 * time.Second
@@ -37,6 +40,7 @@ func (r *Reader) request(reads []*read, access Access) {
 	}
 
 	var absent []*page
+	var missed []*read
 	for _, read := range reads {
 		read.pending = int(read.lastPage() - read.firstPage() + 1)
 		for key := range read.pages() {
@@ -44,12 +48,18 @@ func (r *Reader) request(reads []*read, access Access) {
 			if p == nil {
 				p = r.cache.add(key, r.cache.reserve(true))
 				absent = append(absent, p)
+				missed = append(missed, read)
 			}
 			r.cache.serve(p, read)
 		}
 	}
 
 	if access == Sequential {
+		for _, read := range slices.Compact(missed) {
+			if read.RunStart == 0 && read.RunEnd <= min(maxWholePages, r.cache.capacity/2)*pageSize {
+				absent = append(absent, r.addAbsent(read.Object, 0, (read.RunEnd-1)/pageSize)...)
+			}
+		}
 		for i, read := range reads {
 			absent = append(absent, r.pagesAhead(read, windows[i])...)
 		}
@@ -85,9 +95,14 @@ func (r *Reader) pagesAhead(of *read, window int64) []*page {
 		return nil
 	}
 
+	return r.addAbsent(of.Object, of.lastPage()+1, min(of.lastPage()+window, runEnd))
+}
+
+// addAbsent adds the absent pages of a range, as far as the cache has room for read-ahead.
+func (r *Reader) addAbsent(object string, first, last int64) []*page {
 	var added []*page
-	for number := of.lastPage() + 1; number <= min(of.lastPage()+window, runEnd); number++ {
-		key := pageKey{of.Object, number}
+	for number := first; number <= last; number++ {
+		key := pageKey{object, number}
 		if r.cache.pages[key] != nil {
 			continue
 		}

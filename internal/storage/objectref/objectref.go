@@ -36,7 +36,8 @@ type Reference struct {
 	Object string
 	// Position and Length locate the body in the object, in bytes.
 	Position, Length int64
-	// RunStart and RunEnd enclose the bodies of the same partition in the object. They bound read-ahead.
+	// RunStart and RunEnd enclose the bodies of the same partition in the object, or all bodies of a direct write.
+	// They bound read-ahead.
 	RunStart, RunEnd int64
 	// Checksum is the CRC-32C of the body.
 	Checksum uint32

@@ -30,8 +30,9 @@ with head as materialized (
   where h.held and h.fresh and h.known >= 0 and h.known < h.next
 ), input as materialized (
   select * from unnest($6::int[], $7::int[], $8::int[], $9::int[], $10::bytea[], $11::bytea[] /*+ , $13::bytea[] +*/
-                       /*time , $14::bigint[] time*/)
-    as i (part, rel, count, size, ids, body /*+ , producers +*/ /*time , max_timestamp time*/)
+                       /*time , $14::bigint[] time*/ /*object , $15::bigint[], $16::int[] object*/)
+    as i (part, rel, count, size, ids, body /*+ , producers +*/
+          /*time , max_timestamp time*/ /*object , object_id, stored_bytes object*/)
 ), clash as materialized (
   -- Grouped, not looked up: a subplan over the missed ids is not hashed when their number is overestimated, and then
   -- costs their product.
@@ -54,9 +55,10 @@ with head as materialized (
   from (select * from head order by ord) h
 ), appended as (
   insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body /*+ , producers +*/
-                              /*time , max_timestamp time*/)
+                              /*time , max_timestamp time*/ /*object , object_id, stored_bytes object*/)
   select f.ids[i.part], f.bases[i.part] + i.rel, f.stamps[i.part], i.count, i.size, ($4::smallint[])[i.part], i.ids, i.body
          /*+ , nullif(i.producers, '') +*/ /*time , nullif(i.max_timestamp, 0) time*/
+         /*object , nullif(i.object_id, 0), nullif(i.stored_bytes, 0) object*/
   from input i cross join fate f
   where f.bases[i.part] >= 0
 )
