@@ -124,7 +124,7 @@ func (b *Broker) startDelivery(hasMesh bool) {
 		Codec: b.codec, Dispatcher: b.dispatcher, PushesFailFast: config.PushesFailFast,
 		FloorRaised: config.FloorRaised, WakePushed: config.WakePushed, WakeTraced: config.WakeTraced,
 		Timing: b.timing.commit, Metrics: b.metrics, Lanes: config.Lanes, DedupBytes: config.DedupBytes,
-		PushBytes: config.PushBytes,
+		PushBytes: config.PushBytes, Uploader: config.Uploads,
 	})
 }
 

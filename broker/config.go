@@ -18,6 +18,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
 	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 
@@ -72,6 +73,8 @@ type Config struct {
 	PushesFailFast bool
 	// Objects reads tiered bodies. With nil, reading one fails.
 	Objects *objectread.Reader
+	// Uploads serves queues with storage=direct. With nil, their bodies go to the database.
+	Uploads objectref.Uploader
 }
 
 const (

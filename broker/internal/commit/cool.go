@@ -20,6 +20,7 @@ const (
 func (svc *Service) EvictIdle() {
 	idleTicks := uint32(max(svc.timing.EvictAfter/svc.timing.EvictInterval, 1))
 	svc.tail.Tick(idleTicks, coolAtOnce)
+	svc.collector.EvictIdle()
 
 	for _, l := range svc.lanes {
 		if l.bytes.Load() > 0 {

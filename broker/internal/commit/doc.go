@@ -35,6 +35,12 @@
 // With a distant database, a lone small push is suspended and flushed on a spare connection too, so that the next one
 // need not wait for it.
 //
+// # Direct writes
+//
+// Large batches of a queue with storage=direct wait in package collect, and are uploaded before they join their lanes
+// (direct.go). A lane then checks them like any others. It writes references if the upload holds exactly the records to
+// append, and otherwise the bodies. Transactions never wait for an upload.
+//
 // # Failures
 //
 // The SQLSTATE class of a failed flush decides what follows:

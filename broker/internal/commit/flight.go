@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 
@@ -62,21 +63,9 @@ func (f *flight) prepare() {
 	f.claims = f.l.svc.dispatcher.DropAbandoned(f.claims)
 	f.placeMoved()
 	f.l.hear()
-	// By row id: the catalog may have made a second object for a partition that it had forgotten.
-	byPartition := make(map[int64]*part, len(f.groups))
-	var parts []*part
-	for _, g := range f.groups {
-		p := byPartition[g.partition.ID]
-		if p == nil {
-			p = &part{partition: g.partition}
-			byPartition[g.partition.ID] = p
-			parts = append(parts, p)
-		}
-		p.add(g)
-	}
 	var lookups []*lookup
 	var settled []*part
-	for _, p := range parts {
+	for _, p := range partsOf(f.groups) {
 		if need := p.needs(f.l); need != nil {
 			f.l.suspend(p.partition)
 			lookups = append(lookups, need)
@@ -103,6 +92,23 @@ func (f *flight) prepare() {
 	if len(lookups) > 0 {
 		f.l.svc.tasks.Go(func() { f.l.lookUp(lookups) })
 	}
+}
+
+// partsOf sorts groups into one part for each partition.
+func partsOf(groups []*Batch) []*part {
+	// By row id: the catalog may have made a second object for a partition that it had forgotten.
+	byPartition := make(map[int64]*part, len(groups))
+	var parts []*part
+	for _, g := range groups {
+		p := byPartition[g.partition.ID]
+		if p == nil {
+			p = &part{partition: g.partition}
+			byPartition[g.partition.ID] = p
+			parts = append(parts, p)
+		}
+		p.add(g)
+	}
+	return parts
 }
 
 // placeMoved sends away groups that have waited since the database had another history, to find their queues and
@@ -133,12 +139,17 @@ func (f *flight) assemble() {
 	for _, p := range f.parts {
 		p.claimed = nil
 		for i, b := range p.builders {
-			f.flush.Appends = append(f.flush.Appends, pg.Append{
+			row := pg.Append{
 				Partition: p.partition.ID, Queue: p.queue.ID, Version: p.queue.Version, Format: p.queue.Format,
 				Known: p.known, Count: b.Len(), Size: b.Size(), IDs: b.IDs(), Body: p.body(i),
 				Producers: p.producers.of(i), ProducersKnown: p.producers.known,
 				MaxTimestamp: b.MaxTimestamp(p.queue.Format),
-			})
+			}
+			if p.upload != nil && objectref.Is(row.Body) {
+				row.ObjectID = p.upload.object.ID
+				row.ObjectName = p.upload.object.Name
+			}
+			f.flush.Appends = append(f.flush.Appends, row)
 		}
 		if !f.apart {
 			f.claims = append(f.claims, f.l.svc.dispatcher.ClaimsForAppend(p.queue, p.partition, p.count())...)
@@ -175,7 +186,7 @@ func (f *flight) assemble() {
 
 // seal encrypts a part if its queue requires that. It reports false if that has failed the part's pushes.
 func (f *flight) seal(p *part) bool {
-	if !p.queue.Options.EncryptionEnabled || p.seal(f.l) {
+	if !p.queue.Options.EncryptionEnabled || p.upload != nil || p.seal(f.l) {
 		return true
 	}
 	if f.solo {
@@ -272,6 +283,11 @@ func (f *flight) answerAppends(answers []pg.Appending) {
 			continue
 		}
 		f.l.svc.metrics.appended(a.Outcome)
+		if a.Outcome == pg.Skipped && a.ObjectRefused {
+			p.upload.isVoid.Store(true)
+			again = append(again, p.groups...)
+			continue
+		}
 		switch a.Outcome {
 		case pg.Appended:
 			f.learn(p, a)

@@ -80,14 +80,22 @@ func (l *lane) push(g *Batch) {
 		g.fail(ErrReroute)
 		return
 	}
+	l.add(g)
+}
 
+// add queues the groups behind everything of their tenant.
+func (l *lane) add(groups ...*Batch) {
 	l.mu.Lock()
 	if l.stopped {
 		l.mu.Unlock()
-		g.fail(contract.ErrClosed)
+		for _, g := range groups {
+			g.fail(contract.ErrClosed)
+		}
 		return
 	}
-	l.tenants.add(g)
+	for _, g := range groups {
+		l.tenants.add(g)
+	}
 	l.mu.Unlock()
 	l.wake()
 }
@@ -266,8 +274,12 @@ func (l *lane) take() (f *flight, stopped bool) {
 	f = newFlight(l)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for bytes, records := 0, 0; bytes < flushBytes && records < flushRecords && len(f.groups) < flushParts; {
-		g := l.tenants.next()
+	var g *Batch
+	for bytes, records := 0, 0; ; {
+		g = l.tenants.nextOfUpload(g)
+		if g == nil && bytes < flushBytes && records < flushRecords && len(f.groups) < flushParts {
+			g = l.tenants.next()
+		}
 		if g == nil {
 			break
 		}
@@ -275,9 +287,10 @@ func (l *lane) take() (f *flight, stopped bool) {
 			state.waiting = append(state.waiting, g)
 			continue
 		}
-		bytes, records = bytes+g.bytes, records+g.count()
+		bytes, records = bytes+g.flushSize(), records+g.count()
 		f.groups = append(f.groups, g)
 	}
+	f.groups = l.separateUploads(f.groups)
 	l.acks = f.takeAcks(l.acks)
 	n, candidates := 0, 0
 	for n < min(len(l.claims), flushClaims) && (n == 0 || candidates+len(l.claims[n].Rows()) <= flushCandidates) {

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"waggle/broker/internal/process"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 
@@ -17,6 +18,7 @@ type metrics struct {
 	idProbes     prometheus.Counter
 	evicted      prometheus.Counter
 	pushes       process.Counters
+	directBytes  process.Counters
 	flushItems   [len(itemKinds)]prometheus.Observer
 	batching     *batching
 }
@@ -35,6 +37,8 @@ func newMetrics(factory process.Metrics) *metrics {
 			"Active partitions evicted from the deduplication cache to free memory."),
 		pushes: factory.Counters("push_messages_total",
 			"Pushed messages by status.", "status", "queued", "duplicate", "failed"),
+		directBytes: factory.Counters("direct_bytes_total",
+			"Bytes pushed to direct queues, by where they were written.", "place", "object", "database"),
 		batching: newBatching(factory),
 	}
 
@@ -81,6 +85,19 @@ var outcomeNames = [...]string{
 
 func (m *metrics) appended(outcome pg.AppendOutcome) {
 	m.appends[outcomeNames[outcome]].Inc()
+}
+
+func (m *metrics) stored(p *part) {
+	if !isDirect(p.queue) {
+		return
+	}
+	for i, records := range p.builders {
+		place := "database"
+		if p.upload != nil && objectref.Is(p.bodies[i]) {
+			place = "object"
+		}
+		m.directBytes[place].Add(float64(records.Size()))
+	}
 }
 
 func (m *metrics) pushed(results []PushResult) {

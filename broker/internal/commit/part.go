@@ -24,7 +24,9 @@ type part struct {
 	partition *catalog.Partition
 	groups    []*Batch
 	builders  []*segment.Builder
-	bodies    [][]byte // of the builders, where the queue is encrypted
+	bodies    [][]byte // of the builders, if they are encrypted or uploaded
+	// upload is set if the bodies are references.
+	upload *upload
 	// records are those that are appended; tied ones share the fate of one of them; stored already are the duplicates.
 	records    []*pushRecord
 	tied       []*pushRecord
@@ -65,7 +67,6 @@ func (p *part) oldest(l *lane) int64 {
 // build fills the part's segments with the records that are not known to be duplicates; false when none is left. Nobody
 // is answered yet: what is remembered of the queue may be older than its last configuration or deletion.
 func (p *part) build(l *lane) bool {
-	p.builders, p.records, p.tied, p.duplicates = nil, nil, nil, nil
 	w, oldest := l.windowOf(p.partition), p.oldest(l)
 	if !p.dedups() {
 		w = nil
@@ -73,21 +74,35 @@ func (p *part) build(l *lane) bool {
 	if p.known = -1; l.svc.timing.needsComparison(w, p.hasIDs()) {
 		p.known = w.Head
 	}
+
+	p.selectRecords(func(g *Batch, r *pushRecord) (id [16]byte, found bool) {
+		if w == nil {
+			return id, false
+		}
+		return p.stands(l, w, g, r, oldest)
+	})
+	if !p.adoptUpload() {
+		p.packAll()
+	}
+	return len(p.builders) > 0
+}
+
+// selectRecords decides which records are appended. findStored returns the message ID of a record's stored original.
+func (p *part) selectRecords(findStored func(*Batch, *pushRecord) (id [16]byte, found bool)) {
+	p.builders, p.records, p.tied, p.duplicates = nil, nil, nil, nil
 	var leaders map[segment.Hash]*pushRecord
 	if p.dedups() && len(p.groups) > 1 {
 		leaders = map[segment.Hash]*pushRecord{}
 	}
-	bytes := 0
 	for _, g := range p.groups {
 		if g.produced != nil {
 			continue
 		}
-		bytes += g.bytes
 		before := len(p.records)
 		for _, r := range g.records {
 			r.leader = nil
-			if w != nil && r.hash != (segment.Hash{}) {
-				if id, found := p.stands(l, w, g, r, oldest); found {
+			if r.hash != (segment.Hash{}) {
+				if id, found := findStored(g, r); found {
 					p.duplicates = append(p.duplicates, duplicate{r, id})
 					continue
 				}
@@ -105,11 +120,20 @@ func (p *part) build(l *lane) bool {
 			g.ahead = nil // it holds a record that is not appended
 		}
 	}
+}
+
+// packAll fills segments with the selected records, and with those from Produce.
+func (p *part) packAll() {
+	bytes := 0
+	for _, g := range p.groups {
+		if g.produced == nil {
+			bytes += g.bytes
+		}
+	}
 	if len(p.records) > 0 {
 		p.pack(bytes)
 	}
 	p.packProduced()
-	return len(p.builders) > 0
 }
 
 // pack fills segments with the records, which take about so many bytes.
@@ -144,7 +168,7 @@ func (p *part) pack(bytes int) {
 
 // body is the stored form of the i-th segment.
 func (p *part) body(i int) []byte {
-	if p.queue.Options.EncryptionEnabled {
+	if p.upload != nil || p.queue.Options.EncryptionEnabled {
 		return p.bodies[i]
 	}
 	return stateOf(p.partition).packer.Body(p.builders[i], p.queue.Format)
@@ -178,6 +202,7 @@ func (p *part) stands(l *lane, w *dedup.Window, g *Batch, r *pushRecord, oldest 
 func (p *part) stored(l *lane, a *pg.Appending, history pg.History) {
 	stateOf(p.partition).skips = 0
 	p.storedProduced(a)
+	l.svc.metrics.stored(p)
 	p.publish(l.svc, a, history)
 	p.done()
 }

@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -29,7 +30,7 @@ type RecordBatches struct {
 
 // AppendBatches stores the batches in one flush, and returns the offset of each. It returns ErrReroute if it has stored
 // nothing because the queue or the state was outdated.
-func (svc *Service) AppendBatches(batches RecordBatches) ([]int64, error) {
+func (svc *Service) AppendBatches(ctx context.Context, batches RecordBatches) ([]int64, error) {
 	done := make(chan struct{})
 	produced := &producedGroup{state: batches.State}
 	g := &Batch{
@@ -46,7 +47,7 @@ func (svc *Service) AppendBatches(batches RecordBatches) ([]int64, error) {
 		return nil, nil
 	}
 
-	svc.laneOf(g.partition).push(g)
+	svc.submit(ctx, g)
 	<-done
 	if g.cause.Reason != "" {
 		return nil, g.cause

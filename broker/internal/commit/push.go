@@ -55,6 +55,8 @@ type Batch struct {
 	dedupSince int64
 	// produced takes the place of records in a group that comes from Produce.
 	produced *producedGroup
+	// upload is set if the records are in the object store already.
+	upload *upload
 }
 
 // Target returns the queue and the partition to which the batch will be appended.
@@ -158,9 +160,7 @@ func (svc *Service) store(ctx context.Context, tenant uuid.UUID, groups []*named
 		g.done, g.span = pending.Done, span
 		g.packAhead()
 	}
-	for _, g := range ready { // together, so that they share a flush
-		svc.laneOf(g.partition).push(g)
-	}
+	svc.submit(ctx, ready...)
 	pending.Wait()
 	for _, g := range ready {
 		if g.cause.Reason != fault.QueueFull && g.cause != ErrReroute {

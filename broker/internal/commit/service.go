@@ -8,11 +8,13 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
+	"waggle/broker/internal/collect"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/internal/lib/budget"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 
@@ -44,6 +46,8 @@ type Config struct {
 	Codec *codec.Codec
 	// Dispatcher supplies claims, and hears of appends.
 	Dispatcher Dispatcher
+	// Uploader serves queues with storage=direct. With nil, their bodies go to the database.
+	Uploader objectref.Uploader
 	// PushesFailFast ends pushes as soon as the database is known to be down.
 	PushesFailFast bool
 	// FloorRaised is nil, or is called when the database refuses this build as too old.
@@ -79,6 +83,7 @@ type Service struct {
 	tail           *tail.Cache
 	codec          *codec.Codec
 	dispatcher     Dispatcher
+	uploader       objectref.Uploader
 	pushesFailFast bool
 	floorRaised    func()
 	wakePushed     func(contract.PushWake)
@@ -89,6 +94,8 @@ type Service struct {
 	lanes   []*lane
 	// claims is the lane that carries only claims, so they never wait for the durable commit of appends and acks.
 	claims *lane
+	// collector holds the batches of direct queues until they are uploaded.
+	collector *collect.Collector[*Batch]
 
 	// room bounds the pushed bytes that wait for their commit.
 	room *budget.Budget
@@ -112,6 +119,7 @@ func New(config Config) *Service {
 		tail:           config.Segments,
 		codec:          config.Codec,
 		dispatcher:     config.Dispatcher,
+		uploader:       config.Uploader,
 		pushesFailFast: config.PushesFailFast,
 		floorRaised:    config.FloorRaised,
 		wakePushed:     config.WakePushed,
@@ -126,6 +134,7 @@ func New(config Config) *Service {
 		svc.lanes = append(svc.lanes, newLane(svc, config.DedupBytes/config.Lanes))
 	}
 	svc.claims = newLane(svc, 0)
+	svc.collector = svc.newCollector(config.PushBytes)
 	config.Metrics.Gauge("dedup_window_bytes", "Size of the deduplication cache in bytes.", svc.windowBytes)
 
 	svc.tasks.Go(svc.claims.run)
@@ -138,6 +147,7 @@ func New(config Config) *Service {
 
 // Stop makes the lanes flush what is queued and end. Later work fails with contract.ErrClosed.
 func (svc *Service) Stop() {
+	svc.collector.Stop()
 	for _, l := range svc.lanes {
 		l.stop()
 	}

@@ -74,3 +74,17 @@ func (t *tenantQueues) next() *Batch {
 	t.at++
 	return g
 }
+
+// nextOfUpload takes the next group if it shares an upload with the one that has just been taken, which may be nil.
+func (t *tenantQueues) nextOfUpload(taken *Batch) *Batch {
+	if taken == nil || taken.upload == nil {
+		return nil
+	}
+	q := t.byTenant[taken.queue.Tenant]
+	if q == nil || q.groups[q.head].upload != taken.upload {
+		return nil
+	}
+
+	t.at-- // the tenant keeps its turn
+	return t.next()
+}

@@ -58,7 +58,7 @@ func (svc *Service) PushWithin(
 	if err != nil {
 		return err
 	}
-	svc.commitGroups(groups)
+	svc.commitGroups(ctx, groups)
 	return nil
 }
 
@@ -131,16 +131,14 @@ func (svc *Service) placeWithin(ctx context.Context, q *catalog.Queue, groups []
 }
 
 // commitGroups sends the groups to their lanes together, and waits for the results.
-func (svc *Service) commitGroups(groups []*Batch) {
+func (svc *Service) commitGroups(ctx context.Context, groups []*Batch) {
 	var pending sync.WaitGroup
 	pending.Add(len(groups))
 	for _, g := range groups {
 		g.done = pending.Done
 		g.packAhead()
 	}
-	for _, g := range groups {
-		svc.laneOf(g.partition).push(g)
-	}
+	svc.submit(ctx, groups...)
 	pending.Wait()
 
 	for _, g := range groups {

@@ -127,7 +127,7 @@ func (c *produceCall) attempt(ctx context.Context) ([]Produced, error) {
 		return nil, err
 	}
 
-	offsets, err := c.store()
+	offsets, err := c.store(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 }
 
 // store appends the new batches, and returns their offsets in order.
-func (c *produceCall) store() ([]int64, error) {
+func (c *produceCall) store(ctx context.Context) ([]int64, error) {
 	c.pack()
 	batches := commit.RecordBatches{Queue: c.queue, Partition: c.partition, Format: c.format, State: c.state}
 	for i, verdict := range c.verdicts {
@@ -176,7 +176,7 @@ func (c *produceCall) store() ([]int64, error) {
 			batches.Segments = append(batches.Segments, c.Batches[i].Segments)
 		}
 	}
-	return c.svc.commits.AppendBatches(batches)
+	return c.svc.commits.AppendBatches(ctx, batches)
 }
 
 // pack compresses large batches here, because a lane does one thing at a time.

@@ -7,6 +7,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/internal/domain/grant"
+	"waggle/internal/lib/fairshare"
 )
 
 // call describes the sender of one request.
@@ -25,6 +26,8 @@ type call struct {
 	// arrived is when the request was read. gone is closed when its connection stops reading.
 	arrived time.Time
 	gone    <-chan struct{}
+	// ticket is the request's share of the broker. It may be nil.
+	ticket *fairshare.Ticket
 	// conn holds what lasts as long as the connection.
 	conn *conn
 }

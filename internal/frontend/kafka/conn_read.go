@@ -167,7 +167,9 @@ func (c *conn) startRequest(ctx context.Context, request *started) (err error) {
 		ctx = fairshare.With(c.reading, request.ticket)
 	}
 	request.correlation = header.Correlation
-	request.finish = a.start(ctx, c.newCall(a.key, header.ClientID), decoded)
+	sender := c.newCall(a.key, header.ClientID)
+	sender.ticket = request.ticket
+	request.finish = a.start(ctx, sender, decoded)
 	return nil
 }
 

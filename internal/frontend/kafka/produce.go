@@ -50,6 +50,7 @@ func startProduce(ctx context.Context, service *produce.Service, c *call, reques
 				ProducerScope:   scope,
 				TransactionalID: transaction,
 				Records:         partition.Records,
+				Ticket:          c.ticket,
 				Failure:         failure,
 			})
 		}

@@ -50,8 +50,20 @@ func With(ctx context.Context, t *Ticket) context.Context {
 	return context.WithValue(ctx, ticketKey{}, t)
 }
 
-// Leave calls Leave on the context's ticket, if any. A long poll must call it before it waits.
+// Tickets are those of the requests that wait for one piece of work.
+type Tickets interface {
+	// Leave calls Leave on each.
+	Leave()
+}
+
+// WithAll is With for work that several requests wait for.
+func WithAll(ctx context.Context, tickets Tickets) context.Context {
+	return context.WithValue(ctx, ticketKey{}, tickets)
+}
+
+// Leave calls Leave on the context's tickets, if any. A long poll must call it before it waits.
 func Leave(ctx context.Context) {
-	t, _ := ctx.Value(ticketKey{}).(*Ticket)
-	t.Leave()
+	if tickets, found := ctx.Value(ticketKey{}).(Tickets); found {
+		tickets.Leave()
+	}
 }

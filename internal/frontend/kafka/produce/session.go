@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"waggle/internal/lib/fairshare"
 )
 
 // Target names a partition.
@@ -33,6 +35,8 @@ type Batch struct {
 	TransactionalID string
 	// Records is the record batch as it was sent. It must stay unchanged until Request.Wait has returned.
 	Records []byte
+	// Ticket is the request's share of the broker. It may be nil.
+	Ticket *fairshare.Ticket
 
 	// Offset is that of the first record, unless there is a Failure.
 	Offset int64
@@ -87,6 +91,20 @@ type Session struct {
 type backlog struct {
 	target  Target
 	batches []*Batch
+	session *Session
+	// isUploading says that the current append waits for the object store.
+	isUploading bool
+}
+
+// Leave ends the shares of the requests that wait for the current append, so that other callers do not.
+func (b *backlog) Leave() {
+	b.session.mu.Lock()
+	defer b.session.mu.Unlock()
+
+	b.isUploading = true
+	for _, batch := range b.batches {
+		batch.Ticket.Leave()
+	}
 }
 
 // Start begins to store the batches, behind those of earlier calls. It does not wait. ctx should outlast the
@@ -121,11 +139,14 @@ func (s *Session) Start(ctx context.Context, service *Service, batches []Batch) 
 func (s *Session) enqueue(ctx context.Context, service *Service, batch *Batch) {
 	queue := s.waiting[batch.Target]
 	if queue == nil {
-		queue = &backlog{target: batch.Target}
+		queue = &backlog{target: batch.Target, session: s}
 		s.waiting[batch.Target] = queue
 		s.schedule(ctx, service, queue)
 	}
 	queue.batches = append(queue.batches, batch)
+	if queue.isUploading {
+		batch.Ticket.Leave()
+	}
 }
 
 // schedule starts a worker for a new backlog, or lets it wait for one. It is called with mu held.
@@ -147,8 +168,9 @@ func (s *Session) work(ctx context.Context, service *Service, queue *backlog) {
 	for queue != nil {
 		batches := queue.batches
 		s.mu.Unlock()
-		n, panicked := storeSafely(ctx, service, batches)
+		n, panicked := storeSafely(fairshare.WithAll(ctx, queue), service, batches)
 		s.mu.Lock()
+		queue.isUploading = false
 
 		if panicked != nil {
 			s.panicked = panicked
