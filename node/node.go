@@ -25,6 +25,7 @@ import (
 	"waggle/internal/feature/alert"
 	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/audittrail"
+	"waggle/internal/feature/directwrite"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/peer"
 	"waggle/internal/feature/spool"
@@ -60,8 +61,9 @@ type Node struct {
 	peers        *peer.Directory
 	waits        *longpoll.Registry
 	ring         ring
-	keys         *seal.Keyring      // nil without encryption
-	objects      *objectread.Reader // nil without an object store
+	keys         *seal.Keyring         // nil without encryption
+	objects      *objectread.Reader    // nil without an object store
+	uploads      *directwrite.Uploader // nil without a store
 	broker       *broker.Broker
 	spool        *spool.Spool // nil without a spool
 	ephemeral    *ephemeral.Service
@@ -342,6 +344,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 		PushBytes: n.memory.pushes, AnswerBytes: n.memory.popResponses, FetchBytes: n.memory.fetches,
 		OpenMessageBytes: n.memory.openMessages,
 		Objects:          n.objects,
+		Uploads:          n.uploader(),
 		PushesFailFast:   n.config.SpoolDir != "",
 	}
 	if n.mesh != nil {

@@ -7,7 +7,10 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/feature"
+	"waggle/internal/feature/directwrite"
 	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
 	"waggle/internal/storage/objectstore"
 )
 
@@ -20,8 +23,8 @@ func (c *Config) checkObjectMemory(refuse func(string, any, string)) {
 	}
 }
 
-// openObjects sets n.objects if there is a store. It checks the store in the background, because pushes and recent
-// messages must be served whatever is wrong with the bucket.
+// openObjects sets n.objects and n.uploads if there is a store. It checks the store in the background, because pushes
+// and recent messages must be served whatever is wrong with the bucket.
 func (n *Node) openObjects() {
 	if n.config.ObjectStore == nil {
 		return
@@ -37,8 +40,20 @@ func (n *Node) openObjects() {
 		return nil
 	})
 
+	n.uploads = directwrite.New(feature.Env{DB: n.db, Logger: n.logger, Registerer: n.registry}, n.objects)
+	uploads := n.parts.start("direct writes", n.uploads.Run)
+	n.parts.undo("direct writes", uploads.stop)
+
 	check := n.parts.start("object store check", n.probeObjectStore)
 	n.parts.undo("object store check", check.stop)
+}
+
+// uploader returns nil without a store.
+func (n *Node) uploader() objectref.Uploader {
+	if n.uploads == nil {
+		return nil
+	}
+	return n.uploads
 }
 
 func (n *Node) probeObjectStore(ctx context.Context) error {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"golang.org/x/sync/errgroup"
+
 	"waggle/internal/feature/tiering/store"
 	"waggle/internal/storage/objectstore"
 )
@@ -60,14 +62,20 @@ func (c *confirmedStore) require(ctx context.Context, names ...string) error {
 }
 
 func requireObjects(ctx context.Context, bucket objectstore.Store, names ...string) error {
+	var requests errgroup.Group
 	for _, name := range names {
-		found, err := exists(ctx, bucket, name)
-		if err != nil {
-			return fmt.Errorf("identify the store: %w", err)
-		}
-		if !found {
-			return ErrWrongStore
-		}
+		requests.Go(func() error { return requireObject(ctx, bucket, name) })
+	}
+	return requests.Wait()
+}
+
+func requireObject(ctx context.Context, bucket objectstore.Store, name string) error {
+	found, err := exists(ctx, bucket, name)
+	if err != nil {
+		return fmt.Errorf("identify the store: %w", err)
+	}
+	if !found {
+		return ErrWrongStore
 	}
 	return nil
 }

@@ -135,7 +135,7 @@ func refer(object string, segments []store.Segment) []store.Segment {
 
 // put registers an object and then uploads it, so that an abandoned upload is deleted like any unused object.
 func put(ctx context.Context, w store.Writer, bucket *confirmedStore, object store.Object, data []byte) error {
-	if err := store.InsertObject(ctx, w, object, bucket.Location()); err != nil {
+	if _, err := store.InsertObject(ctx, w, object, bucket.Location()); err != nil {
 		return fmt.Errorf("register an object: %w", err)
 	}
 	return putReadable(ctx, bucket, object.Name, data)

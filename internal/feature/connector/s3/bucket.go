@@ -22,6 +22,7 @@ import (
 
 	"waggle/internal/feature/connector"
 	"waggle/internal/lib/secreturl"
+	"waggle/internal/storage/objectstore"
 )
 
 // maxIdleConnections covers the uploads that fit in a destination's memory.
@@ -220,6 +221,9 @@ func (b *bucket) put(ctx context.Context, object connector.Object, conditional, 
 	}
 	if conditional {
 		options.SetMatchETagExcept("*")
+	}
+	if progress := objectstore.ProgressOf(ctx); progress != nil {
+		options.Progress = progress
 	}
 
 	md5Text := ""

@@ -25,15 +25,15 @@ type Object struct {
 	Size int64
 }
 
-// InsertObject must precede the object's upload to a location.
-func InsertObject(ctx context.Context, w Writer, o Object, location string) error {
-	return write(ctx, w, func(ctx context.Context, tx pg.Tx) error {
-		tag, err := tx.Exec(ctx, sql("insert_object"), o.Name, o.Queue, o.Size, location)
-		if err == nil && tag.RowsAffected() == 0 {
-			return errLocationChanged
-		}
-		return err
+// InsertObject must precede the object's upload to a location. It returns the ID of the row.
+func InsertObject(ctx context.Context, w Writer, o Object, location string) (id int64, err error) {
+	err = write(ctx, w, func(ctx context.Context, tx pg.Tx) error {
+		return tx.QueryRow(ctx, sql("insert_object"), o.Name, o.Queue, o.Size, location).Scan(&id)
 	})
+	if errors.Is(err, pgx.ErrNoRows) {
+		return 0, errLocationChanged
+	}
+	return id, err
 }
 
 // UsedObjects returns a page of the objects that segments name, in ID order.
