@@ -19,18 +19,24 @@ type objectsStatusCmd struct{ objectAccess }
 
 // objectStatus is the output of `waggle objects status`.
 type objectStatus struct {
-	Location           string          `json:"location"`
-	DatabaseBytes      int64           `json:"databaseBytes"`
-	TieredBytes        int64           `json:"tieredBytes"`
-	LagSeconds         int64           `json:"lagSeconds"`
-	Objects            objectAmount    `json:"objects"`
-	Pending            objectAmount    `json:"pendingDeletion"`
-	Inherited          objectAmount    `json:"inherited"`
-	NextDeletion       *time.Time      `json:"nextDeletion"`
-	DeleteDelaySeconds int64           `json:"deleteDelaySeconds"`
-	IndexMissing       bool            `json:"indexMissing"`
-	Queues             []tieredQueue   `json:"queues"`
-	Findings           []objectFinding `json:"findings"`
+	Location           string           `json:"location"`
+	DatabaseBytes      int64            `json:"databaseBytes"`
+	TieredBytes        int64            `json:"tieredBytes"`
+	LagSeconds         int64            `json:"lagSeconds"`
+	Objects            objectAmount     `json:"objects"`
+	Pending            objectAmount     `json:"pendingDeletion"`
+	Inherited          objectAmount     `json:"inherited"`
+	NextDeletion       *time.Time       `json:"nextDeletion"`
+	DeleteDelaySeconds int64            `json:"deleteDelaySeconds"`
+	IndexMissing       bool             `json:"indexMissing"`
+	Queues             []tieredQueue    `json:"queues"`
+	Findings           []objectFinding  `json:"findings"`
+	Fallbacks          []directFallback `json:"fallbacks"`
+}
+
+type directFallback struct {
+	Broker string `json:"broker"`
+	Reason string `json:"reason"`
 }
 
 type tieredQueue struct {
@@ -78,6 +84,10 @@ func readObjectStatus(ctx context.Context, db *pg.DB) (*objectStatus, error) {
 		Objects: objectAmount(r.Objects), Pending: objectAmount(r.Pending), Inherited: objectAmount(r.Inherited),
 		LagSeconds: wholeSeconds(r.Lag), NextDeletion: r.NextDeletion, DeleteDelaySeconds: wholeSeconds(r.DeleteDelay),
 		IndexMissing: r.IndexMissing, Queues: []tieredQueue{}, Findings: []objectFinding{},
+		Fallbacks: []directFallback{},
+	}
+	for _, fallback := range r.Fallbacks {
+		status.Fallbacks = append(status.Fallbacks, directFallback(fallback))
 	}
 	for _, q := range r.Queues {
 		status.Queues = append(status.Queues, tieredQueue{
@@ -96,12 +106,16 @@ func (o *objectStatus) write(w io.Writer) {
 	if o.NextDeletion != nil {
 		pending += ", from " + show.Time(*o.NextDeletion)
 	}
-	table(w, [][]string{
+	rows := [][]string{
 		{"store", cmp.Or(o.Location, "none used yet")},
 		{"in use", o.Objects.String()},
 		{"to be deleted", pending},
 		{"delete delay", secondsText(o.DeleteDelaySeconds)},
-	})
+	}
+	for _, fallback := range o.Fallbacks {
+		rows = append(rows, []string{"fallback", fallback.Broker + " writes to PostgreSQL: " + fallback.Reason})
+	}
+	table(w, rows)
 
 	printf(w, "\n")
 	o.writeQueues(w)

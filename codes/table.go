@@ -920,8 +920,14 @@ var table = []Code{
 	},
 	{
 		ID: "WG0977", Text: `new queue is not tiered`,
-		Meaning: "`--default-queue-options` has `storage=tiered`, but the upgrade is not finalized or a live broker " +
-			"has no `--object-store`. The queue was created with `storage=database`.",
-		Remedy: "Fix the logged cause, then run `waggle queue configure QUEUE storage=tiered`.",
+		Meaning: "`--default-queue-options` has `storage=tiered` or `storage=direct`, but the upgrade is not " +
+			"finished or a live broker has no `--object-store`. The queue was created with `storage=database`.",
+		Remedy: "Fix the logged cause, then set `storage` with `waggle queue configure`.",
+	},
+	{
+		ID: "WG0978", Text: `direct writes fall back to the database`,
+		Meaning: "An upload failed or stalled. This broker writes queues with `storage=direct` to PostgreSQL " +
+			"until a probe of the object store succeeds. No message is lost.",
+		Remedy: "If it lasts, run `waggle doctor --object-store FILE` on that host, and watch PostgreSQL's disk.",
 	},
 }

@@ -284,6 +284,11 @@ var table = []Kind{
 		health.TieringRemedy,
 	},
 	{
+		"direct-fallback", Warning,
+		"A broker writes direct queues to PostgreSQL, because its uploads fail or stall.",
+		health.FallbackRemedy,
+	},
+	{
 		"object-deletion-stopped", Warning,
 		"Unused objects are kept, usually because another database has written under this cluster ID.",
 		health.DeletionRemedy,

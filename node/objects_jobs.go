@@ -31,6 +31,10 @@ func (n *Node) startObjectJobs(ctx context.Context) error {
 	}
 
 	n.tiering = tiering.New(n.featureEnv(), n.objects)
+	if n.uploads != nil {
+		reports := n.parts.start("fallback reports", n.tiering.FallbackReporter(n.startID, n.uploads.Fallback).Run)
+		n.parts.undo("fallback reports", reports.stop)
+	}
 	return nil
 }
 

@@ -352,6 +352,14 @@ groups:
           summary: Uploads to the object store fail.
           description: Messages stay in PostgreSQL, which grows until uploads work again. `waggle objects status` shows the last error.
           runbook: docs/operate/troubleshooting.md#the-object-store-fails
+      - alert: WaggleDirectWritesFallingBack
+        expr: max_over_time(waggle_direct_fallback[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A broker writes direct queues to PostgreSQL.
+          description: Its uploads fail or stall, so PostgreSQL takes the whole load. `waggle objects status` shows the reason.
+          runbook: docs/operate/troubleshooting.md#the-object-store-fails
       - alert: WaggleTieringBehind
         expr: max by (job) (waggle_tiering_lag_seconds) > 900
         for: 10m

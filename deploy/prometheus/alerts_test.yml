@@ -727,6 +727,18 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{alertname="WaggleObjectUploadsFailing"}', value: 1}]
 
+  - name: WaggleDirectWritesFallingBack
+    interval: 1m
+    input_series:
+      - series: 'waggle_direct_fallback{job="waggle", instance="flapping"}'
+        values: '1 1 0 1 1 0 1 1'
+      - series: 'waggle_direct_fallback{job="waggle", instance="recovered"}'
+        values: '1 0x6'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleDirectWritesFallingBack", alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="WaggleDirectWritesFallingBack"}', value: 1}]
+
   - name: WaggleTieringBehind
     interval: 1m
     input_series:

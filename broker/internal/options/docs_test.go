@@ -18,7 +18,7 @@ import (
 var textValues = map[string]string{
 	DefaultPartitionOption: fmt.Sprintf("a name of up to %d bytes", MaxName),
 	"retentionSinkHold":    docgen.Code(sinkHold.String()),
-	"storage":              docgen.Code(objectref.StorageDatabase, objectref.StorageTiered),
+	"storage":              docgen.Code(objectref.StorageDatabase, objectref.StorageTiered, objectref.StorageDirect),
 	"whenFull":             docgen.Code(queuesize.Reject, queuesize.DropOldest),
 }
 

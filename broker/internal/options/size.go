@@ -6,7 +6,7 @@ import "waggle/internal/domain/queuesize"
 var valueHints = map[string]string{
 	"maxBytes":         " (use a number of bytes or a size such as 1GiB, up to 1PiB)",
 	"whenFull":         " (use reject or dropOldest)",
-	"storage":          " (use database or tiered)",
+	"storage":          " (use database, tiered or direct)",
 	"tierAfterSeconds": " (use a number of seconds, at least 1)",
 }
 

@@ -72,8 +72,11 @@ export interface QueueOptions {
   maxBytes: number;
   /** At that limit, "reject" (the default, which needs retention) fails sends, and "dropOldest" removes messages. */
   whenFull: "reject" | "dropOldest";
-  /** With "tiered", old messages move to the brokers' object store. The default, "database", brings them back. */
-  storage: "database" | "tiered";
+  /**
+   * With "tiered", old messages move to the brokers' object store. The default, "database", brings them back.
+   * "direct" is "tiered", and also writes large batches straight to the store.
+   */
+  storage: "database" | "tiered" | "direct";
   /** The age at which messages of a tiered queue move. The default is 3,600. */
   tierAfterSeconds: number;
   /** Keeps only the latest message of each key. The default is false. */

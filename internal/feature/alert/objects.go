@@ -16,11 +16,7 @@ func (j *Job) checkObjects(ctx context.Context, _ Settings, _ *state) (map[strin
 		return observations, nil
 	}
 
-	report, err := tiering.Status(ctx, db)
-	if err != nil {
-		return nil, err
-	}
-	findings, err := tiering.Findings(ctx, db, report)
+	findings, err := tiering.CurrentFindings(ctx, db)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/pg"
 )
 
 // Settle is Run without its time limit. It repeats the searches that time out on a busy machine.
@@ -33,4 +35,9 @@ func (m *Mover) SkipPauses() {
 	for _, t := range m.tasks {
 		t.retryAt = time.Time{}
 	}
+}
+
+// Report is one tick of Run.
+func (r *FallbackReporter) Report(ctx context.Context, history pg.History) error {
+	return r.report(ctx, history)
 }

@@ -25,7 +25,7 @@ const (
 
 	// requestTimeout bounds a request to the store that transfers little.
 	requestTimeout = 30 * time.Second
-	// parallelRequests is how many objects are deleted or verified at once.
+	// parallelRequests is how many objects are verified at once.
 	parallelRequests = 8
 )
 

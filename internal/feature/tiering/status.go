@@ -49,6 +49,8 @@ type Report struct {
 	DatabaseBytes, TieredBytes int64
 	// Queues are tiered, or on their way back.
 	Queues []QueueReport
+	// Fallbacks is empty unless a queue is direct.
+	Fallbacks []store.Fallback
 }
 
 // QueueReport is the state of one queue.
@@ -69,6 +71,11 @@ type QueueReport struct {
 
 // Status scans no segments and does not contact the store. It returns pg.ErrNotFinalized before the migration.
 func Status(ctx context.Context, db *pg.DB) (*Report, error) {
+	return readReport(ctx, db, true)
+}
+
+// readReport counts the objects, of which there may be millions, only with wantsTotals or if Findings needs that.
+func readReport(ctx context.Context, db *pg.DB, wantsTotals bool) (*Report, error) {
 	ctx = pg.OneHistory(ctx)
 	state, err := store.ReadState(ctx, db)
 	if err != nil {
@@ -90,7 +97,15 @@ func Status(ctx context.Context, db *pg.DB) (*Report, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the leader: %w", err)
 	}
-	totals, err := store.Totals(ctx, db)
+	if slices.ContainsFunc(queues, func(q queue) bool { return q.Storage == objectref.StorageDirect }) {
+		r.Fallbacks, err = store.Fallbacks(ctx, db)
+		if err != nil {
+			return nil, fmt.Errorf("read the fallbacks of direct writes: %w", err)
+		}
+	}
+
+	isReturning := slices.ContainsFunc(queues, func(q queue) bool { return !q.isTiered() })
+	totals, err := readTotals(ctx, db, state.Owned, wantsTotals || isReturning)
 	if err != nil {
 		return nil, fmt.Errorf("count objects: %w", err)
 	}
@@ -104,6 +119,17 @@ func Status(ctx context.Context, db *pg.DB) (*Report, error) {
 		})
 	}
 	return r, nil
+}
+
+// readTotals returns none unless always is set or an object is inherited.
+func readTotals(ctx context.Context, db *pg.DB, owned []string, always bool) ([]store.Total, error) {
+	if !always {
+		hasInherited, err := store.HasInherited(ctx, db, owned)
+		if err != nil || !hasInherited {
+			return nil, err
+		}
+	}
+	return store.Totals(ctx, db)
 }
 
 // addTotals returns the objects in use by queue.

@@ -16,10 +16,13 @@ import (
 )
 
 const (
-	// deleteBatch is how many objects are deleted after one beacon.
-	deleteBatch = 256
-	// gaugeEvery paces the sum over all objects.
-	gaugeEvery = 30 * time.Second
+	// deleteBatch is how many objects are deleted after one beacon, parallelDeletions at a time.
+	deleteBatch, parallelDeletions = 1024, 32
+	// markPages bounds the search for unused objects in one sweep. The search must outrun the uploads of all brokers,
+	// or it never returns to the older objects.
+	markPages = 128
+	// The sum over all objects is repeated after gaugeEvery, plus gaugePerObject for each of them.
+	gaugeEvery, gaugePerObject = 30 * time.Second, 100 * time.Microsecond
 )
 
 // Sweeper is the leader job objects, for one leadership term and one history of the database.
@@ -28,10 +31,10 @@ type Sweeper struct {
 	fenced *pg.Fenced
 
 	// dueAt is the time of the next sweep, unless the delay changes.
-	dueAt    time.Time
-	delay    time.Duration
-	markedTo int64
-	gaugedAt time.Time
+	dueAt      time.Time
+	delay      time.Duration
+	markedTo   int64
+	gaugeDueAt time.Time
 }
 
 // sweep is the result of one run.
@@ -54,7 +57,7 @@ func (s *Sweeper) Run(ctx context.Context) (rows int64, more bool, err error) {
 	if !state.HasObjects {
 		// There is nothing to protect. The first object gets its beacon at once.
 		s.dueAt = time.Time{}
-		s.gaugedAt = time.Time{}
+		s.gaugeDueAt = time.Time{}
 		s.storedBytes.Set(0)
 		return 0, false, s.publish(ctx, state, nil)
 	}
@@ -102,7 +105,7 @@ func (s *Sweeper) sweep(ctx context.Context, state *store.State, cluster string,
 
 // mark continues the search for unused objects.
 func (s *Sweeper) mark(ctx context.Context, storeNow time.Time, result *sweep) error {
-	for range maxPages {
+	for range markPages {
 		page, err := store.UnusedPage(ctx, s.db, s.markedTo)
 		if err != nil {
 			return err
@@ -159,7 +162,7 @@ func deleteAll(ctx context.Context, bucket objectstore.Store, names []string) (d
 
 	var mu sync.Mutex // guards deleted
 	var requests errgroup.Group
-	requests.SetLimit(parallelRequests)
+	requests.SetLimit(parallelDeletions)
 	for _, name := range names {
 		requests.Go(func() error {
 			if err := bucket.Delete(ctx, name); err != nil {
@@ -198,7 +201,7 @@ func (s *Sweeper) publish(ctx context.Context, state *store.State, reason error)
 }
 
 func (s *Sweeper) updateGauge(ctx context.Context) error {
-	if time.Since(s.gaugedAt) < gaugeEvery {
+	if time.Now().Before(s.gaugeDueAt) {
 		return nil
 	}
 	totals, err := store.Totals(ctx, s.db)
@@ -211,6 +214,6 @@ func (s *Sweeper) updateGauge(ctx context.Context) error {
 		all.add(total.Count, total.Bytes)
 	}
 	s.storedBytes.Set(float64(all.Bytes))
-	s.gaugedAt = time.Now()
+	s.gaugeDueAt = time.Now().Add(gaugeEvery + time.Duration(all.Count)*gaugePerObject)
 	return nil
 }

@@ -42,7 +42,8 @@ var optionGroups = []struct {
 		{"maxWaitTimeSeconds", "Delete messages that have waited this long. 0 keeps them"},
 		{"maxBytes", "Size limit, such as 500MB or 1GiB. 0 is no limit"},
 		{"whenFull", "At that limit, reject sends (needs retention) or drop the oldest messages, consumed or not"},
-		{"storage", "tiered moves old messages to the object store, and database brings them back"},
+		{"storage", "tiered moves old messages to the object store, direct also writes large batches there, " +
+			"and database brings them back"},
 		{"tierAfterSeconds", "Move messages of a tiered queue at this age"},
 		{"deadLetterRetentionSeconds", "Delete dead letters at this age. 0 uses the broker's setting"},
 		{"dedupWindowSeconds", "How long a repeated transaction ID is dropped. 0 is off"},

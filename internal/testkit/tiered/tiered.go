@@ -22,7 +22,7 @@ const (
 		where p.queue_id = $1 and ($2::text[] is null or p.name = any($2))
 		  and s.body is not null and s.object_id is null
 		order by 1, 2`
-	insertObject = `insert into waggle.object (queue_id, size, name) values ($1, $2, $3) returning id`
+	insertObject = `insert into waggle.object (queue_id, size, name, complete) values ($1, $2, $3, true) returning id`
 	replaceBody  = `update waggle.segment set body = $3, format = 5, object_id = $4, stored_bytes = $5
 		where partition_id = $1 and base_offset = $2`
 )

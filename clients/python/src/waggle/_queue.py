@@ -66,8 +66,11 @@ class QueueOptions(TypedDict, total=False):
     """Limits the stored size: bytes, or a size such as "1GiB". Default 0, for no limit."""
     when_full: Literal["reject", "dropOldest"] | None
     """At that limit, fail sends (the default, which needs retention), or remove the oldest messages."""
-    storage: Literal["database", "tiered"] | None
-    """With "tiered", old messages move to the brokers' object store. Default "database", which brings them back."""
+    storage: Literal["database", "tiered", "direct"] | None
+    """With "tiered", old messages move to the brokers' object store. Default "database", which brings them back.
+
+    "direct" is "tiered", and also writes large batches straight to the store.
+    """
     tier_after_seconds: int | None
     """The age at which messages of a tiered queue move. Default 3,600."""
     compaction: bool | None

@@ -127,3 +127,8 @@ func RequestIndex(ctx context.Context, fenced *pg.Fenced) error {
 func LeaderLacksStore(ctx context.Context, db *pg.DB) (bool, error) {
 	return pg.ReadValue[bool](ctx, db, sql("leader_lacks_store"))
 }
+
+// HasInherited reports whether any object is under a cluster ID that is not owned. It reads only a few rows.
+func HasInherited(ctx context.Context, db *pg.DB, owned []string) (bool, error) {
+	return only(pg.ReadIndexed(ctx, db, pgx.RowTo[bool], sql("has_inherited"), owned))
+}
