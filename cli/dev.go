@@ -29,7 +29,7 @@ type DevCmd struct {
 	Admin   bool   `env:"-" help:"Serve /debug/pprof on each broker (addresses are in cluster.json) and enable PostgreSQL statement statistics."`
 
 	Connectors  string `env:"-" help:"Give the brokers this connectors file. SIGHUP reloads it."`
-	ObjectStore string `env:"-" placeholder:"DIR" help:"Directory for tiered and direct queues, or the YAML file of a bucket."`
+	ObjectStore string `env:"-" placeholder:"DIR" help:"Directory or bucket YAML file for tiered and direct queues."`
 }
 
 // Help says what else the command listens to.

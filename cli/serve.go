@@ -71,7 +71,7 @@ type ServeCmd struct {
 	SpoolDir   string `env:"FILE_BUFFER_DIR" help:"Directory for pushes that PostgreSQL cannot take; brokers may share it. Without it, such pushes fail."`
 	SpoolBytes int64  `default:"4294967296" help:"Maximum size of this broker's spool in bytes."`
 
-	ObjectStore       string `placeholder:"FILE" help:"YAML file of the S3 bucket for tiered and direct queues, or a directory."`
+	ObjectStore       string `placeholder:"FILE" help:"Bucket YAML file or directory for tiered and direct queues."`
 	ObjectMemoryBytes int64  `default:"0" help:"Memory for the object store. 0 selects 256 MiB, less on small hosts."`
 
 	AlertQueue string        `help:"Queue that receives alerts as messages; see docs/operate/alerts.md."`
