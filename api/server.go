@@ -190,6 +190,9 @@ func New(settings Settings, parts Parts) (*Server, error) {
 		looks:       fairshare.NewSemaphore(int(settings.Looks)),
 		logger:      parts.Logger.Named("http"),
 	}
+	if plane, watches := parts.Broker.(interface{ WatchMemory(func() bool) }); watches {
+		plane.WatchMemory(func() bool { return s.bodyMemory.Scarce() || s.largeBodies.Waiting() })
+	}
 	if s.openAPI, err = openAPI(settings.Version, slices.Collect(maps.Keys(s.features()))...); err != nil {
 		return nil, err
 	}

@@ -32,6 +32,10 @@ func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string,
 	return b.commits.Push(ctx, tenant, producerSub, items)
 }
 
+// WatchMemory is for servers that keep requests in limited memory. While isScarce reports true, pushes to queues with
+// storage=direct stop waiting for slow uploads, and are written to the database. isScarce must not block.
+func (b *Broker) WatchMemory(isScarce func() bool) { b.commits.WatchMemory(isScarce) }
+
 // StartLookup begins a lookup. Like a push, it creates missing queues and partitions. Call it outside a transaction.
 func (b *Broker) StartLookup(ctx context.Context, tenant uuid.UUID, items []PushItem) (*IDLookup, error) {
 	return b.commits.StartLookup(ctx, tenant, items)

@@ -85,6 +85,8 @@ func (g *Batch) beforeDone(step func()) {
 
 // upload writes batches of one queue to an object. If it fails, they are unchanged for the lane.
 func (svc *Service) upload(ctx context.Context, groups []*Batch) {
+	ctx, cancel := svc.uploadContext(ctx)
+	defer cancel()
 	duplicates, err := svc.findDuplicates(ctx, groups)
 	if err != nil {
 		return
@@ -203,11 +205,15 @@ func (p *part) adoptUpload() bool {
 	}
 
 	for _, g := range p.groups {
-		if g.upload != nil {
-			g.upload.isVoid.Store(true)
-		}
+		g.voidUpload()
 	}
 	return false
+}
+
+func (g *Batch) voidUpload() {
+	if g.upload != nil {
+		g.upload.isVoid.Store(true)
+	}
 }
 
 func (p *part) equals(other *part) bool {

@@ -389,6 +389,7 @@ func (svc *Service) placeAgain(ctx context.Context, g *Batch, name string) {
 		g.fail(ErrReroute)
 		return
 	}
+	g.voidUpload()
 	g.forgetLooks()
 	if g.placed++; g.placed > MaxAttempts {
 		svc.log.Error("push failed: its queue keeps changing",

@@ -96,6 +96,7 @@ type Service struct {
 	claims *lane
 	// collector holds the batches of direct queues until they are uploaded.
 	collector *collect.Collector[*Batch]
+	pressure  pressure
 
 	// room bounds the pushed bytes that wait for their commit.
 	room *budget.Budget

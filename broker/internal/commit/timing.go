@@ -24,6 +24,8 @@ type Timing struct {
 	OutageRetry time.Duration
 	// FullQueueAge is how long a full queue refuses messages before its row is read again.
 	FullQueueAge time.Duration
+	// SlowUpload is how often an upload checks whether other requests need its memory. It is well below Admission.
+	SlowUpload time.Duration
 	// EvictInterval is how often EvictIdle runs.
 	EvictInterval time.Duration
 	// EvictAfter is how long an unused segment or window stays cached.
@@ -44,6 +46,7 @@ func DefaultTiming() *Timing {
 		OverlapAbove:  3 * time.Millisecond,
 		OutageRetry:   50 * time.Millisecond,
 		FullQueueAge:  time.Second,
+		SlowUpload:    750 * time.Millisecond,
 		EvictInterval: time.Second,
 		EvictAfter:    time.Minute,
 		KeptWindows:   4096,

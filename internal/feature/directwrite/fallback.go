@@ -11,6 +11,9 @@ import (
 	"waggle/pg"
 )
 
+// maxPauses is how often in a row the database may fail an upload before that is reported as a fallback.
+const maxPauses = 10
+
 // Ready implements objectref.Uploader.
 func (u *Uploader) Ready() bool {
 	u.mu.Lock()
@@ -18,7 +21,7 @@ func (u *Uploader) Ready() bool {
 	return u.period.Err() == nil && !time.Now().Before(u.pausedUntil)
 }
 
-// Fallback returns the failure of the store that makes the broker write to PostgreSQL, or nil. u may be nil.
+// Fallback returns the failure that makes the broker write to PostgreSQL, or nil. u may be nil.
 func (u *Uploader) Fallback() error {
 	if u == nil {
 		return nil
@@ -32,16 +35,22 @@ func (u *Uploader) currentPeriod() context.Context {
 	return u.period
 }
 
-// fail begins the fallback if the store is at fault. Any other failure only pauses uploads.
+func (u *Uploader) succeed() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.pauses = 0
+}
+
+// fail begins the fallback if the store is at fault. Any other failure only pauses uploads, unless it lasts.
 func (u *Uploader) fail(err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
-	if !blamesStore(err) {
-		if time.Since(u.pausedUntil) > u.timing.lastProbe {
-			u.logger.Info("direct writes wait for the database", zap.Error(err))
+	if !blamesStore(err) && u.pauses < maxPauses {
+		if !time.Now().Before(u.pausedUntil) {
+			u.pauses++
+			u.pausedUntil = time.Now().Add(u.timing.firstProbe)
 		}
-		u.pausedUntil = time.Now().Add(u.timing.firstProbe)
 		return
 	}
 	if u.period.Err() != nil {

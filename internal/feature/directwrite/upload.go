@@ -40,6 +40,7 @@ func (u *Uploader) Upload(ctx context.Context, queue, size int64, encode func() 
 		return nil
 	}
 
+	u.succeed()
 	u.uploads.Inc()
 	u.uploadedBytes.Add(float64(len(data)))
 	finish := func() { u.finish(store.FinishedUpload{Object: object, IsStored: true}) }
@@ -56,7 +57,8 @@ func (u *Uploader) reserve(ctx context.Context, size int64) (release func(), res
 		transfer.Release()
 		share.Release()
 	}
-	reserved = size <= u.transfers.Size() && share.Acquire(ctx, size) == nil && transfer.Acquire(ctx, size) == nil
+	fits := size <= u.transfers.Size()/4*3 // one object may exceed the share, but reads must go on
+	reserved = fits && share.Acquire(ctx, size) == nil && transfer.Acquire(ctx, size) == nil
 	return release, reserved
 }
 

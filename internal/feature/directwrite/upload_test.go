@@ -208,3 +208,21 @@ func TestClosingTheBrokerCommitsWhatWaitsForTheStore(t *testing.T) {
 	f.requireLog(batch)
 	require.NoError(t, f.Fallback())
 }
+
+func TestASlowUploadEndsWhenOtherRequestsNeedItsMemory(t *testing.T) {
+	f := newFixture(t)
+	f.hold(items(30))
+	f.plane.Env.Broker.WatchMemory(func() bool { return true })
+	testkit.Eventually(t, "the batch is written inline", func() bool { return f.number(inline) == 30 })
+	require.NoError(t, f.Fallback())
+}
+
+func TestALastingFailureOfTheDatabaseIsReported(t *testing.T) {
+	f := newFixture(t)
+	f.exec("drop index waggle.segment_object")
+	for range maxPauses + 1 {
+		require.NoError(t, f.Fallback())
+		require.Equal(t, 30, push(f.plane, items(30)))
+	}
+	require.ErrorIs(t, f.Fallback(), tiering.ErrNoIndex)
+}

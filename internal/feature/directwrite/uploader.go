@@ -74,7 +74,9 @@ type Uploader struct {
 	probeAt    time.Time
 	// pausedUntil suspends uploads after a failure of the database.
 	pausedUntil time.Time
-	finished    []store.FinishedUpload
+	// pauses counts those since the last upload.
+	pauses   int
+	finished []store.FinishedUpload
 }
 
 // New returns an uploader for the reader's store. It uses the DB, Logger and Registerer of env.

@@ -88,7 +88,9 @@ func Start(config Config, listener net.Listener) *Server {
 	actions := action.New(action.Config{Env: config.Env, Timers: config.Timers, Region: config.Region})
 	limits := defaultLimits
 	limits.memoryBytes = cmp.Or(int64(config.BudgetBytes), limits.memoryBytes)
-	return start(config, limits, actions.Do, listener)
+	s := start(config, limits, actions.Do, listener)
+	config.Env.Broker.WatchMemory(s.budget.Scarce)
+	return s
 }
 
 func start(config Config, limits limits, do actionFunc, listener net.Listener) *Server {

@@ -43,6 +43,9 @@ func (b *Budget) Used() int64 {
 // Waiting reports whether a request is waiting for bytes.
 func (b *Budget) Waiting() bool { return b.waiting.Load() > 0 }
 
+// Scarce reports whether a request is waiting, or less than a quarter of the budget is free.
+func (b *Budget) Scarce() bool { return b.Waiting() || b.Used() > b.size/4*3 }
+
 // Freed returns a channel that is closed the next time that a hold shrinks.
 func (b *Budget) Freed() <-chan struct{} {
 	b.mu.Lock()

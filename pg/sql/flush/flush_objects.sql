@@ -6,8 +6,8 @@
 with refused as materialized (
   select p.partition_id
   from unnest($1::bigint[], $2::bytea[], $3::bigint[]) as p (partition_id, name, id)
-  where (select o.name = convert_from(p.name, 'UTF8') and o.delete_after is null
-         from waggle.object o where o.id = p.id for share skip locked) is not true
+  where (select o.id = p.id and o.delete_after is null
+         from waggle.object o where o.name = convert_from(p.name, 'UTF8') for share skip locked) is not true
 )
 select r.partition_id, true from refused r
 union all

@@ -38,6 +38,9 @@ func NewBudget(limit int) *Budget {
 // Used returns the bytes that accounts hold beyond their allowances.
 func (b *Budget) Used() int { return int(b.shared.Used()) }
 
+// Scarce reports whether the budget is nearly used up.
+func (b *Budget) Scarce() bool { return b.shared.Scarce() }
+
 // NewAccount returns the account of a new connection.
 func (b *Budget) NewAccount() *Account { return &Account{budget: b, shared: b.shared.NewHold()} }
 

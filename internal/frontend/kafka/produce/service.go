@@ -53,6 +53,9 @@ func NewService(log Log, transactions *kafkatxn.Service, limits LimitSource, mem
 	}
 }
 
+// Scarce reports whether the memory for decoded batches is nearly used up.
+func (s *Service) Scarce() bool { return s.memory.Scarce() }
+
 // store appends the first of the batches, which are for one partition, and sets their results. It returns how many it
 // has dealt with, at least one. It stops at a retriable failure.
 func (s *Service) store(ctx context.Context, batches []*Batch) int {
