@@ -171,7 +171,7 @@ test-scale: postgres ## Grow a cluster to 12 brokers, and to 30 behind PgBouncer
 	pgbouncer=$$(deploy/dev/ensure-pgbouncer.sh) && PATH=$$pgbouncer:$$PATH \
 		WAGGLE_TEST_SCALE=1 $(GO) test -C test -vet=off -count=1 -timeout 30m -v -run '$(ONLY)' ./scaletest
 
-test-objects: postgres ## Test tiered storage under faults, on a mock and on SeaweedFS. ONLY=mock/outage selects.
+test-objects: postgres ## Test tiered storage and direct writes under faults, on a mock and on SeaweedFS. ONLY=mock/outage selects.
 	@deploy/dev/ensure-seaweedfs.sh
 	WAGGLE_TEST_OBJECTS=1 WAGGLE_TEST_CONNECTORS=1 $(GO) test -C test -count=1 -timeout 30m -parallel 6 -v \
 		-run '^TestScenarios$$/$(ONLY)' ./objecttest
@@ -220,9 +220,10 @@ fuzz: ## Fuzz every target for FUZZTIME (30s). IN=./api/... selects packages. Fa
 bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 	bin/waggle bench budget $(or $(ARGS),--rows push1 --rows push1wide --rows push100 --rows drain100)
 
-bench-objects: postgres ## Measure the targets of tiered storage. ONLY=Consumer selects; ARGS: see test/objecttest/doc.go.
+bench-objects: postgres ## Measure tiered storage and direct writes. Installs Kafka's tools. ONLY=Direct selects; ARGS: see test/objecttest/doc.go.
 	@deploy/dev/ensure-seaweedfs.sh
-	WAGGLE_TEST_CONNECTORS=1 $(GO) test -C test -timeout 60m -run '^$$' -bench '.*$(ONLY)' -benchtime 1x ./objecttest $(ARGS)
+	WAGGLE_TEST_CONNECTORS=1 WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test -C test -timeout 60m -run '^$$' \
+		-bench '.*$(ONLY)' -benchtime 1x ./objecttest $(ARGS)
 
 bench-load: postgres ## Measure a restart under 5,000 polls, and a quiet caller beside floods. ONLY=Flood/tenant selects.
 	$(GO) test -C test -vet=off -timeout 30m -run '^$$' -bench '.*$(ONLY)' -benchtime 1x ./loadtest $(ARGS)

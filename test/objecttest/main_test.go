@@ -47,6 +47,23 @@ func TestScenarios(t *testing.T) {
 		"copy_from_dump":       dumpedCopy,
 		"copy_physical":        physicalCopy,
 		"rollback":             rollback(releasetest.Named(t, "0.4.0").Builder(t)),
+
+		"direct_killed":             writerLostBeforeCommit(kill),
+		"direct_frozen":             writerLostBeforeCommit(freeze),
+		"direct_outage":             directFallsBack(s3test.Outage),
+		"direct_hang":               directFallsBack(s3test.Hang),
+		"direct_failover":           directFailover,
+		"direct_restore":            directRestore,
+		"direct_kafka_idempotent":   directIdempotentProducer,
+		"direct_kafka_transactions": directTransactionalProducer,
+		"direct_sqs":                directSQS,
+		"direct_encryption":         directEncryption,
+		"direct_max_bytes":          directMaxBytes,
+		"direct_retention":          directRetention,
+		"direct_spool":              directSpool,
+		"direct_filters_replays":    directFiltersAndReplays,
+		"direct_copy":               directCopy,
+		"direct_rollback":           directRollback(releasetest.Named(t, "0.5.0").Builder(t)),
 	}
 
 	t.Run("mock", func(t *testing.T) { runAll(t, scenarios, s3test.NewFake(t).URL) })
@@ -54,7 +71,8 @@ func TestScenarios(t *testing.T) {
 }
 
 func runAll(t *testing.T, scenarios map[string]scenario, endpoint string) {
-	t.Run("conformance", func(t *testing.T) { conformance(t, endpoint) }) // alone, because it has time limits
+	t.Run("conformance", func(t *testing.T) { conformance(t, endpoint) })  // alone, because it has time limits
+	t.Run("direct_clock", func(t *testing.T) { directClock(t, endpoint) }) // alone, because it sets the environment
 	for name, run := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -77,36 +77,43 @@ func sqsClient(t *testing.T, endpoint string) {
 		url, sent := sendToNewQueue(t, sender, name)
 		s.tier(name)
 		s.awaitTiered()
-		receive := &sqs.ReceiveMessageInput{
-			QueueUrl: url, MaxNumberOfMessages: 10,
-			MessageSystemAttributeNames: []types.MessageSystemAttributeName{"All"},
-		}
 
 		s.proxy.Inject(s3test.Outage)
-		_, err := receiver.ReceiveMessage(t.Context(), receive)
+		_, err := receiver.ReceiveMessage(t.Context(), &sqs.ReceiveMessageInput{QueueUrl: url, MaxNumberOfMessages: 10})
 		require.Error(t, err)
 		require.True(t, retry.NewStandard().IsErrorRetryable(err), "%v", err)
 
 		s.proxy.Inject(nil)
-		var got []string
-		s.await("all messages have arrived", func() bool {
-			response, err := receiver.ReceiveMessage(t.Context(), receive)
-			if err != nil {
-				return false
-			}
-			for _, m := range response.Messages {
-				got = append(got, *m.MessageId+*m.Body)
-				require.Equal(t, "1", m.Attributes["ApproximateReceiveCount"])
-				deletion := &sqs.DeleteMessageInput{QueueUrl: url, ReceiptHandle: m.ReceiptHandle}
-				_, err := receiver.DeleteMessage(t.Context(), deletion)
-				require.NoError(t, err)
-			}
-			return len(got) >= len(sent)
-		})
-		require.ElementsMatch(t, sent, got)
-		if isFIFO(name) {
-			require.Equal(t, sent, got)
+		s.requireSQSMessages(receiver, url, sent)
+	}
+}
+
+// requireSQSMessages receives and deletes the messages, each of which must be at its first attempt.
+func (s *site) requireSQSMessages(receiver *sqs.Client, url *string, sent []string) {
+	t := s.t
+	receive := &sqs.ReceiveMessageInput{
+		QueueUrl: url, MaxNumberOfMessages: 10,
+		MessageSystemAttributeNames: []types.MessageSystemAttributeName{"All"},
+	}
+
+	var got []string
+	s.await("all messages have arrived", func() bool {
+		response, err := receiver.ReceiveMessage(t.Context(), receive)
+		if err != nil {
+			return false
 		}
+		for _, m := range response.Messages {
+			got = append(got, *m.MessageId+*m.Body)
+			require.Equal(t, "1", m.Attributes["ApproximateReceiveCount"])
+			deletion := &sqs.DeleteMessageInput{QueueUrl: url, ReceiptHandle: m.ReceiptHandle}
+			_, err := receiver.DeleteMessage(t.Context(), deletion)
+			require.NoError(t, err)
+		}
+		return len(got) >= len(sent)
+	})
+	require.ElementsMatch(t, sent, got)
+	if isFIFO(*url) {
+		require.Equal(t, sent, got)
 	}
 }
 

@@ -8,12 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/faketime"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"
 )
 
 func TestAStepForwardDuringABatchDeletesNothing(t *testing.T) {
-	server := newFakedServer(t)
+	server := faketime.NewServer(t)
 	plane := featuretest.New(t, pgtest.On(server.Server))
 	conn := testkit.ConnectTo(t, plane.URL)
 	testkit.RunSQL(t, conn, "create table public.aged as values (now()), (now() - interval '2 hours')")
@@ -36,7 +37,7 @@ func TestAStepForwardDuringABatchDeletesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, left(), "with a steady clock, the old row is deleted")
 
-	duringTransaction = func() { server.setClock(t, jump) }
+	duringTransaction = func() { server.SetClock(t, jump) }
 	_, _, err = job(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 1, left(), "a row was deleted 1 hour early")

@@ -13,12 +13,13 @@ import (
 	"waggle/internal/feature/clock/store"
 	"waggle/internal/feature/sizelimit"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/faketime"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"
 )
 
 func TestLimitsHoldAfterARealClockWasAhead(t *testing.T) {
-	server := newFakedServer(t)
+	server := faketime.NewServer(t)
 	plane := featuretest.New(t, pgtest.On(server.Server))
 	ctx, tenant := t.Context(), broker.DefaultTenant
 	fenced, _ := plane.Lead(t)
@@ -42,10 +43,10 @@ func TestLimitsHoldAfterARealClockWasAhead(t *testing.T) {
 
 	t.Run("dropOldest", func(t *testing.T) {
 		configure(t, "drops", map[string]any{"maxBytes": 250, "whenFull": "dropOldest"})
-		server.setClock(t, jump)
+		server.SetClock(t, jump)
 		require.True(t, push("drops", "a", 1))
 		lead(t)
-		server.setClock(t, 0)
+		server.SetClock(t, 0)
 		require.True(t, push("drops", "b", 2))
 		lead(t)
 		require.Equal(t, []string{"2"}, plane.Consume(t, tenant, "drops"))
@@ -53,21 +54,21 @@ func TestLimitsHoldAfterARealClockWasAhead(t *testing.T) {
 
 	t.Run("reject", func(t *testing.T) {
 		configure(t, "full", map[string]any{"maxBytes": 1, "retentionEnabled": true, "completedRetentionSeconds": 60})
-		server.setClock(t, jump)
+		server.SetClock(t, jump)
 		require.True(t, push("full", "a", 1))
 		lead(t)
-		server.setClock(t, 0)
+		server.SetClock(t, 0)
 		lead(t)
 		require.False(t, push("full", "a", 2))
 		require.Len(t, plane.Consume(t, tenant, "full"), 1)
 
-		server.setClock(t, 2*time.Minute)
+		server.SetClock(t, 2*time.Minute)
 		lead(t)
 		require.Eventually(t, func() bool { return push("full", "a", 3) }, 15*time.Second, 10*time.Millisecond)
 	})
 
 	t.Run("API keys", func(t *testing.T) {
-		server.setClock(t, jump)
+		server.SetClock(t, jump)
 		admin := apikey.NewAdmin(plane.Env.DB, apikey.Scope{Tenant: tenant})
 		request := client.CreateAPIKeyRequest{Name: "k", Role: "admin", ExpiresInSeconds: 3600}
 		key, err := admin.CreateAPIKey(ctx, request)

@@ -15,6 +15,7 @@ import (
 
 	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/faketime"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -40,7 +41,7 @@ type wait struct {
 	ended func() bool
 }
 
-func newSite(t *testing.T, server *fakedServer) *site {
+func newSite(t *testing.T, server *faketime.Server) *site {
 	url := pgtest.New(t, pgtest.On(server.Server), pgtest.Finalized()).URL
 	conn := testkit.ConnectTo(t, url)
 	outbox, err := usertable.New(usertable.Outbox, "public.outbox", nil)
@@ -200,7 +201,7 @@ func (s *site) doctor() string {
 }
 
 // freezeSession leaves a transaction of a dead broker open. The function tries to end its session.
-func freezeSession(t *testing.T, server *fakedServer) func() []pg.StuckSession {
+func freezeSession(t *testing.T, server *faketime.Server) func() []pg.StuckSession {
 	url := pgtest.New(t, pgtest.On(server.Server)).URL
 	db, err := pg.Open(t.Context(), pg.Config{URL: url})
 	require.NoError(t, err)
@@ -220,7 +221,7 @@ func freezeSession(t *testing.T, server *fakedServer) func() []pg.StuckSession {
 }
 
 func TestWaitsEndOnTimeAfterStepsOfARealClock(t *testing.T) {
-	server := newFakedServer(t)
+	server := faketime.NewServer(t)
 	running, restarted := newSite(t, server), newSite(t, server)
 	sites := []*site{running, restarted}
 	for _, s := range sites {
@@ -231,7 +232,7 @@ func TestWaitsEndOnTimeAfterStepsOfARealClock(t *testing.T) {
 	}
 
 	t.Log("the clock is ahead for a moment")
-	server.setClock(t, jump)
+	server.SetClock(t, jump)
 	for _, s := range sites {
 		s.awaitRetention()
 		s.lease("long-lease", time.Hour)
@@ -244,7 +245,7 @@ func TestWaitsEndOnTimeAfterStepsOfARealClock(t *testing.T) {
 	restarted.broker.Kill()
 	restarted.expect("relayed", 1)
 	testkit.RunSQL(t, restarted.conn, "insert into public.outbox (topic, payload) values ('relayed', '1')")
-	server.setClock(t, 0)
+	server.SetClock(t, 0)
 	restarted.broker.Restart(t)
 	assert.Len(t, endFrozen(), 1, "the session of a frozen broker keeps its locks")
 
@@ -266,13 +267,13 @@ func TestWaitsEndOnTimeAfterStepsOfARealClock(t *testing.T) {
 
 	t.Log("the clock steps back and stays")
 	running.beginWaits("back")
-	server.setClock(t, -jump)
+	server.SetClock(t, -jump)
 	running.expectTicks()
 	running.awaitWaits()
 	assert.Nil(t, running.pop("long-lease", ""))
 
 	t.Log("the clock steps forward and stays")
-	server.setClock(t, 3*jump)
+	server.SetClock(t, 3*jump)
 	running.awaitRetention()
 	running.expectTicks()
 	// The step may end the leader's session. Ticks that fall due until it leads again then arrive together.

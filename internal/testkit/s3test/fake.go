@@ -135,6 +135,14 @@ func (f *Fake) delete(w http.ResponseWriter, name string) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
+// Store adds an object without a request, and without copying or checking it.
+func (f *Fake) Store(name string, body []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.objects[name] = body
+	f.modified[name] = time.Now()
+}
+
 // Objects returns what the store holds now.
 func (f *Fake) Objects() Objects {
 	f.mu.Lock()

@@ -1,4 +1,5 @@
-package clock
+// Package faketime runs PostgreSQL with a wrong clock, using libfaketime.
+package faketime
 
 import (
 	"fmt"
@@ -12,14 +13,14 @@ import (
 	"waggle/pg/pgtest"
 )
 
-// fakedServer is a PostgreSQL server whose clock a test can set.
-type fakedServer struct {
+// Server is a PostgreSQL server whose clock a test can set.
+type Server struct {
 	*pgtest.Server
 	file string
 }
 
-// newFakedServer changes the environment, so its test cannot be parallel.
-func newFakedServer(t *testing.T) *fakedServer {
+// NewServer starts a server. It changes the environment, so its test cannot be parallel.
+func NewServer(t *testing.T) *Server {
 	t.Helper()
 	libraries, err := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
 	require.NoError(t, err)
@@ -33,8 +34,8 @@ func newFakedServer(t *testing.T) *fakedServer {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	require.NoError(t, os.Chmod(dir, 0o755))
 
-	s := &fakedServer{file: filepath.Join(dir, "offset")}
-	s.setClock(t, 0)
+	s := &Server{file: filepath.Join(dir, "offset")}
+	s.SetClock(t, 0)
 
 	// Only the test itself needs libfaketime, which reads its file at every use of the clock. Migrate without it.
 	s.Server = pgtest.NewServer(t, nil)
@@ -50,8 +51,8 @@ func newFakedServer(t *testing.T) *fakedServer {
 	return s
 }
 
-// setClock makes the server's clock differ from this machine's by the offset.
-func (s *fakedServer) setClock(t *testing.T, offset time.Duration) {
+// SetClock makes the server's clock differ from this machine's by the offset.
+func (s *Server) SetClock(t *testing.T, offset time.Duration) {
 	t.Helper()
 	require.NoError(t, os.WriteFile(s.file+".new", fmt.Appendf(nil, "%+d\n", int(offset.Seconds())), 0o644))
 	require.NoError(t, os.Rename(s.file+".new", s.file))
