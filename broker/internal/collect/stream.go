@@ -179,7 +179,7 @@ func (s *Stream[B]) closeIfDue(o *object[B]) time.Duration {
 // silenceFor returns how long the stream must be inactive for the object to close early.
 func (s *Stream[B]) silenceFor(o *object[B]) time.Duration {
 	switch {
-	case o.size < maxObject/2 && s.unfinished > o.size:
+	case o.size < maxObject/4 && s.unfinished > o.size:
 		return maxWait // other producers are about to get their responses, and to send more
 	case o.isWorthUploading():
 		return shortSilence
