@@ -16,8 +16,10 @@ import (
 // forEachProducer runs a comparison with each load, on one PostgreSQL server.
 func forEachProducer(b *testing.B, compare func(*testing.B, *pgtest.Server, load)) {
 	server := newDurableServer(b)
+	tuned := kafkaLoad("batch.size=262144", "linger.ms=10")
 	b.Run("http", func(b *testing.B) { compare(b, server, httpLoad(fullLoad)) })
-	b.Run("kafka-tuned", func(b *testing.B) { compare(b, server, kafkaLoad("batch.size=262144", "linger.ms=10")) })
+	b.Run("kafka-tuned", func(b *testing.B) { compare(b, server, tuned) })
+	b.Run("kafka-3-producers", func(b *testing.B) { compare(b, server, together(tuned, tuned, tuned)) })
 	b.Run("kafka-defaults", func(b *testing.B) { compare(b, server, kafkaLoad()) })
 }
 
@@ -169,12 +171,12 @@ func BenchmarkDirectMemory(b *testing.B) {
 }
 
 // BenchmarkDirectReads has two groups of four consumers read all partitions through another broker, during the pushes
-// or after them. Target: GETs/object near 1.
+// or after them. The backlog exceeds the caches. Target: GETs/object near 1.
 func BenchmarkDirectReads(b *testing.B) {
 	server := newDurableServer(b)
 	for _, when := range []string{"live", "backlog"} {
 		b.Run(when, func(b *testing.B) {
-			c := newCluster(b, server, layout{storage: "direct", brokers: 2, bucketLink: 20e6})
+			c := newCluster(b, server, layout{storage: "direct", brokers: 2})
 			writer, reader := c.brokers[0], c.brokers[1]
 			var consumers sync.WaitGroup
 			consume := func() {
@@ -188,7 +190,7 @@ func BenchmarkDirectReads(b *testing.B) {
 			if when == "live" {
 				consume()
 			}
-			testkit.Pace(window)
+			c.await("the messages are stored", func() bool { return c.number(storedMessages) >= scaled(400_000) })
 			stop()
 			consume()
 			consumers.Wait()

@@ -190,6 +190,21 @@ func kafkaLoad(settings ...string) load {
 	}
 }
 
+func together(loads ...load) load {
+	return func(c *cluster, brokers ...*broker) func() {
+		var stops []func()
+		for _, start := range loads {
+			stops = append(stops, start(c, brokers...))
+		}
+
+		return func() {
+			for _, stop := range stops {
+				stop()
+			}
+		}
+	}
+}
+
 // counters are a cluster's totals at one moment.
 type counters struct {
 	at                               time.Time
