@@ -12,7 +12,7 @@ import (
 // takesTurns reports whether requests of a type wait at the gate. Those that keep a session or a group alive do not.
 func takesTurns(key kmsg.Key) bool {
 	switch key {
-	case kmsg.ApiVersions, kmsg.Heartbeat, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.LeaveGroup:
+	case kmsg.ApiVersions, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.LeaveGroup:
 		return false
 	case kmsg.OffsetCommit: // heartbeats share its connection
 		return false

@@ -61,6 +61,9 @@ var resources = map[kmsg.Key]resource{
 	kmsg.ListGroups:     groupResource,
 	kmsg.DeleteGroups:   groupResource,
 
+	kmsg.ConsumerGroupHeartbeat: groupResource,
+	kmsg.ConsumerGroupDescribe:  groupResource,
+
 	kmsg.InitProducerID:       transactionResource,
 	kmsg.AddPartitionsToTxn:   transactionResource,
 	kmsg.AddOffsetsToTxn:      transactionResource,

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,8 +12,8 @@ import (
 	"waggle/internal/frontend/kafka/group/state"
 )
 
-// classicGroup is the type of every group.
-const classicGroup = "classic"
+// The types of groups.
+const classicGroup, consumerGroup = "classic", "consumer"
 
 func (h *groupHandlers) describe(ctx context.Context, c *call, request *kmsg.DescribeGroupsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, group.Timeout)
@@ -86,23 +85,17 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 		return response
 	}
 
-	isClassic := func(filter string) bool { return strings.EqualFold(filter, classicGroup) }
-	if len(request.TypesFilter) > 0 && !slices.ContainsFunc(request.TypesFilter, isClassic) {
-		return response
-	}
-
-	wanted := map[state.Phase]bool{}
-	for _, phase := range []state.Phase{state.Empty, state.Preparing, state.Completing, state.Stable} {
-		names := func(filter string) bool { return strings.EqualFold(filter, string(phase)) }
-		wanted[phase] = len(request.StatesFilter) == 0 || slices.ContainsFunc(request.StatesFilter, names)
-	}
-
+	wantsType, wantsState := groupFilter(request.TypesFilter), groupFilter(request.StatesFilter)
 	brokers := h.server.brokers()
 	groups, err := h.coordinator.List(c.restrictGroups(ctx, inspectGroup), c.tenant)
 	response.ErrorCode = h.code(err)
 	for _, listed := range groups {
+		kind := classicGroup
+		if listed.Leader == state.ByBroker {
+			kind = consumerGroup
+		}
 		coordinated := owner(brokers, listed.Name, -1).ID == h.server.config.Self.ID
-		if !coordinated || !wanted[listed.Phase] {
+		if !coordinated || !wantsType(kind) || !wantsState(string(listed.Phase)) {
 			continue
 		}
 
@@ -110,10 +103,19 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 		entry.Group = listed.Name
 		entry.ProtocolType = listed.ProtocolType
 		entry.GroupState = string(listed.Phase)
-		entry.GroupType = classicGroup
+		entry.GroupType = kind
 		response.Groups = append(response.Groups, entry)
 	}
 	return response
+}
+
+// groupFilter ignores case. An empty filter accepts everything.
+func groupFilter(filter []string) (accepts func(string) bool) {
+	wanted := map[string]bool{}
+	for _, value := range filter {
+		wanted[strings.ToLower(value)] = true
+	}
+	return func(value string) bool { return len(wanted) == 0 || wanted[strings.ToLower(value)] }
 }
 
 func (h *groupHandlers) delete(ctx context.Context, c *call, request *kmsg.DeleteGroupsRequest) kmsg.Response {

@@ -122,6 +122,9 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	if err == nil && *room < 0 {
 		err = kerr.PolicyViolation
 	}
+	if err == nil && wanted.MemberID != nil && wanted.MemberEpoch >= 0 {
+		err = h.coordinator.CheckEpoch(ctx, key, *wanted.MemberID, wanted.MemberEpoch)
+	}
 	var pending map[group.Partition]bool
 	if err == nil && stable {
 		pending, err = h.server.transactions.pendingOffsets(ctx, key)

@@ -49,6 +49,13 @@ func (c *Coordinator) Describe(ctx context.Context, key Key) (Description, error
 	}
 
 	description := Description{Phase: snapshot.Phase, ProtocolType: snapshot.ProtocolType}
+	if snapshot.UsesConsumerProtocol() && snapshot.Phase != state.Empty {
+		// Kafka calls such a group dead here, which hides its members from older tools. They never stop reading.
+		description.Phase = state.Stable
+		description.Protocol = snapshot.Protocol
+		description.Members, err = store.Members(ctx, c.db, key, state.ByBroker, true)
+		return description, err
+	}
 	if snapshot.Phase == state.Stable {
 		description.Protocol = snapshot.Protocol
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	// consumerProtocol is the protocol type whose metadata and assignments name topics. Others are opaque.
-	consumerProtocol = "consumer"
+	consumerProtocol = state.ConsumerType
 )
 
 // subscribedTopics reads the start of a consumer's metadata, which all versions share. It returns what precedes any
@@ -99,6 +99,11 @@ func (c *Coordinator) seedAssigned(ctx context.Context, key Key, request *state.
 	for _, m := range snapshot.Members {
 		addAssigned(assigned, request.Assignments[m.ID])
 	}
+	return c.seedMissing(ctx, key, assigned)
+}
+
+// seedMissing creates the missing cursors in some partitions, which are listed by topic.
+func (c *Coordinator) seedMissing(ctx context.Context, key Key, assigned map[string][]int32) error {
 	topics := slices.Sorted(maps.Keys(assigned))
 	if len(topics) == 0 {
 		return nil

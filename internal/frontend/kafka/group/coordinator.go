@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
+	"waggle/internal/frontend/kafka/group/subscription"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
@@ -44,6 +45,8 @@ type Coordinator struct {
 	turns      turns
 	heartbeats *batcher[*heartbeat]
 	waiters    *batcher[*waiter]
+	views      *views
+	topics     *subscription.Cache
 	// changed ends the pause between two polls.
 	changed chan struct{}
 	// outage is when this broker last saw the database fail, or nil.
@@ -64,6 +67,8 @@ func New(env feature.Env) *Coordinator {
 		log:        env.Logger,
 		heartbeats: newBatcher[*heartbeat](),
 		waiters:    newBatcher[*waiter](),
+		views:      newViews(),
+		topics:     subscription.NewCache(env.Broker),
 		changed:    make(chan struct{}, 1),
 		warnings:   rate.Sometimes{Interval: 10 * time.Second},
 		rebalances: metrics.NewCounter(prometheus.CounterOpts{
@@ -91,6 +96,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { c.recordHeartbeats(ctx) })
 	loops.Go(func() { c.poll(ctx) })
+	loops.Go(func() { c.followViews(ctx) })
 	loops.Wait()
 }
 
@@ -168,10 +174,15 @@ func (c *Coordinator) transition(ctx context.Context, key Key,
 		return tx.Save(ctx, tx.NextCheck(c.clock(tx.Now)))
 	})
 	if err != nil {
+		c.views.update(key, nil)
 		c.noteFailure(err)
 		return nil, err
 	}
 
+	c.views.update(key, after)
+	if errors.Is(refusal, state.ErrOtherProtocol) {
+		c.warn(key, refusal.Error())
+	}
 	c.expired.Add(float64(expired))
 	if after.Generation != generation && after.Phase != state.Empty {
 		c.rebalances.Inc()
@@ -236,11 +247,11 @@ func (c *Coordinator) explain(key Key, err error) error {
 		return kerr.UnknownTopicOrPartition
 	case errors.Is(err, broker.ErrMessageDelivery):
 		c.warn(key, err.Error())
-		return kerr.InconsistentGroupProtocol
+		return state.Refuse(kerr.InconsistentGroupProtocol, "%v", err)
 	case errors.Is(err, broker.ErrLimit), errors.Is(err, store.ErrTooManyGroups),
 		errors.Is(err, store.ErrTooManyOffsets):
 		c.warn(key, err.Error())
-		return kerr.PolicyViolation
+		return state.Refuse(kerr.PolicyViolation, "%v", err)
 	}
 	return err
 }

@@ -16,6 +16,13 @@
 // A seek, a purge and the deletion of a consumer group evict the members in their own transactions
 // (pg/kafka_groups.go). So does a failover (pg/internal/kafkaepoch).
 //
+// # The consumer protocol
+//
+// It uses the same rows and transitions, and no request waits. A broker caches each group after a transition, and
+// answers the heartbeats of settled members from that view. Once a second, one statement renews their sessions and
+// another finds the views that are outdated. An outdated view only delays news: it assigns nothing, and
+// allows no commit.
+//
 // # Offsets
 //
 // An offset is the cursor of the consumer group with the same name. A commit share-locks the group's row, checks its

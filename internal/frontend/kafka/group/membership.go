@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"waggle/broker"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
 )
@@ -106,11 +105,7 @@ func (c *Coordinator) checkJoin(ctx context.Context, key Key, request *state.Joi
 
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	conflicts, err := store.MessageDelivery(ctx, c.db, key, subscribedTopics(request.Metadata[0]))
-	if err == nil && len(conflicts) > 0 {
-		return broker.ErrMessageDelivery
-	}
-	return err
+	return c.checkDelivery(ctx, key, subscribedTopics(request.Metadata[0]))
 }
 
 func (c *Coordinator) awaitJoin(ctx context.Context, key Key, instanceID string, waiting state.Joined,

@@ -1,9 +1,19 @@
-// Package state holds the rules of Kafka's classic group protocol, as functions without I/O.
+// Package state holds the rules of Kafka's two group protocols, as functions without I/O.
+//
+// # The classic protocol
 //
 //	Empty -> PreparingRebalance -> CompletingRebalance -> Stable
 //
 // Members join while a rebalance is being prepared. When all have joined, or the rebalance times out, a new generation
 // begins. The group is stable once its leader has sent the assignments. A change of members starts the next rebalance.
+//
+// # The consumer protocol
+//
+//	Empty -> Reconciling <-> Stable
+//
+// The broker assigns the partitions (KIP-848). Each change of members or topics begins a generation, with a target for
+// each member. Members reach theirs one by one, in their heartbeats, and keep reading meanwhile. A partition moves only
+// after its owner has given it up or has been removed. All members of a group use the same protocol.
 //
 // Refusals are errors of the kerr package.
 package state
@@ -40,11 +50,12 @@ type Phase string
 
 // The phases. Dead describes a group that does not exist, and is never stored.
 const (
-	Empty      Phase = "Empty"
-	Preparing  Phase = "PreparingRebalance"
-	Completing Phase = "CompletingRebalance"
-	Stable     Phase = "Stable"
-	Dead       Phase = "Dead"
+	Empty       Phase = "Empty"
+	Preparing   Phase = "PreparingRebalance"
+	Completing  Phase = "CompletingRebalance"
+	Reconciling Phase = "Reconciling"
+	Stable      Phase = "Stable"
+	Dead        Phase = "Dead"
 )
 
 // Group is the membership of one consumer group.
@@ -68,11 +79,13 @@ type Group struct {
 	// Topics are those in which Kafka clients have set the group's offsets or, if there are none, as after a seek,
 	// those in which it exists. They are loaded only for a sender whose grants must be checked.
 	Topics []string
+	// Failure, unless nil, says why the transition must not be stored.
+	Failure error
 }
 
 // Member is one client of a group.
 type Member struct {
-	// ID is chosen by the broker, and never reused.
+	// ID is chosen by the broker and never reused, except in the consumer protocol.
 	ID string
 	// InstanceID is empty unless the member is static.
 	InstanceID string
@@ -82,9 +95,11 @@ type Member struct {
 	Session, Rebalance time.Duration
 	// Protocols are the member's assignment strategies, the preferred one first.
 	Protocols []string
-	// Digest and Size stand for the protocols and their metadata.
+	// Digest and Size stand for the protocols and their metadata. In the consumer protocol, Digest holds Consumer.
 	Digest []byte
 	Size   int
+	// Consumer is nil in the classic protocol.
+	Consumer *Consumer
 	// Pending says that the client has been given its ID, and has not joined with it yet.
 	Pending bool
 	// Joined says that the member has joined the rebalance that is being prepared.
@@ -131,6 +146,9 @@ func (g *Group) Clone() *Group {
 	clone.Members = make([]*Member, len(g.Members))
 	for i, m := range g.Members {
 		copied := *m
+		if m.Consumer != nil {
+			copied.Consumer = new(*m.Consumer)
+		}
 		clone.Members[i] = &copied
 	}
 	return &clone
@@ -161,6 +179,9 @@ func (g *Group) CheckCommit(who Identity, generation int32) error {
 		}
 		return nil
 	}
+	if g.UsesConsumerProtocol() {
+		return g.CheckEpoch(who.MemberID, generation)
+	}
 
 	if _, err := g.current(who, generation); err != nil {
 		return err
@@ -175,6 +196,9 @@ func (g *Group) CheckCommit(who Identity, generation int32) error {
 func (g *Group) CheckTransactionalCommit(who Identity, generation int32) error {
 	if who == (Identity{}) && generation < 0 {
 		return nil
+	}
+	if g.UsesConsumerProtocol() {
+		return g.checkEpochInTransaction(who.MemberID, generation)
 	}
 	_, err := g.current(who, generation)
 	return err
@@ -218,7 +242,7 @@ func (g *Group) current(who Identity, generation int32) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.Pending {
+	if m.Pending || m.Consumer != nil {
 		return nil, kerr.UnknownMemberID
 	}
 	if generation != g.Generation {

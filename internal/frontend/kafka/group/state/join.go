@@ -60,6 +60,12 @@ func (j *Join) Check() error {
 
 // Join adds or updates a member. The request must have passed Check.
 func (g *Group) Join(j *Join, now time.Time) (Joined, error) {
+	if g.UsesConsumerProtocol() {
+		if err := g.becomeClassic(j); err != nil {
+			return Joined{}, err
+		}
+	}
+
 	m := g.static(j.InstanceID)
 	if j.MemberID != "" {
 		var err error

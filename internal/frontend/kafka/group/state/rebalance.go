@@ -17,10 +17,14 @@ type Clock struct {
 
 // Advance applies the deadlines that have passed, and returns the number of members that it removed.
 func (g *Group) Advance(clock Clock) (expired int) {
+	if g.UsesConsumerProtocol() {
+		return g.advanceConsumers(clock)
+	}
+
 	now := clock.Now
 	expired = g.remove(now, func(m *Member) bool { return !now.Before(clock.sessionEnd(m)) })
 
-	if !g.Deadline.IsZero() && !now.Before(clock.phaseEnd(g)) {
+	if !g.Deadline.IsZero() && !now.Before(clock.extend(g.Deadline)) {
 		expired += g.timeOut(now)
 	}
 
@@ -35,7 +39,7 @@ func (g *Group) NextCheck(clock Clock) time.Time {
 		times = append(times, clock.sessionEnd(m))
 	}
 	if !g.Deadline.IsZero() {
-		times = append(times, clock.phaseEnd(g))
+		times = append(times, clock.extend(g.Deadline))
 	}
 	if !g.NotBefore.IsZero() {
 		times = append(times, g.NotBefore)
@@ -47,8 +51,9 @@ func (c Clock) sessionEnd(m *Member) time.Time {
 	return later(m.SeenAt, c.Recovered).Add(m.Session)
 }
 
-func (c Clock) phaseEnd(g *Group) time.Time {
-	return later(g.Deadline, c.Recovered.Add(MinSession))
+// extend moves a deadline past the last outage.
+func (c Clock) extend(deadline time.Time) time.Time {
+	return later(deadline, c.Recovered.Add(MinSession))
 }
 
 func later(a, b time.Time) time.Time {
@@ -80,12 +85,16 @@ func (g *Group) timeOut(now time.Time) (removed int) {
 // remove deletes members and starts a rebalance for the rest. Pending members cause none, and are not counted.
 func (g *Group) remove(now time.Time, leaves func(*Member) bool) (removed int) {
 	before := len(g.active())
+	isAssignedByBroker := g.UsesConsumerProtocol()
 	g.Members = slices.DeleteFunc(g.Members, leaves)
 	after := len(g.active())
 
-	switch after {
-	case before:
-	case 0:
+	switch {
+	case after == before:
+	case isAssignedByBroker:
+		g.reassign()
+		g.summarize()
+	case after == 0:
 		*g = Group{Phase: Empty, Generation: g.nextGeneration(), ProtocolType: g.ProtocolType, Members: g.Members}
 	default:
 		g.prepareRebalance(now)

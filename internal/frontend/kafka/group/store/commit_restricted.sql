@@ -1,7 +1,7 @@
 -- Commit, in place of commit_member.sql for a restricted sender: one row with member $3 of group $2 of tenant $1, if it exists.
 -- Unless the group has Kafka offsets in one of the queues $4, to which the sender commits, the row also has state.Group.Topics,
 -- as in read_group.sql. So only a group's first commit to a topic searches the tenant's queues.
-select coalesce(m.id, ''), coalesce(m.instance_id, ''), m.pending is true, m.metadata[1],
+select coalesce(m.id, ''), coalesce(m.instance_id, ''), m.pending is true, m.digest, m.metadata[1],
        coalesce((select g.protocol_type from waggle.kafka_group g where g.tenant = $1 and g.name = $2), ''),
        case when not exists (
          select from waggle.consumer_group o

@@ -112,9 +112,9 @@ func Poll(ctx context.Context, db *pg.DB, keys []Key) ([]Polled, error) {
 type Listed struct {
 	// Name is the group ID.
 	Name string
-	// Phase and ProtocolType are as in state.Group.
-	Phase        state.Phase
-	ProtocolType string
+	// Phase, ProtocolType and Leader are as in state.Group.
+	Phase                state.Phase
+	ProtocolType, Leader string
 	// Due says that the group has members, and that one of their deadlines may have passed.
 	Due bool
 	// Topics are those in which the group has a row.

@@ -72,9 +72,10 @@ func queueFence(batch *pgx.Batch, key Key, memberID string, granted []int64) *st
 
 	batch.Queue(sql("commit_member"), key.Tenant, key.Name, memberID).Query(func(rows pgx.Rows) error {
 		member := &state.Member{}
-		_, err := pgx.ForEachRow(rows, []any{&member.ID, &member.InstanceID, &member.Pending}, func() error {
+		columns := []any{&member.ID, &member.InstanceID, &member.Pending, &member.Digest}
+		_, err := pgx.ForEachRow(rows, columns, func() error {
 			group.Members = append(group.Members, member)
-			return nil
+			return member.Decode()
 		})
 		return err
 	})
@@ -84,11 +85,12 @@ func queueFence(batch *pgx.Batch, key Key, memberID string, granted []int64) *st
 func scanRestricted(group *state.Group) func(pgx.Row) error {
 	return func(row pgx.Row) error {
 		m := &state.Member{}
-		err := row.Scan(&m.ID, &m.InstanceID, &m.Pending, &m.Subscription, &group.ProtocolType, &group.Topics)
-		if m.ID != "" {
-			group.Members = append(group.Members, m)
+		err := row.Scan(&m.ID, &m.InstanceID, &m.Pending, &m.Digest, &m.Subscription, &group.ProtocolType, &group.Topics)
+		if err != nil || m.ID == "" {
+			return err
 		}
-		return err
+		group.Members = append(group.Members, m)
+		return m.Decode()
 	}
 }
 

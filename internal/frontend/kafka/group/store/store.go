@@ -6,6 +6,7 @@ import (
 	"embed"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -39,8 +40,8 @@ type Key struct {
 // Snapshot is a group as it was read. A group without a row is empty.
 type Snapshot struct {
 	*state.Group
-	// Token changes with everything that can end a wait: the phase, the generation, and the loss of a member. It is
-	// zero if there is no row.
+	// Token changes with everything that can end a wait: the phase, the generation, and the loss of a member. It also
+	// changes with each state.Consumer. It is zero if there is no row.
 	Token int64
 	// Now is the database's time of the read, and CheckAt the earliest time at which a deadline can pass.
 	Now, CheckAt time.Time
@@ -102,8 +103,8 @@ func (t *Tx) Create(ctx context.Context) error {
 
 // Save writes what has changed in the group, and the time of its next check.
 func (t *Tx) Save(ctx context.Context, checkAt time.Time) error {
-	if t.Token == 0 {
-		return nil
+	if t.Token == 0 || t.Failure != nil {
+		return t.Failure
 	}
 
 	batch := &pgx.Batch{}
@@ -112,7 +113,8 @@ func (t *Tx) Save(ctx context.Context, checkAt time.Time) error {
 		return nil
 	}
 
-	if lostMembers || t.Phase != t.stored.Phase || t.Generation != t.stored.Generation {
+	if lostMembers || slices.ContainsFunc(t.Members, isChangedConsumer) ||
+		t.Phase != t.stored.Phase || t.Generation != t.stored.Generation {
 		t.Token = rand.Int64() | 1
 	}
 	t.CheckAt = checkAt
@@ -121,6 +123,8 @@ func (t *Tx) Save(ctx context.Context, checkAt time.Time) error {
 		zeronull.Timestamptz(t.Deadline), zeronull.Timestamptz(t.NotBefore))
 	return t.tx.SendBatch(ctx, batch).Close()
 }
+
+func isChangedConsumer(m *state.Member) bool { return m.Consumer != nil && m.Metadata != nil }
 
 // Delete removes the group's row and its members.
 func (t *Tx) Delete(ctx context.Context) error {
@@ -189,7 +193,10 @@ func scanGroupRow(row pgx.CollectableRow) (*groupRow, error) {
 		(*zeronull.Timestamptz)(&g.Deadline), (*zeronull.Timestamptz)(&g.NotBefore),
 		&m.ID, &m.InstanceID, &m.ClientID, &m.Host, &m.Session, &m.Rebalance, &m.Protocols, &m.Digest, &m.Size,
 		&m.Pending, &m.Joined, &m.Synced, (*zeronull.Timestamptz)(&m.SeenAt), &m.Subscription, &g.Topics)
-	return r, err
+	if err != nil {
+		return nil, err
+	}
+	return r, m.Decode()
 }
 
 func snapshotOf(rows []*groupRow) *Snapshot {

@@ -1,0 +1,340 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"waggle/internal/frontend/kafka/group/assign"
+)
+
+// The epochs with which a member joins, leaves, and leaves for a restart while it keeps its partitions.
+const (
+	JoinEpoch  = 0
+	LeaveEpoch = -1
+	AwayEpoch  = -2
+)
+
+// MaxPartitions bounds the partitions of all topics of a group in the consumer protocol.
+const MaxPartitions = 100_000
+
+// ErrOtherProtocol makes a new member retry until the members of the other protocol have left.
+var ErrOtherProtocol = Refuse(kerr.CoordinatorLoadInProgress,
+	"the group has members with another group.protocol; this one will join when they have left")
+
+// refusal is an error code with its cause.
+type refusal struct {
+	code  *kerr.Error
+	cause string
+}
+
+func (r *refusal) Error() string { return r.cause }
+
+func (r *refusal) Unwrap() error { return r.code }
+
+// Refuse returns a refusal whose text is for the client.
+func Refuse(code *kerr.Error, format string, args ...any) error {
+	return &refusal{code: code, cause: fmt.Sprintf(format, args...)}
+}
+
+// Beat is a ConsumerGroupHeartbeat request. A nil field is unchanged since the last one.
+type Beat struct {
+	Identity
+	// Epoch is the member's, or one of the constants.
+	Epoch int32
+	// ClientID and Host describe the client.
+	ClientID, Host string
+	// Rebalance is how long the member may take to give up partitions. It is negative if unchanged.
+	Rebalance time.Duration
+	// Names and Regex are as in Subscription.
+	Names []string
+	Regex *string
+	// Assignor and Rack are as in Consumer.
+	Assignor, Rack *string
+	// Owned is what the member is reading. Its topics have no names.
+	Owned assign.Set
+
+	// Resolved is the subscription that the broker has looked up, and Topics is the result.
+	Resolved Subscription
+	Topics   []assign.Sized
+}
+
+// Reply is the response to a Beat.
+type Reply struct {
+	// MemberID and Epoch are for the member's next requests.
+	MemberID string
+	Epoch    int32
+	// Assignment is nil if it is unchanged.
+	Assignment assign.Set
+}
+
+// Check refuses a request that no group would accept.
+func (b *Beat) Check() error {
+	switch {
+	case b.MemberID == "":
+		return Refuse(kerr.InvalidRequest, "the member ID is empty")
+	case b.Epoch < AwayEpoch:
+		return Refuse(kerr.InvalidRequest, "the member epoch is below -2")
+	case b.Epoch == JoinEpoch && (!b.isFull() || len(b.Owned) > 0):
+		return Refuse(kerr.InvalidRequest,
+			"a member joins with a rebalance timeout, a subscription and an empty list of partitions")
+	case b.Assignor != nil && *b.Assignor != assign.Uniform && *b.Assignor != assign.Range:
+		return Refuse(kerr.UnsupportedAssignor, "set group.remote.assignor to uniform or range")
+	}
+	return nil
+}
+
+// isFull reports whether the member has sent everything, as it does after an error. It then needs its assignment.
+func (b *Beat) isFull() bool {
+	return b.Rebalance >= 0 && (b.Names != nil || b.Regex != nil) && b.Owned != nil
+}
+
+// Subscription returns what the member subscribes to after this request.
+func (b *Beat) Subscription(stored Subscription) Subscription {
+	if b.Epoch == JoinEpoch {
+		stored = Subscription{}
+	}
+	if b.Names != nil {
+		stored.Names = b.Names
+	}
+	if b.Regex != nil {
+		stored.Regex = *b.Regex
+	}
+	return stored
+}
+
+// applyTo returns the member's state after the request, and whether that needs another assignment.
+func (b *Beat) applyTo(before *Consumer) (after Consumer, reassigns bool) {
+	after = *before
+	after.Subscription = b.Subscription(before.Subscription)
+	if after.Equal(b.Resolved) { // otherwise the next heartbeat looks the topics up again
+		after.Topics = b.Topics
+	}
+	if b.Epoch == JoinEpoch {
+		after.Assignor = ""
+	}
+	if b.Assignor != nil {
+		after.Assignor = *b.Assignor
+	}
+	if b.Rack != nil {
+		after.Rack = *b.Rack
+	}
+
+	sameTopics := after.Equal(before.Subscription) && slices.Equal(after.Topics, before.Topics)
+	return after, !sameTopics || after.Assignor != before.Assignor
+}
+
+// Unchanged answers a heartbeat that only renews its session. The group may be a little outdated, so the reply never
+// gives the member a partition.
+func (g *Group) Unchanged(b *Beat) (reply Reply, isUnchanged bool) {
+	m, err := g.identify(b.Identity)
+	if err != nil || m.Consumer == nil || !m.Consumer.isSettled(g.Generation) || b.Epoch != m.Consumer.Epoch {
+		return reply, false
+	}
+
+	after, reassigns := b.applyTo(m.Consumer)
+	sameTimeout := b.Rebalance < 0 || min(b.Rebalance, MaxRebalance) == m.Rebalance
+	sameOwned := b.Owned == nil || b.Owned.Equal(after.Assigned)
+	if reassigns || after.Rack != m.Consumer.Rack || !sameTimeout || !sameOwned || b.isFull() && len(b.Owned) > 0 {
+		return reply, false
+	}
+
+	reply = Reply{MemberID: m.ID, Epoch: b.Epoch}
+	if b.isFull() {
+		reply.Assignment = assign.Set{}
+	}
+	return reply, true
+}
+
+// Beat applies a request that has passed Check. A refusal changes nothing.
+func (g *Group) Beat(b *Beat, now time.Time) (Reply, error) {
+	if b.Epoch < JoinEpoch {
+		return Reply{MemberID: b.MemberID, Epoch: b.Epoch}, g.depart(b, now)
+	}
+
+	m, err := g.sender(b)
+	if err != nil {
+		return Reply{}, err
+	}
+	after, reassigns := b.applyTo(m.Consumer)
+	isNew := !slices.Contains(g.Members, m)
+	if reassigns || isNew {
+		if err := g.admitConsumer(m, &after); err != nil {
+			return Reply{}, err
+		}
+	}
+
+	m.renew(b, &after, now)
+	if isNew {
+		g.Members = append(g.active(), m) // pending classic members start again
+	}
+	if reassigns || isNew {
+		g.reassign()
+	}
+
+	told := after.Assigned
+	g.reconcile(m, b, now)
+	m.encode()
+	g.summarize()
+
+	reply := Reply{MemberID: m.ID, Epoch: after.Epoch}
+	if b.isFull() || !after.Assigned.Equal(told) || b.Epoch != after.Epoch && !b.ownsExactly(after.Assigned) {
+		reply.Assignment = append(assign.Set{}, after.Assigned...)
+	}
+	return reply, nil
+}
+
+// ownsExactly is also true if the request does not say what the member owns.
+func (b *Beat) ownsExactly(partitions assign.Set) bool {
+	return b.Owned == nil || b.Owned.Equal(partitions)
+}
+
+// renew copies a request to its member. A static member that has restarted gets its new ID.
+func (m *Member) renew(b *Beat, after *Consumer, now time.Time) {
+	if m.ID != b.MemberID {
+		m.Replaces = m.ID
+		m.ID = b.MemberID
+	}
+	if b.Rebalance >= 0 {
+		m.Rebalance = min(b.Rebalance, MaxRebalance)
+	}
+	m.ClientID = b.ClientID
+	m.Host = b.Host
+	m.SeenAt = now
+	m.Consumer = after
+	m.Size = after.size()
+}
+
+// sender returns the member that a request is from. A new one is not in the group yet.
+func (g *Group) sender(b *Beat) (*Member, error) {
+	if b.Epoch == JoinEpoch {
+		return g.joiner(b)
+	}
+	m, err := g.consumer(b.Identity)
+	if err != nil {
+		return nil, err
+	}
+
+	c := m.Consumer
+	missedReply := b.Epoch == c.PreviousEpoch && b.Owned != nil && len(b.Owned.Without(c.Assigned)) == 0
+	if b.Epoch != c.Epoch && !missedReply {
+		return nil, Refuse(kerr.FencedMemberEpoch,
+			"the member has epoch %d, not %d; it must give up its partitions and join again", c.Epoch, b.Epoch)
+	}
+	return m, nil
+}
+
+func (g *Group) joiner(b *Beat) (*Member, error) {
+	if g.Phase != Empty && g.ProtocolType != ConsumerType {
+		return nil, Refuse(kerr.GroupIDNotFound, "the group's members are not consumers; choose another group.id")
+	}
+	if g.Phase != Empty && !g.UsesConsumerProtocol() {
+		return nil, ErrOtherProtocol
+	}
+
+	known, static := g.Member(b.MemberID), g.static(b.InstanceID)
+	switch {
+	case static != nil && static != known && static.Consumer.Epoch != AwayEpoch:
+		return nil, Refuse(kerr.UnreleasedInstanceID,
+			"another member has this group.instance.id; stop it, or wait until its session has ended")
+	case known != nil && (known.Consumer == nil || known.InstanceID != b.InstanceID):
+		return nil, Refuse(kerr.InvalidRequest, "another instance has this member ID")
+	case known != nil:
+		return known, nil
+	case static != nil:
+		return static, nil
+	}
+	return &Member{ID: b.MemberID, InstanceID: b.InstanceID, Session: ConsumerSession, Consumer: &Consumer{}}, nil
+}
+
+// consumer is identify for a member of the consumer protocol.
+func (g *Group) consumer(who Identity) (*Member, error) {
+	m, err := g.identify(who)
+	if err == nil && m.Consumer == nil {
+		return nil, kerr.UnknownMemberID
+	}
+	return m, err
+}
+
+// admitConsumer checks the group's limits, as if the member had the given state.
+func (g *Group) admitConsumer(sender *Member, after *Consumer) error {
+	others := slices.DeleteFunc(g.active(), func(m *Member) bool { return m == sender })
+	size := after.size()
+	topics := slices.Clone(after.Topics)
+	for _, m := range others {
+		size += m.Size
+		topics = append(topics, m.Consumer.Topics...)
+	}
+
+	partitions := 0
+	counted := map[assign.Topic]bool{}
+	for _, topic := range topics {
+		if !counted[topic.Topic] {
+			partitions += int(topic.Partitions)
+		}
+		counted[topic.Topic] = true
+	}
+
+	if len(others) >= MaxMembers || partitions > MaxPartitions || after.size() > MaxMemberBytes || size > MaxGroupBytes {
+		return Refuse(kerr.GroupMaxSizeReached,
+			"a group may have %d members, %d partitions, and subscriptions of %d bytes each and %d in all; split it",
+			MaxMembers, MaxPartitions, MaxMemberBytes, MaxGroupBytes)
+	}
+	return nil
+}
+
+// size is about what the member's subscription takes in the database, in bytes.
+func (c *Consumer) size() int {
+	const nameOverhead, topicOverhead = 3, 75
+	size := len(c.Regex)
+	for _, name := range c.Names {
+		size += len(name) + nameOverhead
+	}
+	for _, topic := range c.Topics {
+		size += len(topic.Name) + topicOverhead
+	}
+	return size
+}
+
+// depart removes a member, or keeps a static one's partitions for its successor until its session ends.
+func (g *Group) depart(b *Beat, now time.Time) error {
+	m, err := g.consumer(b.Identity)
+	if err != nil {
+		return err
+	}
+	if b.Epoch == LeaveEpoch || m.InstanceID == "" {
+		g.remove(now, func(other *Member) bool { return other == m })
+		return nil
+	}
+
+	m.Consumer.Epoch = AwayEpoch
+	m.Consumer.PreviousEpoch = JoinEpoch
+	m.Consumer.endRevocation()
+	m.encode()
+	g.summarize()
+	return nil
+}
+
+// CheckEpoch returns nil if a member of the consumer protocol may commit or fetch offsets with that epoch.
+func (g *Group) CheckEpoch(memberID string, epoch int32) error {
+	m, err := g.consumer(Identity{MemberID: memberID})
+	if err != nil {
+		return err
+	}
+	if epoch != m.Consumer.Epoch || epoch == AwayEpoch {
+		return kerr.StaleMemberEpoch
+	}
+	return nil
+}
+
+// checkEpochInTransaction uses the error that producers know.
+func (g *Group) checkEpochInTransaction(memberID string, epoch int32) error {
+	err := g.CheckEpoch(memberID, epoch)
+	if errors.Is(err, kerr.StaleMemberEpoch) {
+		return kerr.IllegalGeneration
+	}
+	return err
+}
