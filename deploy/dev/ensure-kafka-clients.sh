@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the clients that `make test-kafka` runs: three from Debian's packages, and kafkajs into bin/kafka. The test
-# builds the Go clients itself.
+# Installs the clients that `make test-kafka` runs: three from Debian's packages, and kafkajs and the current
+# librdkafka into bin/kafka. The test builds the Go clients itself.
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -28,3 +28,5 @@ if [ ! -f bin/kafka/node_modules/kafkajs/package.json ]; then
 	fi
 	npm install --silent --no-save --no-audit --ignore-scripts --prefix bin/kafka kafkajs@2.2.4
 fi
+
+deploy/dev/ensure-librdkafka.sh
