@@ -57,10 +57,17 @@ func (h *groupHandlers) consumerHeartbeat(ctx context.Context, c *call, request 
 
 func (h *groupHandlers) checkHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequest) error {
 	isEmpty := func(text *string) bool { return text != nil && *text == "" }
+	owned := 0
+	for _, topic := range request.Topics {
+		owned += len(topic.Partitions)
+	}
+
 	switch {
 	case request.MemberEpoch == state.JoinEpoch && !h.server.isUpgraded():
 		return state.Refuse(kerr.UnsupportedVersion,
 			"a broker of an earlier release is running; upgrade it, or set group.protocol=classic")
+	case owned > state.MaxPartitions:
+		return state.Refuse(kerr.InvalidRequest, "a member owns at most %d partitions", state.MaxPartitions)
 	case isEmpty(request.InstanceID) || isEmpty(request.RackID):
 		return state.Refuse(kerr.InvalidRequest, "the instance ID and the rack may be null, but not empty")
 	}

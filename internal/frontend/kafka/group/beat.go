@@ -39,6 +39,9 @@ func (c *Coordinator) beat(ctx context.Context, key Key, request *state.Beat) (r
 		}
 	}
 
+	if request.Epoch != state.JoinEpoch {
+		ctx = asMember(ctx, request.MemberID)
+	}
 	_, err = c.transition(ctx, key, func(ctx context.Context, tx *store.Tx) (err error) {
 		if request.Epoch == state.JoinEpoch {
 			if err := tx.Create(ctx); err != nil {
@@ -101,16 +104,18 @@ func (c *Coordinator) resolve(ctx context.Context, key Key, request *state.Beat)
 	if err != nil {
 		return err
 	}
-	request.Resolved = request.Subscription(stored.Subscription)
-	if request.Resolved.Equal(stored.Subscription) {
-		request.Topics, err = c.allowedTopics(ctx, key, request.Resolved, began.Add(-state.HeartbeatInterval))
-		if err != nil || slices.Equal(request.Topics, stored.Topics) {
+	request.Restricted = permitOf(ctx) != nil
+	wanted := request.Subscription(stored.Subscription)
+	if request.Epoch != state.JoinEpoch && wanted.Equal(stored.Subscription) {
+		cached, err := c.allowedTopics(ctx, key, wanted, began.Add(-state.HeartbeatInterval))
+		if err != nil || slices.Equal(cached, stored.Topics) {
 			return err
 		}
 	}
 
 	// A cached result may be older than the stored one.
-	request.Topics, err = c.allowedTopics(ctx, key, request.Resolved, began)
+	request.Resolved = &wanted
+	request.Topics, err = c.allowedTopics(ctx, key, wanted, began)
 	if err != nil {
 		return err
 	}

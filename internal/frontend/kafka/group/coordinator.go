@@ -158,6 +158,9 @@ func (c *Coordinator) transition(ctx context.Context, key Key,
 	var expired int
 	var refusal error
 	err = store.Update(ctx, c.db, key, permit != nil, func(tx *store.Tx) error {
+		if err := tx.Decode(c.views.members(key)); err != nil {
+			return err
+		}
 		token = tx.Token
 		generation = tx.Generation
 		expired = tx.Advance(c.clock(tx.Now))

@@ -32,6 +32,9 @@ type Permit struct {
 	Need func(topic, group string) grant.Need
 	// Report is told the grant that a refused request lacks.
 	Report func(grant.Need)
+
+	// member is the sender of a heartbeat in the consumer protocol, or empty.
+	member string
 }
 
 type permitKey struct{}
@@ -39,6 +42,17 @@ type permitKey struct{}
 // Restrict returns a context in which the coordinator applies the permit.
 func Restrict(ctx context.Context, permit *Permit) context.Context {
 	return context.WithValue(ctx, permitKey{}, permit)
+}
+
+// asMember returns a context in which the sender is judged by its own topics, if it is that member.
+func asMember(ctx context.Context, id string) context.Context {
+	permit := permitOf(ctx)
+	if permit == nil {
+		return ctx
+	}
+	narrowed := *permit
+	narrowed.member = id
+	return Restrict(ctx, &narrowed)
 }
 
 func permitOf(ctx context.Context) *Permit {
@@ -91,6 +105,10 @@ func (p *Permit) checkMembers(group, protocolType string, metadata ...[]byte) er
 func (p *Permit) checkGroup(name string, g *state.Group) error {
 	if p == nil {
 		return nil
+	}
+
+	if m := g.Member(p.member); m != nil && m.Consumer != nil {
+		return p.checkTopics(name, m.Consumer.TopicNames()...)
 	}
 
 	// A group of another protocol reads no topic, so its name in one is another group's.

@@ -83,6 +83,17 @@ func (v *views) use(key Key) *view {
 	return found
 }
 
+// members returns those of the group's view, whatever its age.
+func (v *views) members(key Key) []*state.Member {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+
+	if found := v.groups[key]; found != nil {
+		return found.Members
+	}
+	return nil
+}
+
 // member returns nil unless the member is cached.
 func (v *views) member(key Key, id string) *state.Member {
 	found := v.use(key)
@@ -92,7 +103,8 @@ func (v *views) member(key Key, id string) *state.Member {
 	return found.Member(id)
 }
 
-// answer replies to a heartbeat if it changes nothing, and notes it for the next renewal.
+// answer replies to a heartbeat if it changes nothing. It notes any other for the next renewal too, because that one
+// may wait long for its turn.
 func (v *views) answer(key Key, request *state.Beat) (reply state.Reply, isUnchanged bool) {
 	found := v.use(key)
 	if found == nil {
@@ -100,10 +112,10 @@ func (v *views) answer(key Key, request *state.Beat) (reply state.Reply, isUncha
 	}
 
 	reply, isUnchanged = found.Unchanged(request)
-	if isUnchanged {
+	if m := found.Member(request.MemberID); m != nil && m.Consumer.Epoch == request.Epoch {
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		v.answered[store.Beat{Key: found.key, MemberID: reply.MemberID}] = true
+		v.answered[store.Beat{Key: found.key, MemberID: m.ID}] = true
 	}
 	return reply, isUnchanged
 }

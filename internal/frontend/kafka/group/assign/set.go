@@ -43,7 +43,7 @@ func SetOf(shares ...Share) Set {
 		}
 	}
 	slices.SortFunc(s, compare)
-	return slices.Compact(s)
+	return slices.CompactFunc(s, func(a, b Partition) bool { return compare(a, b) == 0 })
 }
 
 func compare(a, b Partition) int {

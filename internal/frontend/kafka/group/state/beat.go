@@ -57,8 +57,10 @@ type Beat struct {
 	// Owned is what the member is reading. Its topics have no names.
 	Owned assign.Set
 
-	// Resolved is the subscription that the broker has looked up, and Topics is the result.
-	Resolved Subscription
+	// Restricted is as in Consumer.
+	Restricted bool
+	// Resolved, unless nil, is a subscription that the broker has just looked up, and Topics is the result.
+	Resolved *Subscription
 	Topics   []assign.Sized
 }
 
@@ -110,7 +112,8 @@ func (b *Beat) Subscription(stored Subscription) Subscription {
 func (b *Beat) applyTo(before *Consumer) (after Consumer, reassigns bool) {
 	after = *before
 	after.Subscription = b.Subscription(before.Subscription)
-	if after.Equal(b.Resolved) { // otherwise the next heartbeat looks the topics up again
+	after.Restricted = b.Restricted
+	if b.Resolved != nil && after.Equal(*b.Resolved) { // otherwise the next heartbeat looks the topics up again
 		after.Topics = b.Topics
 	}
 	if b.Epoch == JoinEpoch {
@@ -137,7 +140,7 @@ func (g *Group) Unchanged(b *Beat) (reply Reply, isUnchanged bool) {
 
 	after, reassigns := b.applyTo(m.Consumer)
 	sameTimeout := b.Rebalance < 0 || min(b.Rebalance, MaxRebalance) == m.Rebalance
-	sameOwned := b.Owned == nil || b.Owned.Equal(after.Assigned)
+	sameOwned := after.ToldAt.IsZero() && b.ownsExactly(after.Assigned)
 	if reassigns || after.Rack != m.Consumer.Rack || !sameTimeout || !sameOwned || b.isFull() && len(b.Owned) > 0 {
 		return reply, false
 	}
@@ -172,19 +175,49 @@ func (g *Group) Beat(b *Beat, now time.Time) (Reply, error) {
 		g.Members = append(g.active(), m) // pending classic members start again
 	}
 	if reassigns || isNew {
+		g.shareTopics(b, &after)
 		g.reassign()
 	}
 
 	told := after.Assigned
 	g.reconcile(m, b, now)
+	mustTell := after.noteTold(told, b.Owned, now)
 	m.encode()
 	g.summarize()
 
 	reply := Reply{MemberID: m.ID, Epoch: after.Epoch}
-	if b.isFull() || !after.Assigned.Equal(told) || b.Epoch != after.Epoch && !b.ownsExactly(after.Assigned) {
+	if b.isFull() || mustTell || b.Epoch != after.Epoch && !b.ownsExactly(after.Assigned) {
 		reply.Assignment = append(assign.Set{}, after.Assigned...)
 	}
 	return reply, nil
+}
+
+// shareTopics passes the result of a lookup to the members that would find the same, so that one change of topics
+// begins one generation.
+func (g *Group) shareTopics(b *Beat, from *Consumer) {
+	if b.Resolved == nil || !from.Equal(*b.Resolved) {
+		return
+	}
+	for _, m := range g.Members {
+		if from.sharesTopics(m.Consumer) && !slices.Equal(m.Consumer.Topics, from.Topics) {
+			m.Consumer.Topics = from.Topics
+			m.encode()
+		}
+	}
+}
+
+// noteTold reports whether the member needs its assignment, which was the given one before. An unconfirmed one is
+// repeated, because it may have gone to a request that the client had given up.
+func (c *Consumer) noteTold(before, owned assign.Set, now time.Time) (mustTell bool) {
+	if owned != nil && owned.Equal(before) {
+		c.ToldAt = time.Time{}
+	}
+	isOverdue := !c.ToldAt.IsZero() && now.Sub(c.ToldAt).Abs() > 3*HeartbeatInterval
+	if c.Assigned.Equal(before) && !isOverdue {
+		return false
+	}
+	c.ToldAt = now
+	return true
 }
 
 // ownsExactly is also true if the request does not say what the member owns.
@@ -205,98 +238,6 @@ func (m *Member) renew(b *Beat, after *Consumer, now time.Time) {
 	m.Host = b.Host
 	m.SeenAt = now
 	m.Consumer = after
-	m.Size = after.size()
-}
-
-// sender returns the member that a request is from. A new one is not in the group yet.
-func (g *Group) sender(b *Beat) (*Member, error) {
-	if b.Epoch == JoinEpoch {
-		return g.joiner(b)
-	}
-	m, err := g.consumer(b.Identity)
-	if err != nil {
-		return nil, err
-	}
-
-	c := m.Consumer
-	missedReply := b.Epoch == c.PreviousEpoch && b.Owned != nil && len(b.Owned.Without(c.Assigned)) == 0
-	if b.Epoch != c.Epoch && !missedReply {
-		return nil, Refuse(kerr.FencedMemberEpoch,
-			"the member has epoch %d, not %d; it must give up its partitions and join again", c.Epoch, b.Epoch)
-	}
-	return m, nil
-}
-
-func (g *Group) joiner(b *Beat) (*Member, error) {
-	if g.Phase != Empty && g.ProtocolType != ConsumerType {
-		return nil, Refuse(kerr.GroupIDNotFound, "the group's members are not consumers; choose another group.id")
-	}
-	if g.Phase != Empty && !g.UsesConsumerProtocol() {
-		return nil, ErrOtherProtocol
-	}
-
-	known, static := g.Member(b.MemberID), g.static(b.InstanceID)
-	switch {
-	case static != nil && static != known && static.Consumer.Epoch != AwayEpoch:
-		return nil, Refuse(kerr.UnreleasedInstanceID,
-			"another member has this group.instance.id; stop it, or wait until its session has ended")
-	case known != nil && (known.Consumer == nil || known.InstanceID != b.InstanceID):
-		return nil, Refuse(kerr.InvalidRequest, "another instance has this member ID")
-	case known != nil:
-		return known, nil
-	case static != nil:
-		return static, nil
-	}
-	return &Member{ID: b.MemberID, InstanceID: b.InstanceID, Session: ConsumerSession, Consumer: &Consumer{}}, nil
-}
-
-// consumer is identify for a member of the consumer protocol.
-func (g *Group) consumer(who Identity) (*Member, error) {
-	m, err := g.identify(who)
-	if err == nil && m.Consumer == nil {
-		return nil, kerr.UnknownMemberID
-	}
-	return m, err
-}
-
-// admitConsumer checks the group's limits, as if the member had the given state.
-func (g *Group) admitConsumer(sender *Member, after *Consumer) error {
-	others := slices.DeleteFunc(g.active(), func(m *Member) bool { return m == sender })
-	size := after.size()
-	topics := slices.Clone(after.Topics)
-	for _, m := range others {
-		size += m.Size
-		topics = append(topics, m.Consumer.Topics...)
-	}
-
-	partitions := 0
-	counted := map[assign.Topic]bool{}
-	for _, topic := range topics {
-		if !counted[topic.Topic] {
-			partitions += int(topic.Partitions)
-		}
-		counted[topic.Topic] = true
-	}
-
-	if len(others) >= MaxMembers || partitions > MaxPartitions || after.size() > MaxMemberBytes || size > MaxGroupBytes {
-		return Refuse(kerr.GroupMaxSizeReached,
-			"a group may have %d members, %d partitions, and subscriptions of %d bytes each and %d in all; split it",
-			MaxMembers, MaxPartitions, MaxMemberBytes, MaxGroupBytes)
-	}
-	return nil
-}
-
-// size is about what the member's subscription takes in the database, in bytes.
-func (c *Consumer) size() int {
-	const nameOverhead, topicOverhead = 3, 75
-	size := len(c.Regex)
-	for _, name := range c.Names {
-		size += len(name) + nameOverhead
-	}
-	for _, topic := range c.Topics {
-		size += len(topic.Name) + topicOverhead
-	}
-	return size
 }
 
 // depart removes a member, or keeps a static one's partitions for its successor until its session ends.

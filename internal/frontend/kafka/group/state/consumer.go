@@ -42,6 +42,8 @@ type Consumer struct {
 	Subscription
 	// Topics are those of the subscription that existed at the member's last heartbeat, by name.
 	Topics []assign.Sized `json:"topics"`
+	// Restricted says that its grants decide what its pattern matches.
+	Restricted bool `json:"restricted,omitempty"`
 	// Assignor is the one that it prefers, or empty. Rack is only reported.
 	Assignor string `json:"assignor,omitempty"`
 	Rack     string `json:"rack,omitempty"`
@@ -54,6 +56,8 @@ type Consumer struct {
 	// Target is what it will own in the end, and Assigned what it has been told to own.
 	Target   assign.Set `json:"target,omitempty"`
 	Assigned assign.Set `json:"assigned,omitempty"`
+	// ToldAt is when Assigned has changed, or zero once the member has confirmed it.
+	ToldAt time.Time `json:"toldAt,omitzero"`
 	// Revoking is what it has been told to give up. It is removed unless it confirms that by RevokeBy.
 	Revoking assign.Set `json:"revoking,omitempty"`
 	RevokeBy time.Time  `json:"revokeBy,omitzero"`
@@ -65,6 +69,23 @@ func (g *Group) UsesConsumerProtocol() bool {
 		return g.Leader == ByBroker
 	}
 	return g.Members[0].Consumer != nil
+}
+
+// Decode decodes all members. It copies the state of those that are the same in an earlier version of the group.
+func (g *Group) Decode(earlier []*Member) error {
+	byID := make(map[string]*Member, len(earlier))
+	for _, m := range earlier {
+		byID[m.ID] = m
+	}
+
+	for _, m := range g.Members {
+		if same := byID[m.ID]; same != nil && bytes.Equal(same.Digest, m.Digest) {
+			m.Consumer = new(*same.Consumer)
+		} else if err := m.Decode(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Decode sets Consumer from a Digest that has been loaded, unless that is a classic member's hash.
@@ -96,6 +117,8 @@ func (m *Member) encode() {
 	}
 
 	m.Digest = digest
+	m.Size = m.Consumer.size()
+	m.Synced = len(m.Consumer.Revoking) == 0 // at the deadline, earlier releases remove the others
 	m.Protocols = []string{ByBroker}
 	m.Metadata = [][]byte{subscription.AppendTo(nil)}
 	m.Assignment = assignment.AppendTo(nil)
@@ -112,6 +135,11 @@ func (c *Consumer) TopicNames() []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// sharesTopics reports whether two members always have the same topics.
+func (c *Consumer) sharesTopics(other *Consumer) bool {
+	return c.Equal(other.Subscription) && (c.Regex == "" || !c.Restricted && !other.Restricted)
 }
 
 // isSettled reports whether the member has reached its target of a generation.

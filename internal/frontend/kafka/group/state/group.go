@@ -146,9 +146,6 @@ func (g *Group) Clone() *Group {
 	clone.Members = make([]*Member, len(g.Members))
 	for i, m := range g.Members {
 		copied := *m
-		if m.Consumer != nil {
-			copied.Consumer = new(*m.Consumer)
-		}
 		clone.Members[i] = &copied
 	}
 	return &clone
@@ -173,7 +170,9 @@ func (g *Group) CheckHeartbeat(who Identity, generation int32) error {
 // CheckCommit returns nil if the sender may commit offsets. Members may do so while a rebalance is being prepared,
 // because their partitions have no other owner before the next generation.
 func (g *Group) CheckCommit(who Identity, generation int32) error {
-	if who.MemberID == "" && generation < 0 {
+	// In the consumer protocol, a client has an ID without being a member. But so has one that a seek has evicted.
+	wasEvicted := g.ProtocolType == "" && g.Generation > 0
+	if generation < 0 && (who.MemberID == "" || g.Phase == Empty && !wasEvicted) {
 		if g.Phase != Empty {
 			return kerr.UnknownMemberID
 		}

@@ -61,7 +61,8 @@ func queueFence(batch *pgx.Batch, key Key, memberID string, granted []int64) *st
 	pg.AwaitKafkaTurn(batch, key.Tenant, key.Name, true)
 
 	batch.Queue(sql("commit_fence"), key.Tenant, key.Name).Query(func(rows pgx.Rows) error {
-		_, err := pgx.ForEachRow(rows, []any{&group.Phase, &group.Generation}, func() error { return nil })
+		columns := []any{&group.Phase, &group.Generation, &group.ProtocolType}
+		_, err := pgx.ForEachRow(rows, columns, func() error { return nil })
 		return err
 	})
 

@@ -56,7 +56,8 @@ func Load(ctx context.Context, db *pg.DB, key Key, restricted bool) (*Snapshot, 
 	if err != nil {
 		return nil, err
 	}
-	return snapshotOf(rows), nil
+	snapshot := snapshotOf(rows)
+	return snapshot, snapshot.Decode(nil)
 }
 
 // Tx is a transaction that has locked a group.
@@ -71,6 +72,7 @@ type Tx struct {
 }
 
 // Update runs a transaction under the group's lock. run may be called several times. restricted is as for Load.
+// run must begin with state.Group.Decode.
 func Update(ctx context.Context, db *pg.DB, key Key, restricted bool, run func(*Tx) error) error {
 	return db.Write(ctx, func(tx pg.Tx) error {
 		t := &Tx{tx: tx, key: key, restricted: restricted}
@@ -193,10 +195,7 @@ func scanGroupRow(row pgx.CollectableRow) (*groupRow, error) {
 		(*zeronull.Timestamptz)(&g.Deadline), (*zeronull.Timestamptz)(&g.NotBefore),
 		&m.ID, &m.InstanceID, &m.ClientID, &m.Host, &m.Session, &m.Rebalance, &m.Protocols, &m.Digest, &m.Size,
 		&m.Pending, &m.Joined, &m.Synced, (*zeronull.Timestamptz)(&m.SeenAt), &m.Subscription, &g.Topics)
-	if err != nil {
-		return nil, err
-	}
-	return r, m.Decode()
+	return r, err
 }
 
 func snapshotOf(rows []*groupRow) *Snapshot {
