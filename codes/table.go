@@ -776,9 +776,9 @@ var table = []Code{
 	},
 	{
 		ID: "WG0920", Text: `refused a request of a Kafka group`,
-		Meaning: "The group uses key or message delivery, or a limit was reached; see `cause`. " +
-			"Logged at most once in 10 s.",
-		Remedy: "Use another group ID, or delete groups that are no longer needed.",
+		Meaning: "The group uses key or message delivery, its members use another group.protocol, " +
+			"or a limit was reached; see `cause`. Logged at most once in 10 s.",
+		Remedy: "Use another group ID, finish replacing the members, or delete groups that are no longer needed.",
 	},
 	{
 		ID: "WG0921", Text: `a request of a Kafka group failed`,

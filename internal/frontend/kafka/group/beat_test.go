@@ -108,14 +108,16 @@ func TestCachedHeartbeatsRenewSessionsAndNoticeTheirEnd(t *testing.T) {
 	silent.await(2)
 
 	f.exec("update waggle.kafka_member set session_timeout = '1 hour'")
+	const renewed = "select count(*) from waggle.kafka_member where id = $1 and seen_at > now() - interval '9 min'"
 	for range 2 { // the first renewal may come from a transition
 		f.exec("update waggle.kafka_member set seen_at = now() - interval '40 minutes'")
 		eventually(t, func() bool {
 			require.Zero(t, survivor.beat())
-			return f.number("select count(*) from waggle.kafka_member where seen_at > now() - interval '9 min'") == 1
+			return f.number(renewed, survivor.id) == 1
 		})
 	}
-	f.pass(40 * time.Minute)
+	f.exec("update waggle.kafka_member set session_timeout = '0' where id = $1", silent.id)
+	f.exec("update waggle.kafka_group set check_at = now()")
 	survivor.await(4)
 
 	f.seek(broker.SeekRequest{Offset: new(int64(0))})
