@@ -25,7 +25,7 @@ type KafkaConfig struct {
 	Advertise string
 	// Start serves the protocol.
 	Start frontend.Start
-	// NodeID returns the number by which clients know the broker at an advertised address.
+	// NodeID returns the 30-bit hash of an advertised address, from which its node ID is derived.
 	NodeID func(address string) int32
 }
 
@@ -102,11 +102,12 @@ func (k *kafkaProtocol) serve(ctx context.Context, listener net.Listener) (front
 
 	host := n.frontendHost(k.logger)
 	host.Address = address
-	host.Peers = k.peers.addresses
+	host.Peers = k.peers.nodes
+	host.Upgraded = k.peers.upgraded
 	server := n.config.Kafka.Start(host, listener)
 
 	k.logger.Info("kafka listener open", zap.Stringer("listen", listener.Addr()), zap.String("advertise", address),
-		zap.Int32("node_id", n.config.Kafka.NodeID(address)))
+		zap.Int32("node_id", k.peers.last.Load().node(address).ID))
 	if doubt := n.config.kafkaAddressDoubt(address); doubt != "" {
 		k.logger.Warn("Kafka clients may not reach the advertised address; set --kafka-advertise",
 			zap.String("code", "WG0907"), zap.String("advertise", address), zap.String("reason", doubt))

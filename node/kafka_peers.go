@@ -2,13 +2,13 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
+	"waggle/internal/feature/kafkanode"
 	"waggle/internal/lib/retry"
 	"waggle/mesh"
 	"waggle/pg"
@@ -24,6 +24,8 @@ const (
 	// kafkaPeerSilence is the heartbeat age at which clients are no longer sent to a broker. A mistake costs little,
 	// because any broker answers any request.
 	kafkaPeerSilence = 2*heartbeatEvery + 2*time.Second
+	// kafkaIDsEvery is how often the IDs of unchanged addresses are read again, in case a restore has lost them.
+	kafkaIDsEvery = time.Minute
 )
 
 // kafkaPeers tracks the brokers that have a Kafka listener. The registry lists them, and the mesh only reports
@@ -33,42 +35,37 @@ type kafkaPeers struct {
 	// address is the advertised address of this broker.
 	address string
 	last    atomic.Pointer[registrySnapshot]
+	// upgrade is used by join, and then only by follow.
+	upgrade *kafkanode.Upgrade
 }
 
 // registrySnapshot is the live rows of the registry at one time.
 type registrySnapshot struct {
 	brokers []pg.Broker
 	readAt  time.Time
+	// upgraded says that no broker of an earlier release has a listener.
+	upgraded bool
+	// nodes has the addresses of the rows and of this broker.
+	nodes []kafkanode.Node
+	// assignedAt is when their IDs were read from the database. It is zero unless upgraded.
+	assignedAt time.Time
 }
 
-// join publishes the address of this broker, unless another address has the same node ID.
+// node takes an address that the snapshot has.
+func (s *registrySnapshot) node(address string) kafkanode.Node {
+	return s.nodes[slices.IndexFunc(s.nodes, func(n kafkanode.Node) bool { return n.Address == address })]
+}
+
+// join publishes the address of this broker, and reads those of the others.
 func (p *kafkaPeers) join(ctx context.Context, address string) error {
 	p.address = address
+	p.upgrade = kafkanode.NewUpgrade(p.node.db.HasLeft)
 
-	// The first check keeps a colliding address out of the registry. The second covers simultaneous starts.
-	if err := p.checkNodeID(ctx); err != nil {
-		return err
-	}
 	if err := p.node.db.PublishKafkaAddress(ctx, p.node.startID, address); err != nil {
 		return &DatabaseError{err}
 	}
-	return p.checkNodeID(ctx)
-}
-
-func (p *kafkaPeers) checkNodeID(ctx context.Context) error {
-	brokers, err := p.read(ctx)
-	if err != nil {
+	if _, err := p.read(ctx); err != nil {
 		return &DatabaseError{err}
-	}
-
-	nodeID := p.node.config.Kafka.NodeID
-	for _, other := range brokers {
-		if other.Kafka == "" || other.Kafka == p.address || nodeID(other.Kafka) != nodeID(p.address) {
-			continue
-		}
-		cause := fmt.Sprintf("has the same Kafka node ID as %q of broker %s; advertise another host name or port",
-			other.Kafka, other.Name)
-		return &ConfigError{Flag: "kafka-advertise", Value: p.address, Cause: cause}
 	}
 	return nil
 }
@@ -82,8 +79,47 @@ func (p *kafkaPeers) read(ctx context.Context) ([]pg.Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.last.Store(&registrySnapshot{brokers: brokers, readAt: began})
+	upgraded, err := p.upgrade.Observe(ctx, brokers, began)
+	if err != nil {
+		return nil, err
+	}
+
+	next := &registrySnapshot{brokers: brokers, readAt: began, upgraded: upgraded}
+	if err := p.identify(ctx, next); err != nil {
+		return nil, err
+	}
+
+	if previous := p.last.Swap(next); previous != nil && previous.upgraded != upgraded {
+		p.node.logger.Info("kafka node IDs changed", zap.Bool("all_upgraded", upgraded),
+			zap.Int32("node_id", next.node(p.address).ID))
+	}
 	return brokers, nil
+}
+
+// identify fills in the nodes of a new snapshot.
+func (p *kafkaPeers) identify(ctx context.Context, next *registrySnapshot) error {
+	addresses := []string{p.address}
+	for _, peer := range next.brokers {
+		if peer.Kafka != "" {
+			addresses = append(addresses, peer.Kafka)
+		}
+	}
+	next.nodes = kafkanode.Hashed(addresses, p.node.config.Kafka.NodeID)
+	if !next.upgraded {
+		return nil
+	}
+
+	last := p.last.Load()
+	same := func(a, b kafkanode.Node) bool { return a.Address == b.Address }
+	if last != nil && time.Since(last.assignedAt) < kafkaIDsEvery && slices.EqualFunc(last.nodes, next.nodes, same) {
+		next.nodes, next.assignedAt = last.nodes, last.assignedAt
+		return nil
+	}
+
+	var err error
+	next.assignedAt = next.readAt
+	next.nodes, err = kafkanode.Assign(ctx, p.node.db, next.nodes)
+	return err
 }
 
 // follow reads the registry until ctx ends.
@@ -130,25 +166,27 @@ func (p *kafkaPeers) refresh(ctx context.Context) error {
 	return p.node.db.PublishKafkaAddress(ctx, p.node.startID, p.address)
 }
 
-// addresses returns the addresses that clients may be sent to.
-func (p *kafkaPeers) addresses() []string {
+func (p *kafkaPeers) upgraded() bool { return p.last.Load().upgraded }
+
+// nodes returns the brokers that clients may be sent to, or this one if there are none.
+func (p *kafkaPeers) nodes() []kafkanode.Node {
 	view := &mesh.View{}
 	if p.node.mesh != nil {
 		view = p.node.mesh.View()
 	}
 
-	var addresses []string
-	if !p.node.draining.Load() {
-		addresses = append(addresses, p.address)
-	}
-
+	var nodes []kafkanode.Node
 	snapshot := p.last.Load()
 	for _, peer := range snapshot.brokers {
 		if peer.StartID != p.node.startID && servesKafka(peer, snapshot.readAt, view) {
-			addresses = append(addresses, peer.Kafka)
+			nodes = append(nodes, snapshot.node(peer.Kafka))
 		}
 	}
-	return addresses
+
+	if len(nodes) == 0 || !p.node.draining.Load() {
+		nodes = append(nodes, snapshot.node(p.address))
+	}
+	return nodes
 }
 
 // servesKafka judges a registry row that was read at readAt.

@@ -94,27 +94,6 @@ func TestTheKafkaListenerOpensAfterFinalize(t *testing.T) {
 	awaitKafkaBrokers(t, m, m)
 }
 
-func TestAKafkaNodeIDCollisionStopsStartup(t *testing.T) {
-	t.Parallel()
-	seen := map[int32]string{}
-	var first, second string
-	for i := 0; first == ""; i++ {
-		second = fmt.Sprintf("broker-%d.invalid:9092", i)
-		first = seen[kafka.NodeID(second)]
-		seen[kafka.NodeID(second)] = second
-	}
-
-	// Brokers behind one load balancer share their address.
-	database := pgtest.New(t, pgtest.Finalized())
-	testkit.StartKafkaCluster(t, database.URL, 2, "WAGGLE_KAFKA_ADVERTISE="+first)
-
-	m := testkit.NewMember(t, "colliding", database.URL, "WAGGLE_KAFKA_ADVERTISE="+second)
-	m.EnableKafka(t)
-	m.Launch(t)
-	require.Equal(t, 2, m.ExitCode(t, testkit.Timeout))
-	require.Contains(t, m.Log.String(), "has the same Kafka node ID")
-}
-
 func TestKafkaUsesTheCertificateAndTokensOfTheBroker(t *testing.T) {
 	t.Parallel()
 	authority := node.NewAuthority(t)

@@ -12,6 +12,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/internal/feature"
+	"waggle/internal/feature/kafkanode"
 	"waggle/internal/feature/timer"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/fairshare"
@@ -35,11 +36,13 @@ type Host struct {
 	BudgetBytes int
 	// TLS serves the broker's current certificate. It is nil without --tls-cert.
 	TLS *tls.Config
-	// Address is the advertised host and port of the listener. Only Kafka has it, and Peers.
+	// Address is the advertised host and port of the listener. Only Kafka has it, Peers and Upgraded.
 	Address string
-	// Peers returns the advertised addresses of the brokers that serve the protocol and are not draining, this one
-	// included. It does not block.
-	Peers func() []string
+	// Peers returns the brokers that serve the protocol and are not draining, or this one if there are none. It does
+	// not block.
+	Peers func() []kafkanode.Node
+	// Upgraded reports whether no broker of release 0.5.0 or earlier serves the protocol. It does not block.
+	Upgraded func() bool
 }
 
 // Start serves a protocol on a plain TCP listener, which the Server then owns.

@@ -12,21 +12,23 @@ import (
 
 // Broker is an advertised address, as Kafka clients see it.
 type Broker struct {
-	// ID is derived from the address. See NewBroker.
+	// ID is the number that clients see. An upgrade can change it; see package kafkanode.
 	ID int32
 	// Host is a name or an IP address.
 	Host string
 	// Port is a TCP port.
 	Port int32
+	// hash decides what the broker leads and coordinates, in the same way in every release.
+	hash int32
 }
 
-// NewBroker returns the broker at an address. Its ID is a 30-bit hash, which survives restarts.
+// NewBroker returns the broker at an address. Its ID is the 30-bit hash of that address.
 func NewBroker(host string, port int) Broker {
-	hash := xxhash.Sum64String(net.JoinHostPort(host, strconv.Itoa(port)))
-	return Broker{ID: int32(hash >> 34), Host: host, Port: int32(port)}
+	hash := int32(xxhash.Sum64String(net.JoinHostPort(host, strconv.Itoa(port))) >> 34)
+	return Broker{ID: hash, Host: host, Port: int32(port), hash: hash}
 }
 
-// brokers returns at least one broker, in order of ID. Brokers that advertise one address count once.
+// brokers returns at least one broker, in order of hash. Brokers that advertise one address count once.
 func (s *Server) brokers() []Broker {
 	var brokers []Broker
 	if s.config.Peers != nil {
@@ -36,8 +38,23 @@ func (s *Server) brokers() []Broker {
 		return []Broker{s.config.Self}
 	}
 
-	slices.SortFunc(brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(brokers, func(a, b Broker) int { return cmp.Compare(a.hash, b.hash) })
 	return slices.CompactFunc(brokers, func(a, b Broker) bool { return a.ID == b.ID })
+}
+
+// coordinates reports whether this broker is the coordinator of a group or a transactional ID.
+func (s *Server) coordinates(brokers []Broker, name string) bool {
+	return owner(brokers, name, -1).ID == s.ownID(brokers)
+}
+
+// ownID returns the ID that this broker has among brokers, or -1 if it is draining and not among them.
+func (s *Server) ownID(brokers []Broker) int32 {
+	for _, broker := range brokers {
+		if broker.Host == s.config.Self.Host && broker.Port == s.config.Self.Port {
+			return broker.ID
+		}
+	}
+	return -1
 }
 
 // owner chooses the leader of a topic's partition by rendezvous hashing. For a group's coordinator, partition is -1.
@@ -49,7 +66,7 @@ func owner(brokers []Broker, name string, partition int32) Broker {
 	var best Broker
 	var highest uint64
 	for _, broker := range brokers {
-		binary.BigEndian.PutUint32(key[12:], uint32(broker.ID))
+		binary.BigEndian.PutUint32(key[12:], uint32(broker.hash))
 		score := xxhash.Sum64(key[:])
 		if score >= highest {
 			best, highest = broker, score

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"waggle/internal/feature/kafkanode"
 	"waggle/internal/feature/kafkatxn"
 	"waggle/internal/frontend"
 )
@@ -19,6 +20,7 @@ func Frontend(autoCreate bool, maxTimeout time.Duration) frontend.Start {
 			ClusterID:    host.ClusterID,
 			Self:         brokerAt(host.Address),
 			Peers:        func() []Broker { return brokersAt(host.Peers()) },
+			Upgraded:     host.Upgraded,
 			AutoCreate:   autoCreate,
 			TLS:          host.TLS,
 			Verifier:     host.Verifier,
@@ -29,7 +31,7 @@ func Frontend(autoCreate bool, maxTimeout time.Duration) frontend.Start {
 	}
 }
 
-// NodeID returns the ID of the broker at an advertised host and port.
+// NodeID returns the hash of an advertised host and port, from which package kafkanode derives its ID.
 func NodeID(address string) int32 { return brokerAt(address).ID }
 
 // brokerAt takes an address that the node which advertises it has validated.
@@ -39,10 +41,12 @@ func brokerAt(address string) Broker {
 	return NewBroker(host, number)
 }
 
-func brokersAt(addresses []string) []Broker {
-	brokers := make([]Broker, len(addresses))
-	for i, address := range addresses {
-		brokers[i] = brokerAt(address)
+func brokersAt(nodes []kafkanode.Node) []Broker {
+	brokers := make([]Broker, len(nodes))
+	for i, node := range nodes {
+		brokers[i] = brokerAt(node.Address)
+		brokers[i].ID = node.ID
+		brokers[i].hash = node.Hash
 	}
 	return brokers
 }

@@ -29,7 +29,7 @@ type Config struct {
 	Gate *fairshare.Gate
 	// ClusterID identifies the installation to clients.
 	ClusterID string
-	// Self is the advertised address of this listener.
+	// Self is the advertised address of this listener. Its current ID is in Peers; see Server.ownID.
 	Self Broker
 	// Peers returns the live brokers that have a listener and are not draining, this one included. It must not block.
 	// If it is nil or returns none, clients are sent to Self.

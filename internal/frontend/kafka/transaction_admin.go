@@ -61,7 +61,7 @@ func (h *transactionHandlers) list(ctx context.Context, c *call, request *kmsg.L
 		if !own && !c.may(auth.ReadOnly) {
 			continue
 		}
-		if owner(brokers, name, -1).ID != h.server.config.Self.ID {
+		if !h.server.coordinates(brokers, name) {
 			continue
 		}
 		response.TransactionStates = append(response.TransactionStates, kmsg.ListTransactionsResponseTransactionState{

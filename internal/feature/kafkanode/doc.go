@@ -1,0 +1,13 @@
+// Package kafkanode gives advertised addresses their Kafka node IDs, and tells when the brokers may use them.
+//
+// IDs are below 2^24. Many releases of librdkafka read the cluster ID of a Metadata response as a C string. The
+// controller's ID follows it, so that must begin with a zero byte, and any broker can be the controller.
+//
+// An address prefers the ID that its hash selects, and otherwise takes the next free one. The database records the
+// choice, so a broker keeps its ID whichever others start or stop. If a restore loses that record, only addresses that
+// collided can change their IDs.
+//
+// Releases up to 0.5.0 use the 30-bit hash itself as the ID, and all brokers do so while one of those serves Kafka.
+// Each broker switches at its next read of the registry. Leaders, coordinators and the controller are always chosen by
+// hash, so brokers name the same addresses even during the switch.
+package kafkanode
