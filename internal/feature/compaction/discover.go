@@ -127,7 +127,7 @@ func (j *Job) listPartitions(ctx context.Context, q *queue) (int64, error) {
 // sweep deletes the index rows of records and partitions that are gone.
 func (j *Job) sweep(ctx context.Context, q *queue) (int64, error) {
 	return j.change(ctx, q, func(ctx context.Context, tx pg.Tx) (int64, error) {
-		return store.Sweep(ctx, tx, q.ID, j.limit(maxRows), j.rounds.sweepPause())
+		return store.Sweep(ctx, tx, q.ID, j.limit(maxRows), j.rounds.sweepPause(), q.IsTopic)
 	})
 }
 

@@ -12,4 +12,11 @@
 //
 // A partition's rows stay contiguous from its log start to its head. A row with a body keeps its base, count, creation
 // time and ID hashes, and so does the newest row. A merged row has no body, no hashes and a count of any size.
+//
+// # Held tombstones
+//
+// Kafka readers may wait for the offset before a partition's end, so a topic keeps each partition's last record. Only a
+// tombstone could be removed there. When its time is over it is held: its cleared_at becomes the year 9000 plus its
+// partition's ID in microseconds. It is then never due, also for earlier builds, and the step that indexes the
+// partition's next record finds and releases it with one index lookup.
 package compaction

@@ -135,7 +135,7 @@ func (f *fixture) settle() {
 // elapse lets time pass for the job's own clocks, and settles.
 func (f *fixture) elapse(d time.Duration) {
 	f.t.Helper()
-	f.exec(`update waggle.compaction_key set cleared_at = cleared_at - $1::interval`, d)
+	f.exec(`update waggle.compaction_key set cleared_at = cleared_at - $1::interval where cleared_at < '9000-01-01'`, d)
 	f.exec(`update waggle.compaction_empty set due_at = due_at - $1::interval`, d)
 	f.exec(`update waggle.compaction_index set sweep_at = sweep_at - $1::interval`, d)
 	f.settle()

@@ -197,6 +197,6 @@ func (j *Job) clearTombstones(ctx context.Context, q *queue) (int64, error) {
 // expireTombstones hands the tombstones whose time is over to removeRecords.
 func (j *Job) expireTombstones(ctx context.Context, q *queue) (int64, error) {
 	return j.change(ctx, q, func(ctx context.Context, tx pg.Tx) (int64, error) {
-		return store.ExpireTombstones(ctx, tx, q.ID, q.expireBefore(), j.limit(maxRows))
+		return store.ExpireTombstones(ctx, tx, q.ID, q.expireBefore(), j.limit(maxRows), q.IsTopic)
 	})
 }

@@ -47,6 +47,8 @@ type Work struct {
 	// SweepAt is when the next sweep is due, and SweepCredit how many rows may be swept before that.
 	SweepAt     time.Time
 	SweepCredit int64
+	// IsTopic says that the queue has the Kafka mark.
+	IsTopic bool
 }
 
 // ListWork returns up to limit indexes with an ID above after, in order.

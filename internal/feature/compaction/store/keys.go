@@ -147,12 +147,14 @@ func ClearTombstones(ctx context.Context, tx pg.Tx, index int64, before time.Tim
 }
 
 // ExpireTombstones notes for removal the tombstones that were cleared before a time, and counts them.
-func ExpireTombstones(ctx context.Context, tx pg.Tx, index int64, before time.Time, limit int) (int64, error) {
-	return count(ctx, tx, "expire_tombstones", index, before, limit)
+// With keepLast, it holds those that end their partitions.
+func ExpireTombstones(ctx context.Context, tx pg.Tx, index int64, before time.Time, limit int, keepLast bool,
+) (int64, error) {
+	return count(ctx, tx, "expire_tombstones", index, before, limit, keepLast)
 }
 
 // Sweep deletes outdated rows among the next limit ones of a listed index, and counts them. If it finds none, the next
-// sweep is due after pause.
-func Sweep(ctx context.Context, tx pg.Tx, index int64, limit int, pause time.Duration) (int64, error) {
-	return count(ctx, tx, "sweep", index, limit, pause.Seconds())
+// sweep is due after pause. keepLast is as for ExpireTombstones.
+func Sweep(ctx context.Context, tx pg.Tx, index int64, limit int, pause time.Duration, keepLast bool) (int64, error) {
+	return count(ctx, tx, "sweep", index, limit, pause.Seconds(), keepLast)
 }

@@ -8,7 +8,7 @@ select x.id, x.salt, x.key_id, x.queue_id is null, coalesce(q.id, 0), coalesce(q
        (select min(k.cleared_at) from waggle.compaction_key k
         where k.index_id = x.id and k.cleared_at is not null and not k.expired),
        (select min(e.due_at) from waggle.compaction_empty e where e.index_id = x.id),
-       x.sweep_at, x.sweep_credit
+       x.sweep_at, x.sweep_credit, (q.options @> '{"kafka": true}') is true
 from waggle.compaction_index x
 left join lateral (select q.id, q.name, q.version, q.options from waggle.queue q where q.id = x.queue_id limit 1) q on true
 where x.id > $1::bigint

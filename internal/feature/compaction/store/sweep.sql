@@ -2,6 +2,7 @@
 -- A key's row is outdated once its record is an expired tombstone or is no longer retained. The newest row of a key stays
 -- while another partition has, or may still turn out to have, an older value that a read would otherwise return.
 -- The next sweep is due at once if this one found something, and otherwise after $3 seconds.
+-- It releases the held tombstones that an earlier build has indexed past, and without $4 all of them.
 with index as materialized (
   select x.* from waggle.compaction_index x where x.id = $1::bigint
 ), behind as materialized (
@@ -14,7 +15,7 @@ with index as materialized (
   select case when count(*) < $2 then least(min(b.created_at), (select discovered_until from waggle.compaction_state)) end as until
   from behind b
 ), keys as materialized (
-  select k.ctid as place, k.hash, k.partition_id, k.base_offset, k.position, k.created_at, k.expired
+  select k.ctid as place, k.hash, k.partition_id, k.base_offset, k.position, k.created_at, k.expired, k.cleared_at
   from waggle.compaction_key k
   where k.index_id = $1 and (k.hash, k.partition_id) > ((select sweep_hash from index), (select sweep_hash_in from index))
   order by k.hash, k.partition_id limit $2
@@ -22,6 +23,13 @@ with index as materialized (
   select k.* from keys k
   where k.expired or k.base_offset + k.position < (select l.live_offset from waggle.log_start l where l.partition_id = k.partition_id)
      or (select true from waggle.partition p where p.id = k.partition_id) is null
+), released as (
+  update waggle.compaction_key set cleared_at = created_at
+  where ctid = any (array(
+    select k.place from keys k
+    where k.cleared_at >= timestamptz '9000-01-01 00:00+00' and k.place <> all (array(select place from outdated))
+      and (not $4::boolean or k.base_offset + k.position + 1 < (
+        select c.indexed from waggle.compaction_partition c where c.index_id = $1 and c.partition_id = k.partition_id))))
 ), deleted_keys as (
   delete from waggle.compaction_key where ctid = any (array(
     select k.place from outdated k
