@@ -25,9 +25,11 @@ func (s *Service) Init(ctx context.Context, sender Sender, timeout time.Duration
 	}
 
 	id := sender.id()
+	bucket := bucketOf(id, s.limits.IDs)
 	var t *store.Transaction
 	err := s.serve(ctx, sender.Key, func(first *pgx.Batch) func(*pgx.Batch) error {
 		locked := store.Lock(first, []uuid.UUID{id}, false)
+		others := store.CountIDs(first, sender.Tenant, id, bucket.first, bucket.last)
 		return func(second *pgx.Batch) error {
 			t = locked[id]
 			if err := sender.checkFresh(t); err != nil {
@@ -35,6 +37,9 @@ func (s *Service) Init(ctx context.Context, sender Sender, timeout time.Duration
 			}
 
 			switch {
+			case t == nil && *others >= bucket.capacity:
+				return fmt.Errorf("%w: the tenant has nearly %d transactional IDs; reuse them, or let idle ones expire",
+					ErrLimit, s.limits.IDs)
 			case t == nil:
 				t = &store.Transaction{ID: id, Tenant: sender.Tenant, Name: sender.Name, Producer: newProducer()}
 			case sender.Producer.ID < 0 || sender.Producer == t.Producer:

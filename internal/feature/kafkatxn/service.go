@@ -55,6 +55,8 @@ type Limits struct {
 	Timeout time.Duration
 	// Open is for each tenant. The default is 10,000.
 	Open int64
+	// IDs bounds the transactional IDs of each tenant; see bucket. The default is 50 million.
+	IDs int64
 	// Segments and Bytes bound the staged records of a transaction. The defaults are 100,000 and 4 GiB.
 	Segments, Bytes int64
 	// Partitions and Groups bound what is added to it. The defaults are 20,000 and 100.
@@ -67,6 +69,7 @@ func (l Limits) withDefaults() Limits {
 	return Limits{
 		Timeout:     cmp.Or(l.Timeout, time.Hour),
 		Open:        cmp.Or(l.Open, 10_000),
+		IDs:         cmp.Or(l.IDs, 50_000_000),
 		Segments:    cmp.Or(l.Segments, 100_000),
 		Bytes:       cmp.Or(l.Bytes, 4<<30),
 		Partitions:  cmp.Or(l.Partitions, 20_000),

@@ -109,6 +109,11 @@ func CountOpen(batch *pgx.Batch, tenant, id uuid.UUID) *int64 {
 	return queueNumber(batch, sql("count_open"), tenant, id)
 }
 
+// CountIDs counts a tenant's transactional IDs from first to last. The result is 0 if id exists.
+func CountIDs(batch *pgx.Batch, tenant, id, first, last uuid.UUID) *int64 {
+	return queueNumber(batch, sql("count_ids"), tenant, id, first, last)
+}
+
 // Clear drops the partitions, offsets and staged records of a transaction. Sequence numbers stay.
 func Clear(batch *pgx.Batch, id uuid.UUID) { batch.Queue(sql("clear"), id) }
 
