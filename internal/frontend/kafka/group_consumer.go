@@ -158,7 +158,7 @@ func groupDescribeConsumers(entry *kmsg.ConsumerGroupDescribeResponseGroup, g *s
 		member.ClientHost = "/" + m.Host // as Java prints an address
 		member.SubscribedTopics = m.Consumer.Names
 		member.SubscribedTopicRegex = new(m.Consumer.Regex)
-		member.Assignment = groupAssignment(m.Consumer.Assigned)
+		member.Assignment = groupAssignment(m.Consumer.Held())
 		member.TargetAssignment = groupAssignment(m.Consumer.Target)
 		member.MemberType = consumerMember
 		entry.Members = append(entry.Members, member)

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -257,25 +256,4 @@ func (g *Group) depart(b *Beat, now time.Time) error {
 	m.encode()
 	g.summarize()
 	return nil
-}
-
-// CheckEpoch returns nil if a member of the consumer protocol may commit or fetch offsets with that epoch.
-func (g *Group) CheckEpoch(memberID string, epoch int32) error {
-	m, err := g.consumer(Identity{MemberID: memberID})
-	if err != nil {
-		return err
-	}
-	if epoch != m.Consumer.Epoch || epoch == AwayEpoch {
-		return kerr.StaleMemberEpoch
-	}
-	return nil
-}
-
-// checkEpochInTransaction uses the error that producers know.
-func (g *Group) checkEpochInTransaction(memberID string, epoch int32) error {
-	err := g.CheckEpoch(memberID, epoch)
-	if errors.Is(err, kerr.StaleMemberEpoch) {
-		return kerr.IllegalGeneration
-	}
-	return err
 }

@@ -58,6 +58,8 @@ type Consumer struct {
 	Assigned assign.Set `json:"assigned,omitempty"`
 	// ToldAt is when Assigned has changed, or zero once the member has confirmed it.
 	ToldAt time.Time `json:"toldAt,omitzero"`
+	// Tenures has each partition of Assigned and Revoking once.
+	Tenures []Tenure `json:"tenures,omitempty"`
 	// Revoking is what it has been told to give up. It is removed unless it confirms that by RevokeBy.
 	Revoking assign.Set `json:"revoking,omitempty"`
 	RevokeBy time.Time  `json:"revokeBy,omitzero"`

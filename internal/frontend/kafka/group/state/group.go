@@ -169,7 +169,7 @@ func (g *Group) CheckHeartbeat(who Identity, generation int32) error {
 
 // CheckCommit returns nil if the sender may commit offsets. Members may do so while a rebalance is being prepared,
 // because their partitions have no other owner before the next generation.
-func (g *Group) CheckCommit(who Identity, generation int32) error {
+func (g *Group) CheckCommit(who Identity, generation int32, partitions ...Partition) error {
 	// In the consumer protocol, a client has an ID without being a member. But so has one that a seek has evicted.
 	wasEvicted := g.ProtocolType == "" && g.Generation > 0
 	if generation < 0 && (who.MemberID == "" || g.Phase == Empty && !wasEvicted) {
@@ -179,7 +179,7 @@ func (g *Group) CheckCommit(who Identity, generation int32) error {
 		return nil
 	}
 	if g.UsesConsumerProtocol() {
-		return g.CheckEpoch(who.MemberID, generation)
+		return g.CheckEpoch(who.MemberID, generation, partitions...)
 	}
 
 	if _, err := g.current(who, generation); err != nil {
@@ -192,12 +192,12 @@ func (g *Group) CheckCommit(who Identity, generation int32) error {
 }
 
 // CheckTransactionalCommit is CheckCommit for a transaction, which may commit in any phase, and without a member.
-func (g *Group) CheckTransactionalCommit(who Identity, generation int32) error {
+func (g *Group) CheckTransactionalCommit(who Identity, generation int32, partitions ...Partition) error {
 	if who == (Identity{}) && generation < 0 {
 		return nil
 	}
 	if g.UsesConsumerProtocol() {
-		return g.checkEpochInTransaction(who.MemberID, generation)
+		return g.checkEpochInTransaction(who.MemberID, generation, partitions)
 	}
 	_, err := g.current(who, generation)
 	return err

@@ -72,11 +72,12 @@ func (g *Group) reconcile(m *Member, b *Beat, now time.Time) {
 		c.Epoch = g.Generation
 	}
 	if !c.Assigned.Equal(c.Target) {
-		c.Assigned = slices.DeleteFunc(slices.Clone(c.Target), g.heldByOthers(m))
+		c.setAssigned(slices.DeleteFunc(slices.Clone(c.Target), g.heldByOthers(m)))
 	}
 }
 
 func (c *Consumer) endRevocation() {
+	c.endTenures(c.Revoking)
 	c.Revoking = nil
 	c.RevokeBy = time.Time{}
 }
@@ -84,21 +85,16 @@ func (c *Consumer) endRevocation() {
 // heldByOthers compares topics by name. Clients fetch and commit by name, so one that has not heard of a topic's
 // deletion would read its successor.
 func (g *Group) heldByOthers(except *Member) func(assign.Partition) bool {
-	type named struct {
-		topic  string
-		number int32
-	}
-
-	held := map[named]bool{}
+	held := map[Partition]bool{}
 	for _, m := range g.Members {
 		if m == except {
 			continue
 		}
 		for _, p := range slices.Concat(m.Consumer.Assigned, m.Consumer.Revoking) {
-			held[named{p.Name, p.Number}] = true
+			held[Partition{p.Name, p.Number}] = true
 		}
 	}
-	return func(p assign.Partition) bool { return held[named{p.Name, p.Number}] }
+	return func(p assign.Partition) bool { return held[Partition{p.Name, p.Number}] }
 }
 
 // summarize derives the group's phase and deadline from its members.
