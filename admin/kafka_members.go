@@ -14,17 +14,19 @@ const maxKafkaMembers = 100
 
 // KafkaMembership is a Kafka group as seen from one of its topics.
 type KafkaMembership struct {
-	// State is Empty, PreparingRebalance, CompletingRebalance or Stable.
+	// State is Empty, PreparingRebalance, CompletingRebalance, Reconciling or Stable.
 	State string `json:"state"`
 	// MemberCount counts the members whose sessions have not ended.
 	MemberCount int64 `json:"memberCount"`
 	// Members are the oldest 100 of them.
 	Members []KafkaMember `json:"members"`
+	// Protocol is the group.protocol of its members: classic or consumer.
+	Protocol string `json:"protocol"`
 }
 
 // KafkaMember is a Kafka client in a group.
 type KafkaMember struct {
-	// ID is the member ID that the broker gave it.
+	// ID is its member ID.
 	ID string `json:"id"`
 	// InstanceID is its group.instance.id, or empty.
 	InstanceID string `json:"instanceId"`
@@ -51,7 +53,9 @@ func (r *Reader) KafkaMembership(ctx context.Context, tenant uuid.UUID, queue, g
 	}
 
 	// The stored phase outlasts the sessions until the next request of the group.
-	membership := &KafkaMembership{State: "Empty", MemberCount: rows[0].Members, Members: []KafkaMember{}}
+	membership := &KafkaMembership{
+		State: "Empty", MemberCount: rows[0].Members, Members: []KafkaMember{}, Protocol: rows[0].Protocol,
+	}
 	for _, row := range rows {
 		if row.ID == nil {
 			continue

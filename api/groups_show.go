@@ -148,6 +148,7 @@ func (s *Server) describeGroup(x *exchange) {
 			dst = appendListedSettings(dst, queues[i].Settings)
 			if kafka := queues[i].Kafka; kafka != nil {
 				dst = jsonwire.AppendString(append(dst, `,"kafka":{"state":`...), kafka.State)
+				dst = appendField(dst, `,"protocol":`, kafka.Protocol)
 				dst = append(appendCount(dst, `,"members":`, kafka.Members), '}')
 			}
 			dst = append(dst, '}')

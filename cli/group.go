@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -148,7 +149,10 @@ func writeKafkaGroup(w io.Writer, queues map[string]client.GroupQueue) {
 	for _, queue := range queues {
 		if queue.Kafka != nil {
 			_, _ = fmt.Fprintln(w)
-			table(w, [][]string{{"KAFKA STATE", "MEMBERS"}, {queue.Kafka.State, number(queue.Kafka.Members)}})
+			table(w, [][]string{
+				{"KAFKA STATE", "MEMBERS", "PROTOCOL"},
+				{queue.Kafka.State, number(queue.Kafka.Members), cmp.Or(queue.Kafka.Protocol, "classic")},
+			})
 			return
 		}
 	}

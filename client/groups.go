@@ -91,10 +91,12 @@ type GroupQueue struct {
 
 // KafkaGroup is the membership of a group that Kafka clients use. It is the same in all of the group's topics.
 type KafkaGroup struct {
-	// State is PreparingRebalance, CompletingRebalance or Stable.
+	// State is PreparingRebalance, CompletingRebalance, Reconciling or Stable.
 	State string `json:"state"`
 	// Members counts the members whose sessions have not ended.
 	Members int64 `json:"members"`
+	// Protocol is the group.protocol of its members: classic or consumer. It is empty from brokers up to 0.5.0.
+	Protocol string `json:"protocol,omitempty"`
 }
 
 // Group describes a consumer group, by queue; an unknown one has no queues.

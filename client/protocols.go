@@ -17,17 +17,19 @@ type GroupProtocols struct {
 
 // KafkaMembership is a Kafka group as seen from one of its topics.
 type KafkaMembership struct {
-	// State is Empty, PreparingRebalance, CompletingRebalance or Stable.
+	// State is Empty, PreparingRebalance, CompletingRebalance, Reconciling or Stable.
 	State string `json:"state"`
 	// MemberCount counts the members whose sessions have not ended.
 	MemberCount int64 `json:"memberCount"`
 	// Members are the oldest 100 of them.
 	Members []KafkaMember `json:"members"`
+	// Protocol is the group.protocol of its members: classic or consumer. It is empty from brokers up to 0.5.0.
+	Protocol string `json:"protocol,omitempty"`
 }
 
 // KafkaMember is a Kafka client in a group.
 type KafkaMember struct {
-	// ID is the member ID that the broker gave it.
+	// ID is its member ID.
 	ID string `json:"id"`
 	// InstanceID is its group.instance.id, or empty.
 	InstanceID string `json:"instanceId"`

@@ -32,6 +32,8 @@ type KafkaMembership struct {
 	State string
 	// Members counts the members whose sessions have not ended.
 	Members int64
+	// Protocol is the group.protocol of its members: classic or consumer.
+	Protocol string
 }
 
 // KafkaMemberships returns an entry for each topic in which a group has a row, if the group has live members.

@@ -26,6 +26,8 @@ type KafkaMember struct {
 	SeenAt *time.Time
 	// Assignment is what the group's leader sent for it. It is nil if it is too large to list.
 	Assignment []byte
+	// Protocol is the group.protocol of the group's members: classic or consumer.
+	Protocol string
 }
 
 // KafkaMembers returns up to limit members, or nothing unless a Kafka group of that name reads the queue.

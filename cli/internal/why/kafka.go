@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -35,10 +36,15 @@ func (f *Facts) heldForKafka() []Reason {
 		}}
 	}
 
+	remedy := "If the backlog persists, its clients are slower than the producers, or do not commit their offsets."
+	if f.kafka.State == "Reconciling" {
+		remedy = "Partitions are moving between members, and each waits until its previous owner releases it. " +
+			"If this state persists, look for a client that has stopped polling."
+	}
 	return []Reason{{
 		Name: "uncommitted", Messages: d.Pending,
-		Text: fmt.Sprintf("%s not committed by the Kafka group %s (state: %s, members: %d).",
-			messagesAre(d.Pending), d.Group, f.kafka.State, f.kafka.MemberCount),
-		Remedy: "If the backlog persists, its clients are slower than the producers, or do not commit their offsets.",
+		Text: fmt.Sprintf("%s not committed by the Kafka group %s (state: %s, members: %d, protocol: %s).",
+			messagesAre(d.Pending), d.Group, f.kafka.State, f.kafka.MemberCount, cmp.Or(f.kafka.Protocol, "classic")),
+		Remedy: remedy,
 	}}
 }

@@ -320,6 +320,7 @@ func showsKafkaMembers(o operator) {
 	require.NoError(o, consumer.CommitRecords(o.Context(), fetched.Records()...))
 
 	page := o.read("group?queue=sales&group=tills")
-	require.Regexp(o, `State Keeping up Pending 1 .* Kafka state Stable Kafka members: 1 .* till-7 \S+ 0–2 `, page)
+	require.Regexp(o, `State Keeping up Pending 1 .* Kafka state Stable Kafka protocol classic `, page)
+	require.Regexp(o, `Kafka members: 1 .* till-7 \S+ 0–2 `, page)
 	require.JSONEq(o, `{}`, o.asStranger("status/protocols?queue=sales&group=tills"))
 }

@@ -28,7 +28,7 @@ func (v *visit) showProtocols(queue, group string) {
 }
 
 func (v *visit) showKafkaMembers(group *client.KafkaMembership) {
-	v.Stats = append(v.Stats, stat{"Kafka state", kafkaState(group.State)})
+	v.Stats = append(v.Stats, stat{"Kafka state", kafkaState(group.State)}, stat{"Kafka protocol", group.Protocol})
 
 	title := "Kafka members: " + number(group.MemberCount).Text
 	if shown := len(group.Members); int64(shown) < group.MemberCount {

@@ -2,7 +2,8 @@
 -- all of them. A group without any is one row with a null ID. No rows unless the group reads the topic $2. An assignment of more than
 -- $5 bytes is left out. So are members that subscribe only to other topics; see kafka_evict_groups.sql. Locks nothing.
 select k.phase, count(m.id) over (), m.id, coalesce(m.instance_id, ''), coalesce(m.client_id, ''), coalesce(m.host, ''), m.seen_at,
-       case when octet_length(m.assignment) <= $5::int then m.assignment end
+       case when octet_length(m.assignment) <= $5::int then m.assignment end,
+       case when k.leader = '(broker)' then 'consumer' else 'classic' end
 from waggle.kafka_group k
 join waggle.queue q on q.tenant = k.tenant and q.name = $2 and q.options @> '{"kafka": true}'
 join waggle.consumer_group g on g.queue_id = q.id and g.name = k.name

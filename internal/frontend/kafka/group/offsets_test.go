@@ -215,7 +215,7 @@ func TestGroupAdministration(t *testing.T) {
 	queues, err := reader.Group(t.Context(), f.tenant, groupID)
 	require.NoError(t, err)
 	require.Nil(t, queues[0].Kafka, "the queue http")
-	require.Equal(t, &admin.KafkaGroup{State: "Stable", Members: 1}, queues[1].Kafka)
+	require.Equal(t, &admin.KafkaGroup{State: "Stable", Members: 1, Protocol: "classic"}, queues[1].Kafka)
 	require.Len(t, list("stable"), 1)
 	require.Empty(t, list("Empty"))
 	requireCode(t, kerr.NonEmptyGroup, remove())
