@@ -727,7 +727,7 @@ var table = []Code{
 	},
 	{
 		ID: "WG0901", Text: `cannot open the Kafka listener; retrying`,
-		Meaning: "The schema was finalized, but the address is in use or its node ID collides. HTTP is unaffected.",
+		Meaning: "The schema was finalized, but the address is in use. HTTP is unaffected.",
 		Remedy:  "Fix the error in the log entry, or change `--kafka-listen` or `--kafka-advertise`.",
 	},
 	{
