@@ -49,9 +49,14 @@ func TestRealClients(t *testing.T) {
 
 func TestLibrdkafkaTransactions(t *testing.T) {
 	requireRealClients(t)
+	t.Run("debian", func(t *testing.T) { runTransactions(t, testkit.DebianPython) })
+	t.Run("current", func(t *testing.T) { runTransactions(t, currentPython(t)) })
+}
+
+func runTransactions(t *testing.T, python string) {
 	c := startCluster(t, 3)
 	script := testkit.Path(t, "deploy/test/kafka/confluent_transactions.py")
-	librdkafka := driver{command: []string{testkit.DebianPython, script}}
+	librdkafka := driver{command: []string{python, script}}
 
 	for _, scenario := range []string{"commit", "abort", "offsets", "stale_member", "fencing"} {
 		t.Run(scenario, func(t *testing.T) {

@@ -37,6 +37,11 @@ func drivers(t *testing.T) []driver {
 			codecs:  all,
 		},
 		{
+			name:    "confluent-kafka-current",
+			command: []string{currentPython(t), filepath.Join(folder, "confluent.py")},
+			codecs:  all,
+		},
+		{
 			name:           "kafka-python",
 			command:        []string{testkit.DebianPython, filepath.Join(folder, "kafka_python.py")},
 			codecs:         all,
@@ -54,6 +59,9 @@ func drivers(t *testing.T) []driver {
 		{name: "kafka-go", command: []string{goClients, "kafka-go"}, codecs: all, noTransactions: true},
 	}
 }
+
+// currentPython returns the interpreter that has the current confluent-kafka and librdkafka.
+func currentPython(t *testing.T) string { return testkit.Path(t, "bin/kafka/python/bin/python3") }
 
 // goCommand runs the go command in a folder and returns its output.
 func goCommand(t *testing.T, folder string, arguments ...string) string {
@@ -75,11 +83,18 @@ type session struct {
 	topic   string
 	// password selects SASL PLAIN.
 	password string
+	// longLived lets its commands run until the test ends.
+	longLived bool
 }
 
 func (s *session) command(verb string, settings ...string) *exec.Cmd {
+	ctx := s.Context()
+	if !s.longLived {
+		ctx = bounded(s.T)
+	}
+
 	arguments := append(slices.Clone(s.driver.command[1:]), verb)
-	command := exec.CommandContext(bounded(s.T), s.driver.command[0], arguments...)
+	command := exec.CommandContext(ctx, s.driver.command[0], arguments...)
 	command.Env = slices.Concat(testkit.ClientEnvironment(s.T, "bin/kafka"), settings, []string{
 		"BROKERS=" + strings.Join(s.cluster.brokers.KafkaAddresses(), ","),
 		"TOPIC=" + s.topic,
