@@ -78,7 +78,7 @@ func (f *fuzzTarget) send(t *testing.T, frame []byte) bool {
 var (
 	fuzzTexts = []string{
 		"a", "a", "a", "b", "", "consumer", "range", "retention.ms", "cleanup.policy", "compact", "-1", "PLAIN",
-		"nul\x00", "\xff", "..", "a/b", string(make([]byte, 300)),
+		"nul\x00", "\xff", "..", "a/b", "uniform", ".*", "(", string(make([]byte, 300)),
 	}
 	fuzzNumbers = []int64{0, 0, 0, 1, 1, -1, -1, 2, -2, 4, 10_000, 1<<15 - 1, 1<<31 - 1, -1 << 31, 1<<63 - 1, -1 << 63}
 )
@@ -118,6 +118,13 @@ func (f *fuzzTarget) frames(random *rand.Rand) (frames [][]byte) {
 			request.SetVersion(version)
 			frames = append(frames, connFrame(request)[4:])
 		}
+	}
+
+	// Random fields seldom make a valid join.
+	for version := range int16(2) {
+		join := namedAssets("a").request(kmsg.ConsumerGroupHeartbeat)
+		join.SetVersion(version)
+		frames = append(frames, connFrame(join)[4:])
 	}
 
 	batch := unsequenced(`{"a":1}`, "text")

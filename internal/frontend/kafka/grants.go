@@ -42,6 +42,7 @@ var resources = map[kmsg.Key]resource{
 	kmsg.OffsetForLeaderEpoch:      topicResource,
 	kmsg.DescribeProducers:         topicResource,
 	kmsg.DescribeConfigs:           topicResource,
+	kmsg.DescribeLogDirs:           topicResource,
 	kmsg.CreateTopics:              topicResource,
 	kmsg.CreatePartitions:          topicResource,
 	kmsg.AlterConfigs:              topicResource,

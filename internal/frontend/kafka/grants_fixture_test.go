@@ -149,6 +149,9 @@ func (a *assets) on(topic string) *assets {
 	return &changed
 }
 
+// consumerGroup names the group that uses the consumer protocol.
+func (a *assets) consumerGroup() string { return a.group + "-consumer" }
+
 // request returns a valid request for partition 0.
 func (a *assets) request(key kmsg.Key) kmsg.Request {
 	for _, request := range slices.Concat(a.topicRequests(), a.groupRequests(), a.transactionRequests()) {
@@ -175,6 +178,9 @@ func (a *assets) topicRequests() []kmsg.Request {
 			{Topic: a.topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1}}},
 		}},
 		&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{
+			{Topic: a.topic, Partitions: []int32{0}},
+		}},
+		&kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{
 			{Topic: a.topic, Partitions: []int32{0}},
 		}},
 		&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
@@ -231,6 +237,11 @@ func (a *assets) groupRequests() []kmsg.Request {
 		&kmsg.OffsetDeleteRequest{Group: a.group, Topics: []kmsg.OffsetDeleteRequestTopic{
 			{Topic: a.topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}},
 		}},
+		&kmsg.ConsumerGroupHeartbeatRequest{
+			Group: a.consumerGroup(), MemberID: "member", RebalanceTimeoutMillis: 600_000,
+			SubscribedTopicNames: []string{a.topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		},
+		&kmsg.ConsumerGroupDescribeRequest{Groups: []string{a.consumerGroup()}},
 		&kmsg.DescribeGroupsRequest{Groups: []string{a.group}},
 		&kmsg.DeleteGroupsRequest{Groups: []string{a.group}},
 	}

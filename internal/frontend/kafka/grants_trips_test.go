@@ -24,7 +24,8 @@ func TestGrantsAddNoStatementToGroupRequests(t *testing.T) {
 		tap.Take()
 		// The second join is a static member's restart, which does not wait.
 		team.expect(nil, a, kmsg.SyncGroup, kmsg.JoinGroup, kmsg.Heartbeat, kmsg.OffsetCommit, kmsg.OffsetFetch,
-			kmsg.DescribeGroups, kmsg.ListGroups, kmsg.LeaveGroup, kmsg.OffsetDelete, kmsg.DeleteGroups)
+			kmsg.DescribeGroups, kmsg.ListGroups, kmsg.LeaveGroup, kmsg.OffsetDelete, kmsg.DeleteGroups,
+			kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe)
 		return fmt.Sprint(tap.Take().With("read_group", "read_members", "read_metadata", "group_topics", "heartbeat",
 			"commit_fence", "commit_restricted", "read_offsets", "list_groups"))
 	}

@@ -37,6 +37,7 @@ var grantWalk = []grantStep{
 	{kmsg.Metadata, everyAction, errTopicDenied},
 	{kmsg.DescribeConfigs, everyAction, errTopicDenied},
 	{kmsg.DescribeProducers, everyAction, errTopicDenied},
+	{kmsg.DescribeLogDirs, everyAction, nil},
 	{kmsg.Produce, "produce", errTopicDenied},
 	{kmsg.Fetch, "consume inspect", errTopicDenied},
 	{kmsg.ListOffsets, "consume inspect", errTopicDenied},
@@ -51,6 +52,8 @@ var grantWalk = []grantStep{
 	{kmsg.DescribeGroups, "consume inspect", errGroupDenied},
 	{kmsg.ListGroups, everyAction, nil},
 	{kmsg.LeaveGroup, "consume", errGroupDenied},
+	{kmsg.ConsumerGroupHeartbeat, "consume", errTopicDenied},
+	{kmsg.ConsumerGroupDescribe, "consume inspect", errGroupDenied},
 
 	{kmsg.ListTransactions, everyAction, nil},
 	{kmsg.InitProducerID, "produce consume", nil},
@@ -87,6 +90,7 @@ func TestGrantsCoverEveryRequest(t *testing.T) {
 	for _, action := range []string{"produce", "consume", "inspect", "manage"} {
 		t.Run(action+" does its job and no other", func(t *testing.T) {
 			own := cluster.newAssets(t, action)
+			cluster.team(t, "member", "consume:"+own.topic).expect(nil, own, kmsg.ConsumerGroupHeartbeat)
 			team := cluster.team(t, action, action+":"+own.topic)
 			for _, step := range grantWalk {
 				_, err := team.run(own, step.key)
@@ -106,11 +110,12 @@ func TestGrantsCoverEveryRequest(t *testing.T) {
 		foreign := cluster.newAssets(t, "payroll")
 		owner := cluster.team(t, "owner", "manage:payroll")
 		owner.expect(nil, foreign, kmsg.Produce, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.OffsetCommit,
-			kmsg.InitProducerID, kmsg.AddPartitionsToTxn)
+			kmsg.ConsumerGroupHeartbeat, kmsg.InitProducerID, kmsg.AddPartitionsToTxn)
 		state := func() (responses []string) {
 			for _, key := range []kmsg.Key{
 				kmsg.Metadata, kmsg.DescribeConfigs, kmsg.Fetch, kmsg.DescribeGroups, kmsg.OffsetFetch,
-				kmsg.ListGroups, kmsg.DescribeTransactions, kmsg.ListTransactions,
+				kmsg.ListGroups, kmsg.DescribeTransactions, kmsg.ListTransactions, kmsg.ConsumerGroupDescribe,
+				kmsg.DescribeLogDirs,
 			} {
 				response, err := owner.run(foreign, key)
 				require.NoError(t, err, key.Name())

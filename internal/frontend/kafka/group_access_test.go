@@ -68,6 +68,10 @@ func (b *groupBench) code(c *call, request kmsg.Request) int16 {
 		return r.ErrorCode
 	case *kmsg.DescribeGroupsResponse:
 		return r.Groups[0].ErrorCode
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		return r.ErrorCode
+	case *kmsg.ConsumerGroupDescribeResponse:
+		return r.Groups[0].ErrorCode
 	case *kmsg.ListGroupsResponse:
 		return r.ErrorCode
 	case *kmsg.DeleteGroupsResponse:
@@ -149,8 +153,16 @@ func TestGroupRequestsNeedTheirRoles(t *testing.T) {
 	weak := &call{roles: auth.RoleReadOnly | auth.RoleWriteOnly}
 	consumer, admin := &call{roles: auth.RoleReadWrite}, &call{roles: auth.RoleAdmin}
 
-	requests := append(groupTestMemberRequests("m"), &kmsg.FindCoordinatorRequest{}, &kmsg.ListGroupsRequest{},
-		&kmsg.OffsetFetchRequest{Group: "g"}, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}})
+	reads := []kmsg.Request{
+		&kmsg.FindCoordinatorRequest{}, &kmsg.ListGroupsRequest{}, &kmsg.OffsetFetchRequest{Group: "g"},
+		&kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}},
+	}
+	for _, request := range reads {
+		require.Equal(t, refused, b.code(&call{roles: auth.RoleWriteOnly}, request), "%T", request)
+		require.NotEqual(t, refused, b.code(&call{roles: auth.RoleReadOnly}, request), "%T", request)
+	}
+
+	requests := append(groupTestMemberRequests("m"), &kmsg.ConsumerGroupHeartbeatRequest{Group: "g"})
 	for _, request := range requests {
 		require.Equal(t, refused, b.code(weak, request), "%T", request)
 		require.NotEqual(t, refused, b.code(consumer, request), "%T", request)
@@ -160,7 +172,7 @@ func TestGroupRequestsNeedTheirRoles(t *testing.T) {
 		require.NotEqual(t, refused, b.code(admin, request), "%T", request)
 	}
 	const ofProducers = 9 // Produce, InitProducerId and the requests of transactions
-	require.Len(t, b.apis, len(requests)+len(groupTestDeletions())+ofProducers)
+	require.Len(t, b.apis, len(reads)+len(requests)+len(groupTestDeletions())+ofProducers)
 }
 
 func TestGroupsOfTenantsAreSeparate(t *testing.T) {

@@ -37,7 +37,7 @@ func (h *groupHandlers) describe(ctx context.Context, c *call, request *kmsg.Des
 		if err == nil {
 			room -= groupDescribe(&entry, description)
 		}
-		if err == nil && request.IncludeAuthorizedOperations && c.may(auth.ReadWrite) {
+		if err == nil && request.IncludeAuthorizedOperations && c.may(inspectGroup.level) {
 			entry.AuthorizedOperations = groupOperations(c)
 		}
 		response.Groups = append(response.Groups, entry)
@@ -65,9 +65,12 @@ func groupDescribe(entry *kmsg.DescribeGroupsResponseGroup, description group.De
 	return size
 }
 
-// groupOperations returns what a sender with the read-write role may do, as a bit for each ACL operation.
+// groupOperations returns what the roles of a sender that may describe groups allow, as a bit per ACL operation.
 func groupOperations(c *call) int32 {
-	operations := int32(1<<kmsg.ACLOperationRead | 1<<kmsg.ACLOperationDescribe)
+	operations := int32(1 << kmsg.ACLOperationDescribe)
+	if c.may(consumeGroup.level) {
+		operations |= 1 << kmsg.ACLOperationRead
+	}
 	if c.may(auth.Admin) {
 		operations |= 1 << kmsg.ACLOperationDelete
 	}
@@ -80,7 +83,7 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 	defer cancel()
 
 	response := request.ResponseKind().(*kmsg.ListGroupsResponse)
-	if !c.mayTry(auth.ReadWrite) {
+	if !c.mayTry(inspectGroup.level) {
 		response.ErrorCode = kerr.GroupAuthorizationFailed.Code
 		return response
 	}
@@ -94,7 +97,7 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 		if listed.Leader == state.ByBroker {
 			kind = consumerGroup
 		}
-		coordinated := owner(brokers, listed.Name, -1).ID == h.server.config.Self.ID
+		coordinated := h.server.coordinates(brokers, listed.Name)
 		if !coordinated || !wantsType(kind) || !wantsState(string(listed.Phase)) {
 			continue
 		}

@@ -129,7 +129,8 @@ func (h *groupHandlers) coordinatorOf(c *call, brokers []Broker, keyType int8, k
 		found.ErrorMessage = new("transactions need `waggle migrate finalize`")
 	case keyType == groupKeyType && !c.mayUseGroup(key, inspectGroup):
 		found.ErrorCode = kerr.GroupAuthorizationFailed.Code
-		found.ErrorMessage = new("consumer groups need the read-write role, or a grant consume:TOPIC@GROUP")
+		found.ErrorMessage = new("consumer groups need the read-write role, or a grant consume:TOPIC@GROUP; " +
+			"read-only or inspect:TOPIC is enough to describe them")
 	default:
 		coordinator := owner(brokers, key, -1)
 		found.NodeID = coordinator.ID

@@ -23,7 +23,7 @@ type groupUse struct {
 var (
 	consumeGroup = groupUse{level: auth.ReadWrite, need: grant.ToConsume, possible: grant.Set.AllowsGroup}
 	inspectGroup = groupUse{
-		level: auth.ReadWrite,
+		level: auth.ReadOnly,
 		need:  grant.ToInspectGroup,
 		possible: func(grants grant.Set, group string) bool {
 			return grants.AllowsGroup(group) || grants.AllowsSome(grant.Inspect)

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/api/auth"
 	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/group/store"
@@ -132,6 +131,9 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	if err == nil {
 		offsets, err = h.coordinator.Offsets(ctx, key, names)
 	}
+	if err == nil {
+		offsets, err = h.server.withCurrentEpochs(ctx, offsets)
+	}
 
 	found := kmsg.NewOffsetFetchResponseGroup()
 	found.Group = wanted.Group
@@ -150,7 +152,7 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	}
 
 	for _, topic := range wanted.Topics {
-		allowed := c.allows(auth.ReadWrite, grant.ToInspectGroup(topic.Topic, wanted.Group))
+		allowed := c.allows(inspectGroup.level, grant.ToInspectGroup(topic.Topic, wanted.Group))
 		entry := kmsg.NewOffsetFetchResponseGroupTopic()
 		entry.Topic = topic.Topic
 		for _, number := range topic.Partitions {
@@ -167,6 +169,7 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 				partition.ErrorCode = kerr.PolicyViolation.Code
 			case exists:
 				partition.Offset = offset.Offset
+				partition.LeaderEpoch = offset.LeaderEpoch
 				partition.Metadata = new(string(offset.Metadata))
 			}
 			entry.Partitions = append(entry.Partitions, partition)

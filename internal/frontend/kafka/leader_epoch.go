@@ -13,6 +13,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/group"
+	"waggle/internal/frontend/kafka/group/store"
 	"waggle/internal/frontend/kafka/leaderepoch"
 	"waggle/pg"
 )
@@ -159,6 +160,31 @@ func (s *Server) metadataEpoch(ctx context.Context, topics []metadataTopic) int3
 		}
 	}
 	return leaderepoch.None
+}
+
+// withCurrentEpochs removes every epoch but the current one from offsets that have just been read.
+//
+// sarama sends the epoch that it has fetched with all its later offsets, which capOffsets would hold at the end of a
+// past epoch. The epoch of another cluster would make Java and franz-go rewind, or wait for newer metadata.
+func (s *Server) withCurrentEpochs(ctx context.Context, offsets []store.Offset) ([]store.Offset, error) {
+	named := leaderepoch.None
+	for _, offset := range offsets {
+		named = max(named, offset.LeaderEpoch)
+	}
+	if named == leaderepoch.None {
+		return offsets, nil
+	}
+
+	epochs, err := s.epochs.Get(ctx, named)
+	if err != nil {
+		return nil, err
+	}
+	for i := range offsets {
+		if offsets[i].LeaderEpoch != epochs.Current() {
+			offsets[i].LeaderEpoch = leaderepoch.None
+		}
+	}
+	return offsets, nil
 }
 
 // capOffsets lowers each offset that names a past epoch to the end of that epoch, because what the consumer read beyond

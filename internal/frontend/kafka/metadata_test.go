@@ -226,8 +226,9 @@ func TestTopicRequestsNeedTheirRoles(t *testing.T) {
 		expect(test.configures, refusal, c.create(topicToCreate("b", 1)).ErrorCode)
 		expect(test.configures, refusal, c.grow(topicGrowing(3, "a", 2)))
 		expect(test.configures, refusal, c.alter(topicAltering(1, "a", "retention.ms", "1")))
-		expect(test.configures, refusal, c.describe(topicDescribing(4, kmsg.ConfigResourceTypeTopic, "a")).ErrorCode)
-		expect(test.configures, kerr.ClusterAuthorizationFailed,
+		describes := test.configures || test.roles == auth.RoleReadOnly
+		expect(describes, refusal, c.describe(topicDescribing(4, kmsg.ConfigResourceTypeTopic, "a")).ErrorCode)
+		expect(describes, kerr.ClusterAuthorizationFailed,
 			c.describe(topicDescribing(4, kmsg.ConfigResourceTypeBroker, "1")).ErrorCode)
 		expect(test.deletes, refusal, c.delete("a"))
 	}

@@ -45,6 +45,13 @@ var outageErrors = map[kmsg.Key]*kerr.Error{
 	kmsg.ListGroups:     kerr.CoordinatorNotAvailable,
 	kmsg.DeleteGroups:   kerr.CoordinatorNotAvailable,
 
+	// Clients find the coordinator again, and retry.
+	kmsg.ConsumerGroupHeartbeat: kerr.CoordinatorNotAvailable,
+	kmsg.ConsumerGroupDescribe:  kerr.CoordinatorNotAvailable,
+
+	// This is Kafka's error for a directory that is offline.
+	kmsg.DescribeLogDirs: kerr.KafkaStorageError,
+
 	// All retry. The ConsumerCoordinator of 3.8 would throw COORDINATOR_NOT_AVAILABLE out of poll().
 	kmsg.OffsetFetch: kerr.CoordinatorLoadInProgress,
 
@@ -79,6 +86,8 @@ var outageFields = map[string]any{
 	"ResourceType":             kmsg.ConfigResourceTypeTopic,
 	"SessionTimeoutMillis":     60_000,
 	"TransactionTimeoutMillis": 60_000,
+	"MemberEpoch":              1,
+	"ServerAssignor":           nil,
 	"Configs":                  nil,
 	"ReplicaAssignment":        nil,
 	"TypesFilter":              nil,

@@ -58,6 +58,7 @@ func (s *Server) topicAPIs() []api {
 		handle(kmsg.IncrementalAlterConfigs, 0, 1, settled(s, s.alterConfigs)),
 		handle(kmsg.AlterPartitionAssignments, 0, 0, settled(s, s.reassign)),
 		handle(kmsg.ListPartitionReassignments, 0, 0, listReassignments),
+		handle(kmsg.DescribeLogDirs, 0, 4, s.describeLogDirs),
 		handle(kmsg.DescribeCluster, 0, 2, s.describeCluster),
 		handle(kmsg.DescribeACLs, 0, 3, describeACLs),
 	}

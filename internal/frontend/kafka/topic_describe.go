@@ -81,14 +81,14 @@ func (s *Server) describeResource(c *call, resource kmsg.DescribeConfigsRequestR
 ) ([]topicconfig.Setting, error) {
 	isTopic := resource.ResourceType == kmsg.ConfigResourceTypeTopic
 	if isTopic {
-		if err := c.checkTopic(auth.ReadWrite, grant.ToSee(resource.ResourceName)); err != nil {
+		if err := c.checkTopic(auth.ReadOnly, grant.ToSee(resource.ResourceName)); err != nil {
 			return nil, err
 		}
 	}
 
 	switch {
-	case !c.mayTry(auth.ReadWrite):
-		return nil, refuseTopic(kerr.ClusterAuthorizationFailed, "this request needs the read-write role")
+	case !c.mayTry(auth.ReadOnly):
+		return nil, refuseTopic(kerr.ClusterAuthorizationFailed, "this request needs the read-only role")
 	case snapshot.err != nil:
 		return nil, snapshot.err
 	case resource.ResourceType == kmsg.ConfigResourceTypeBroker:

@@ -50,14 +50,22 @@ func (p *producers) requireCommitted(version int16, group string, offset int64) 
 	p.Helper()
 	request := &kmsg.OffsetFetchRequest{Version: version, Group: group}
 	request.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-	found := kafkatest.Do[*kmsg.OffsetFetchResponse](p.conns[0], request).Topics[0].Partitions[0]
+	request.Groups = []kmsg.OffsetFetchRequestGroup{{Group: group, MemberEpoch: -1}}
+	response := kafkatest.Do[*kmsg.OffsetFetchResponse](p.conns[0], request)
+
+	var found kmsg.OffsetFetchResponseTopicPartition
+	if version < 8 {
+		found = response.Topics[0].Partitions[0]
+	} else {
+		found = kmsg.OffsetFetchResponseTopicPartition(response.Groups[0].Topics[0].Partitions[0])
+	}
 	require.Zero(p, found.ErrorCode)
 	require.Equal(p, offset, found.Offset)
 	require.Equal(p, fmt.Sprint(offset), *found.Metadata)
 }
 
 func (p *producers) commitsInEveryVersion() {
-	for version := range int16(8) {
+	for version := range int16(10) {
 		require.NoError(p, p.commitIn(version, "g", "", -1, int64(version)+1))
 		p.requireCommitted(version, "g", int64(version)+1)
 	}

@@ -17,15 +17,18 @@ type Cursors struct {
 	Queues, Offsets []int64
 	// Numbers are those of the partitions.
 	Numbers []int32
+	// Epochs are leader epochs, or 0 for none.
+	Epochs []int32
 	// Metadata is the client's. No entry is nil.
 	Metadata [][]byte
 }
 
 // Add appends an offset.
-func (c *Cursors) Add(queue int64, number int32, offset int64, metadata string) {
+func (c *Cursors) Add(queue int64, number int32, offset int64, epoch int32, metadata string) {
 	c.Queues = append(c.Queues, queue)
 	c.Numbers = append(c.Numbers, number)
 	c.Offsets = append(c.Offsets, offset)
+	c.Epochs = append(c.Epochs, max(epoch, 0))
 	c.Metadata = append(c.Metadata, []byte(metadata))
 }
 
@@ -33,7 +36,7 @@ func (c *Cursors) Add(queue int64, number int32, offset int64, metadata string) 
 // nothing was stored, and the size of all that the transaction then has.
 func AddOffsets(batch *pgx.Batch, id uuid.UUID, c Cursors) (partitions *[]int64, bytes *int64) {
 	partitions = queueRows(batch, pgx.RowTo[int64], sql("add_offsets"),
-		id, c.Group, c.Queues, c.Numbers, c.Offsets, c.Metadata)
+		id, c.Group, c.Queues, c.Numbers, c.Offsets, c.Metadata, c.Epochs)
 	return partitions, queueNumber(batch, sql("measure_offsets"), id)
 }
 
@@ -42,18 +45,18 @@ func LockOffsets(batch *pgx.Batch, id uuid.UUID) *[]Cursors {
 	var groups []Cursors
 	var group string
 	var queue, offset int64
-	var number int32
+	var number, epoch int32
 	var metadata []byte
 	add := func() error {
 		if len(groups) == 0 || groups[len(groups)-1].Group != group {
 			groups = append(groups, Cursors{Group: group})
 		}
-		groups[len(groups)-1].Add(queue, number, offset, string(metadata))
+		groups[len(groups)-1].Add(queue, number, offset, epoch, string(metadata))
 		return nil
 	}
 
 	batch.Queue(sql("lock_offsets"), id).Query(func(rows pgx.Rows) error {
-		_, err := pgx.ForEachRow(rows, []any{&group, &queue, &number, &offset, &metadata}, add)
+		_, err := pgx.ForEachRow(rows, []any{&group, &queue, &number, &offset, &epoch, &metadata}, add)
 		return err
 	})
 	return &groups

@@ -46,14 +46,18 @@ func startClusterOn(t *testing.T, database string, brokers int, settings ...stri
 	c := &cluster{database: database, brokers: testkit.StartKafkaCluster(t, database, brokers, settings...)}
 	c.http = testkit.NewClient(t, c.brokers.URLs()...)
 	c.kafka = c.client(t)
+	c.awaitBrokers(t)
+	return c
+}
 
+func (c *cluster) awaitBrokers(t *testing.T) {
+	t.Helper()
 	for _, seed := range c.kafka.SeedBrokers() {
 		eventually(t, "Metadata names every broker", func() bool {
 			response, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), seed)
-			return err == nil && len(response.Brokers) == brokers
+			return err == nil && len(response.Brokers) == len(c.brokers)
 		})
 	}
-	return c
 }
 
 // options returns the given options after those of a client that retries and rejoins quickly.

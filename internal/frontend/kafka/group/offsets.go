@@ -37,8 +37,7 @@ type Offset struct {
 	Offset int64
 	// Metadata may hold any bytes.
 	Metadata string
-	// LeaderEpoch is that of the last consumed record, if it is positive. It is not stored: sarama would send back
-	// what OffsetFetch returns with all its later offsets, which would then be capped at the end of that epoch.
+	// LeaderEpoch is that of the last consumed record, if it is positive.
 	LeaderEpoch int32
 }
 
@@ -165,7 +164,8 @@ func (c *Coordinator) writeOffsets(ctx context.Context, request *commit) (allowe
 	cursors := txnstore.Cursors{Group: request.key.Name}
 	for _, partition := range partitions {
 		offset := request.left[partition]
-		cursors.Add(request.queues[partition.Topic], partition.Number, offset.Offset, offset.Metadata)
+		queue := request.queues[partition.Topic]
+		cursors.Add(queue, partition.Number, offset.Offset, offset.LeaderEpoch, offset.Metadata)
 	}
 
 	written, err := request.write(ctx, cursors, request.fence(permitOf(ctx), cursors.Queues))

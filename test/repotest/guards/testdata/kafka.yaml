@@ -399,7 +399,7 @@
 
 - name: any role describes brokers
   file: internal/frontend/kafka/topic_describe.go
-  old: "case !c.mayTry(auth.ReadWrite):"
+  old: "case !c.mayTry(auth.ReadOnly):"
   new: "case false:"
   package: internal/frontend/kafka
   test: TestTopicRequestsNeedTheirRoles

@@ -41,7 +41,8 @@ func WriteCursors(batch *pgx.Batch, c txnstore.Cursors) kafkatxn.Written {
 	written := kafkatxn.Written{Cursors: c, Partitions: make([]int64, count), Passed: make([]int64, count)}
 	batch.Queue(sql("commit_rewind"), c.Group, c.Queues, c.Numbers, c.Offsets)
 	batch.Queue(sql("commit_lock"), c.Group, c.Queues, c.Numbers)
-	batch.Queue(sql("commit_cursors"), c.Group, c.Queues, c.Numbers, c.Offsets, c.Metadata).Query(scanWritten(written))
+	batch.Queue(sql("commit_cursors"), c.Group, c.Queues, c.Numbers, c.Offsets, c.Metadata, c.Epochs).
+		Query(scanWritten(written))
 	return written
 }
 
@@ -128,6 +129,8 @@ type Offset struct {
 	Partition int32
 	// Offset is -1 before the first commit.
 	Offset int64
+	// LeaderEpoch is the one that was committed with it, or -1.
+	LeaderEpoch int32
 	// Metadata is the client's.
 	Metadata []byte
 	// Total is the size of this offset and those before it, in bytes.

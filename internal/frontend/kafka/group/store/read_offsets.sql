@@ -10,6 +10,8 @@ with topics as (
   select q.name as topic, n.number,
          case when c.kafka_committed = c.committed then c.kafka_offset
               else greatest(c.committed + 1, (select l.live_offset from waggle.log_start l where l.partition_id = p.id)) end as next,
+         -- See commit_cursors.sql.
+         case when c.kafka_committed = c.committed and c.kafka_offset >= 0 and c.attempt < 0 then -c.attempt else -1 end as epoch,
          coalesce(case when c.kafka_committed = c.committed then c.kafka_metadata end, '') as metadata
   from topics t
   cross join lateral (select q.id, q.name, q.options from waggle.queue q where q.tenant = $1 and q.name = t.name limit 1) q
@@ -23,4 +25,5 @@ with topics as (
   select o.*, s.size, sum(s.size) over (order by o.topic, o.number) as total
   from offsets o cross join lateral (select 64 + length(o.topic) + length(o.metadata) as size) s
 )
-select s.topic, s.number, s.next, s.metadata, s.total from sized s where s.total - s.size <= $5::bigint order by s.topic, s.number
+select s.topic, s.number, s.next, s.epoch, s.metadata, s.total
+from sized s where s.total - s.size <= $5::bigint order by s.topic, s.number
