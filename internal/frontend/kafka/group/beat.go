@@ -13,6 +13,7 @@ import (
 	"waggle/internal/frontend/kafka/group/assign"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
+	"waggle/internal/lib/retry"
 )
 
 // maxSubscribed bounds the topics that one member names.
@@ -25,6 +26,9 @@ func (c *Coordinator) Beat(ctx context.Context, key Key, request *state.Beat) (s
 		return state.Reply{}, err
 	}
 	reply, err := c.beat(ctx, key, request)
+	if errors.Is(err, state.ErrOtherProtocol) {
+		_ = retry.Sleep(ctx, otherProtocolDelay)
+	}
 	return reply, c.explain(key, err)
 }
 

@@ -93,6 +93,7 @@ func TestAPartitionMovesBetweenBrokersAfterItsRelease(t *testing.T) {
 	require.Zero(t, second.commit(moved, 0))
 	first.generation = before
 	requireCode(t, kerr.StaleMemberEpoch, first.commit(moved, 0))
+	require.Zero(t, first.commit(first.owned[0].Partitions[0], 0), "it has kept this one")
 	requireCode(t, kerr.UnknownMemberID, f.member().commit(moved, 0))
 	require.Len(t, f.describe().Members, 2)
 }
@@ -164,7 +165,7 @@ func TestAGroupChangesItsProtocolOnceItsMembersHaveLeft(t *testing.T) {
 
 	b.await(4)
 	require.EqualValues(t, 3, f.offset(0).Offset)
-	require.True(t, kerr.IsRetriable(kerr.ErrorForCode(f.member().join().ErrorCode)))
+	requireCode(t, kerr.UnknownMemberID, f.member().join().ErrorCode)
 	b.generation = -2
 	require.Zero(t, b.beat())
 

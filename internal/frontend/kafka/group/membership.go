@@ -11,6 +11,7 @@ import (
 
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
+	"waggle/internal/lib/retry"
 )
 
 // maxIDPrefix is how much of an instance ID or client ID a member ID repeats, in bytes.
@@ -30,6 +31,10 @@ type Joined struct {
 // positions under a new member ID, and so undo a seek or the eviction after a failover.
 func (c *Coordinator) Join(ctx context.Context, key Key, request state.Join) (Joined, error) {
 	joined, err := c.join(ctx, key, request)
+	if errors.Is(err, state.ErrOtherProtocol) {
+		_ = retry.Sleep(ctx, otherProtocolDelay)
+		return Joined{}, kerr.UnknownMemberID // franz-go reports a retriable error to the application in the end
+	}
 	if !errors.Is(err, kerr.UnknownMemberID) || request.MemberID == "" || request.ProtocolType != consumerProtocol {
 		return joined, err
 	}

@@ -63,7 +63,7 @@ type commit struct {
 func (c *Coordinator) Commit(ctx context.Context, key Key, who state.Identity, generation int32,
 	offsets map[Partition]Offset,
 ) map[Partition]error {
-	check := func(g *state.Group) error { return g.CheckCommit(who, generation) }
+	check := func(g *state.Group) error { return g.CheckCommit(who, generation, partitionsOf(offsets)...) }
 	write := func(ctx context.Context, cursors txnstore.Cursors, fence kafkatxn.GroupFence) ([]int64, error) {
 		written, err := store.Commit(ctx, c.db, cursors, fence)
 		written.Count(c.broker.Tally())
@@ -76,8 +76,18 @@ func (c *Coordinator) Commit(ctx context.Context, key Key, who state.Identity, g
 func (c *Coordinator) CommitInTransaction(ctx context.Context, key Key, who state.Identity, generation int32,
 	offsets map[Partition]Offset, write OffsetWriter,
 ) map[Partition]error {
-	check := func(g *state.Group) error { return g.CheckTransactionalCommit(who, generation) }
+	check := func(g *state.Group) error {
+		return g.CheckTransactionalCommit(who, generation, partitionsOf(offsets)...)
+	}
 	return c.commitAll(ctx, &commit{key: key, who: who, check: check, write: write}, offsets)
+}
+
+func partitionsOf(offsets map[Partition]Offset) []state.Partition {
+	partitions := make([]state.Partition, 0, len(offsets))
+	for partition := range offsets {
+		partitions = append(partitions, state.Partition(partition))
+	}
+	return partitions
 }
 
 func (c *Coordinator) commitAll(ctx context.Context, request *commit, offsets map[Partition]Offset,

@@ -16,6 +16,9 @@ const (
 	maxWait = state.MaxRebalance + time.Minute
 	// renewalsPerSession is how often a waiter renews its member's session within the timeout.
 	renewalsPerSession = 4
+	// otherProtocolDelay holds back the refusal of a member that waits for those of the other protocol. Java and
+	// franz-go join again without a pause, and each attempt locks the group.
+	otherProtocolDelay = time.Second
 )
 
 // waiter asks to be told once that a group has changed, or has a deadline to apply.
