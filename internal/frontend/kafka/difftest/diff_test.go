@@ -38,17 +38,27 @@ var scenarios = []func(*session){
 	(*session).transactions,
 	(*session).fencing,
 	(*session).randomWalk,
+	(*session).logDirs,
+	(*session).committedEpochs,
+	(*session).handOver,
+	(*session).consumerAdministration,
+	(*session).staticConsumers,
+	(*session).subscriptions,
+	(*session).badHeartbeats,
+	(*session).protocolChanges,
 }
 
 func TestResponsesMatchApacheKafka(t *testing.T) {
 	javatest.Require(t)
-	apache := javatest.StartApache(t, "log.cleaner.backoff.ms=100", "log.cleaner.dedupe.buffer.size=4194304")
+	apache := javatest.StartApache(t, "log.cleaner.backoff.ms=100", "log.cleaner.dedupe.buffer.size=4194304",
+		"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false")
 	waggle := testkit.StartKafkaCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1)
 
 	// Timestamps are recent, because Kafka's retention uses them.
 	past := time.Now().Add(-time.Hour).UnixMilli()
 	run := func(address string) []answer {
 		s := &session{T: t, conn: kafkatest.Dial(t, address), past: past, random: rand.New(rand.NewPCG(*seed, 0))}
+		s.firstEpochs = map[string]int32{}
 		for _, scenario := range scenarios {
 			scenario(s)
 		}

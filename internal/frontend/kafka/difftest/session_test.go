@@ -32,6 +32,8 @@ type session struct {
 	step       string
 	transcript []answer
 	barriers   int
+	// firstEpochs has the epoch of the first member of each group in the consumer protocol.
+	firstEpochs map[string]int32
 }
 
 // at names the requests that follow.
