@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/feature/kafkanode/store"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"
 )
@@ -60,4 +61,24 @@ func TestOnlyTheOldestUnusedAddressesAreDeleted(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, entries, maxRecorded)
 	require.Equal(t, []store.Entry{{Address: "a:0"}, {Address: "a:2", ID: 2}}, entries[:2])
+}
+
+func TestAnAssignmentWaitsForOneInProgress(t *testing.T) {
+	t.Parallel()
+	url := pgtest.New(t, pgtest.Finalized()).URL
+	db := featuretest.Open(t, url, nil).Env.DB
+	other := testkit.ConnectTo(t, url)
+	testkit.RunSQL(t, other, `begin; insert into waggle.setting values ('kafka:nodes', '[{"address":"a:1","id":7}]')`)
+
+	var nodes []Node
+	var err error
+	var assigning sync.WaitGroup
+	assigning.Go(func() { nodes, err = Assign(t.Context(), db, []Node{{Address: "b:1", Hash: 7}}) })
+	testkit.AwaitSQL(t, testkit.ConnectTo(t, url),
+		"count(*) > 0 from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'")
+	testkit.RunSQL(t, other, "commit")
+	assigning.Wait()
+
+	require.NoError(t, err)
+	require.EqualValues(t, 8, nodes[0].ID)
 }

@@ -14,7 +14,8 @@ func TestACompactedPartitionEndsWithARecord(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
 	c := startCluster(t, 1)
-	c.createTopic(t, "schemas", 1, "cleanup.policy", "compact", "delete.retention.ms", "0", "min.compaction.lag.ms", "0")
+	c.createTopic(t, "schemas", 1,
+		"cleanup.policy", "compact", "delete.retention.ms", "0", "min.compaction.lag.ms", "0")
 
 	producer := c.client(t, kgo.TransactionalID("writer"), kgo.DefaultProduceTopic("schemas"))
 	for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
