@@ -17,6 +17,7 @@ var exemptKafka = []string{
 	"InitProducerID", "JoinGroup", "LeaveGroup", "ListGroups", "ListOffsets", "ListPartitionReassignments",
 	"ListTransactions", "Metadata", "OffsetFetch", "OffsetForLeaderEpoch", "Produce", "SASLAuthenticate",
 	"SASLHandshake", "SyncGroup", "TxnOffsetCommit",
+	"ConsumerGroupDescribe", "ConsumerGroupHeartbeat", "DescribeLogDirs",
 }
 
 func (f *fixture) dialKafka(t *testing.T) *kafkatest.Conn {

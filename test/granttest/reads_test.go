@@ -37,6 +37,8 @@ var kafkaReads = map[kmsg.Key]string{
 	kmsg.ListGroups:                 ``,
 	kmsg.DescribeGroups:             `"Groups":["g","jobs","missing"]`,
 	kmsg.OffsetFetch:                `"Version":7,"Group":"g","Topics":[{"Topic":"{q}","Partitions":[0,1]}]`,
+	kmsg.ConsumerGroupDescribe:      `"Groups":["g","jobs","missing"]`,
+	kmsg.DescribeLogDirs:            `"Topics":[{"Topic":"{q}","Partitions":[0,1]}]`,
 	kmsg.DescribeProducers:          `"Topics":[{"Topic":"{q}","Partitions":[0,1]}]`,
 	kmsg.DescribeTransactions:       `"TransactionalIDs":["missing"]`,
 	kmsg.ListTransactions:           ``,

@@ -48,6 +48,7 @@ var messagePaths = []workload.Path{
 	{Name: "sqs", Start: workload.SQS},
 	{Name: "sqs_fifo", Start: workload.SQSFIFO},
 	{Name: "kafka", Start: workload.Kafka{CommitEach: true}.Start},
+	{Name: "kafka_consumer", Start: workload.Kafka{CommitEach: true, ConsumerProtocol: true}.Start},
 	{Name: "outbox", Start: workload.Outbox},
 	{Name: "destination", Start: workload.Destinations},
 }

@@ -19,4 +19,6 @@ var bounds = map[string]bound{
 	"outbox":      {trips: 2, statements: 5.5, idleGrowth: 50},
 	// Each member of a group sends a heartbeat every 3 s, which takes three statements unless it shares them.
 	"kafka": {trips: 4.5, statements: 10, idleGrowth: 600},
+	// The consumer protocol must cost no more than the classic one.
+	"kafka_consumer": {trips: 4.5, statements: 10, idleGrowth: 600},
 }

@@ -21,6 +21,7 @@ var paths = []workload.Path{
 	{Name: "sqs", Start: workload.SQS},
 	{Name: "sqs_fifo", Start: workload.SQSFIFO},
 	{Name: "kafka", Start: workload.Kafka{}.Start},
+	{Name: "kafka_consumer", Start: workload.Kafka{ConsumerProtocol: true}.Start},
 	{Name: "timer", Start: workload.Timers},
 	{Name: "outbox", Start: workload.Outbox},
 	{Name: "destination", Start: workload.Destinations},

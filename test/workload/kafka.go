@@ -20,6 +20,8 @@ type Kafka struct {
 	CommitEach bool
 	// Transactional produces each message in its own transaction.
 	Transactional bool
+	// ConsumerProtocol lets the broker assign the partitions, as with group.protocol=consumer.
+	ConsumerProtocol bool
 }
 
 // Start runs a group with one member for each topic. Its partitions have their leaders on all brokers.
@@ -32,7 +34,11 @@ func (k Kafka) Start(t *testing.T, s *Site) *Traffic {
 		require.NoError(t, err)
 
 		// The wait is the default of the Java client and of librdkafka. franz-go's own is ten times longer.
-		c := s.kafkaClient(t, kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(time.Second/2))
+		options := []kgo.Opt{kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(time.Second / 2)}
+		if k.ConsumerProtocol {
+			options = append(options, kgo.ServerSideBalancer())
+		}
+		c := s.kafkaClient(t, options...)
 		running.Go(func() { k.consume(t.Context(), c, &fetched) })
 	}
 

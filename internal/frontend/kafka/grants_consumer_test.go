@@ -81,3 +81,19 @@ func TestGrantsAndTenantsConfineTheConsumerProtocol(t *testing.T) {
 	after, _ := owner.run(own, kmsg.ConsumerGroupDescribe)
 	require.Equal(t, before, after)
 }
+
+// A topic that does not exist yet resolves alike for every sender, so nothing else takes this heartbeat past the cache.
+func TestGrantsApplyToCachedHeartbeats(t *testing.T) {
+	t.Parallel()
+	cluster := newSharedCluster(t, featuretest.New(t))
+	owner, team := cluster.team(t, "owner", "consume:later"), cluster.team(t, "team", "consume:other")
+	a := namedAssets("later")
+	joined := owner.do(a.request(kmsg.ConsumerGroupHeartbeat)).(*kmsg.ConsumerGroupHeartbeatResponse)
+
+	beat := &kmsg.ConsumerGroupHeartbeatRequest{
+		Group: a.consumerGroup(), MemberID: *joined.MemberID, MemberEpoch: joined.MemberEpoch,
+		RebalanceTimeoutMillis: -1,
+	}
+	require.Zero(t, owner.do(beat).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode)
+	require.Equal(t, errGroupDenied.Code, team.do(beat).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode)
+}

@@ -4,10 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"waggle/broker"
 	"waggle/internal/domain/keyset"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
@@ -51,6 +53,17 @@ func TestReadOnlySeesEverythingAndChangesNothing(t *testing.T) {
 		require.Equal(t, before, cluster.allRows(t), step.key.Name())
 	}
 	reader.expect(kerr.UnknownTopicOrPartition, namedAssets("missing"), kmsg.Metadata)
+
+	// The exception: a fetch marks a queue, or the cleanup of idle partitions would reset offsets under its reader.
+	item := broker.PushItem{Queue: "unmarked", Partition: "0", Payload: []byte("1")}
+	tenant := uuid.MustParse(saslOwn)
+	fetchPushItems(t, cluster.Brokers[0], tenant, item)
+	for _, key := range []kmsg.Key{kmsg.ListOffsets, kmsg.OffsetFetch, kmsg.DescribeLogDirs, kmsg.Fetch} {
+		reader.expect(nil, a.on(item.Queue), key)
+		found, err := cluster.Brokers[0].Env.Broker.FindTopics(t.Context(), tenant, []string{item.Queue})
+		require.NoError(t, err)
+		require.Equal(t, key == kmsg.Fetch, found[item.Queue].Marked, key.Name())
+	}
 
 	const describe, read = 1 << kmsg.ACLOperationDescribe, 1 << kmsg.ACLOperationRead
 	for role, want := range map[string]int32{"read-only": describe, "read-write": describe | read} {

@@ -59,7 +59,8 @@ func TestSeeksAndPopsDropTheCommittedEpoch(t *testing.T) {
 	g := newEpochGroup(t)
 	g.commit(g.conn)
 	g.expect(g.conn, 1, g.epoch)
-	_, err := g.http.Seek(t.Context(), client.SeekRequest{Group: "g", Queue: "t", Partition: "0", Offset: new(int64(1))})
+	seek := client.SeekRequest{Group: "g", Queue: "t", Partition: "0", Offset: new(int64(1))}
+	_, err := g.http.Seek(t.Context(), seek)
 	require.NoError(t, err)
 	g.expect(g.conn, 1, -1)
 
@@ -92,7 +93,8 @@ func TestRelease050IgnoresTheCommittedEpoch(t *testing.T) {
 	begin := &kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 600_000}
 	id := kafkatest.Do[*kmsg.InitProducerIDResponse](g.conn, begin).ProducerID
 	for offset, conns := range [][2]*kafkatest.Conn{{g.conn, old}, {old, g.conn}} {
-		kafkatest.Do[kmsg.Response](g.conn, &kmsg.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: id, Group: "g"})
+		add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: id, Group: "g"}
+		kafkatest.Do[kmsg.Response](g.conn, add)
 		partitions := []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(offset), LeaderEpoch: g.epoch}}
 		kafkatest.Do[kmsg.Response](conns[0], &kmsg.TxnOffsetCommitRequest{
 			Version: 2, TransactionalID: "x", ProducerID: id, Group: "g",
