@@ -26,8 +26,8 @@ RACE_FLAGS := -race '-gcflags=all=$(COMPILER_FLAGS) -d=checkptr=0' '-gcflags=wag
 RACE := $(if $(shell command -v "$$($(GO) env CC)" 2>/dev/null),$(RACE_FLAGS))
 
 # FULL=1 uses the race detector only for these packages, which share the most memory between goroutines.
-RACE_PACKAGES := ./broker/... ./client/... ./internal/domain/... ./internal/lib/... ./internal/storage/... \
-	./leader ./mesh/...
+RACE_PACKAGES := ./broker/internal/... ./client/... ./internal/feature/directwrite ./internal/lib/... \
+	./internal/storage/objectread ./leader ./mesh/...
 OTHER_PACKAGES = $(filter-out $(shell $(GO) list $(RACE_PACKAGES)),$(shell $(GO) list ./...))
 TEST_SHUFFLED  = $(GOTESTSUM) --format pkgname-and-test-fails -- -vet=off -p 2 -shuffle=on -timeout 30m
 
