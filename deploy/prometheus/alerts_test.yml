@@ -20,6 +20,8 @@ tests:
         values: '0x400'
       - series: 'waggle_object_deletion_stopped{job="waggle", instance="a"}'
         values: '0x400'
+      - series: 'waggle_direct_fallback{job="waggle", instance="a"}'
+        values: '0x400'
       - series: 'waggle_queue_max_bytes{job="waggle", instance="a", tenant="t", queue="orders", when_full="reject"}'
         values: '1000x400'
       - series: 'waggle_queue_unbounded{job="waggle", instance="a", tenant="t", queue="logs"}'
