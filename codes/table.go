@@ -798,6 +798,11 @@ var table = []Code{
 		Remedy: "If this continues, correct the cause in `error`. `waggle doctor` lists missing privileges.",
 	},
 	{
+		ID: "WG0924", Text: `lowered a Kafka offset to the end of its leader epoch`,
+		Meaning: "A consumer has committed a position from before a failover or restore, which lost those records.",
+		Remedy:  "If this continues, restart the consumer at `host`, which repeats an old epoch.",
+	},
+	{
 		ID: "WG0930", Text: `a request of a Kafka transaction failed`,
 		Meaning: "The database failed, the request was late, or it met a limit. Logged at most once in 10 s.",
 		Remedy:  "Correct the cause in `error`; see docs/clients/kafka-transactions.md.",

@@ -123,7 +123,7 @@ func TestBrokersThatFindANewHistoryTogetherEvictOnceBeforeAnyStatement(t *testin
 
 	require.EqualValues(t, 2, f.epochs())
 	require.Greater(t, f.epoch(), first)
-	require.EqualValues(t, 1, f.number("select max(generation) from waggle.kafka_group"))
+	require.EqualValues(t, 1<<16, f.number("select max(generation) from waggle.kafka_group"))
 }
 
 func TestEvictionLowersOffsetsBeyondTheEndOfTheLog(t *testing.T) {

@@ -232,8 +232,19 @@ func (s *Server) capOffsets(ctx context.Context, c *call, offsets map[group.Part
 		}
 
 		offset := offsets[partitions[i]]
+		if offset.Offset > foundOrEnd(end) {
+			c.reportCapped(partitions[i])
+		}
 		offset.Offset = min(offset.Offset, foundOrEnd(end))
 		offsets[partitions[i]] = offset
 	}
 	return checked, nil
+}
+
+func (c *call) reportCapped(partition group.Partition) {
+	server := c.conn.server
+	server.logs.capped.Do(func() {
+		server.log.Warn("lowered a Kafka offset to the end of its leader epoch", zap.String("code", "WG0924"),
+			zap.Stringer("tenant", c.tenant), zap.String("topic", logText(partition.Topic)), zap.String("host", c.host))
+	})
 }

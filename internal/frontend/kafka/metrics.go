@@ -136,6 +136,7 @@ type listenerLogs struct {
 	refusals       *recentRefusals
 	authentication *rate.Sometimes
 	grants         *rate.Sometimes
+	capped         *rate.Sometimes
 	panics         *rate.Sometimes
 	accepts        *rate.Sometimes
 }
@@ -146,6 +147,7 @@ func newListenerLogs() listenerLogs {
 		refusals:       &recentRefusals{},
 		authentication: &rate.Sometimes{Interval: logEvery},
 		grants:         &rate.Sometimes{Interval: logEvery},
+		capped:         &rate.Sometimes{Interval: logEvery},
 		panics:         &rate.Sometimes{Interval: logEvery},
 		accepts:        &rate.Sometimes{Interval: logEvery},
 	}

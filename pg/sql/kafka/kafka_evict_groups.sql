@@ -3,6 +3,8 @@
 --
 -- Unless the queue name $3 is null, a group is spared if all its members subscribe only to other topics: it may be another team's.
 -- A subscription has six bytes and then the topics, each after its length.
+--
+-- A failover ($3 is null) may have lost generations, and members of the consumer protocol keep their IDs, so it skips many.
 with held as materialized (
   select g.tenant, g.name
   from (select distinct name collate "C" from unnest($2::text[]) as i (name) order by 1) i
@@ -15,7 +17,8 @@ with held as materialized (
   ) g
 )
 update waggle.kafka_group g
-set phase = 'Empty', generation = g.generation % 2147483647 + 1, protocol_type = '', protocol = '', leader = '', assigned = false,
-    deadline = null, not_before = null, token = (random() * 9e15)::bigint + 1
+set phase = 'Empty', protocol_type = '', protocol = '', leader = '', assigned = false,
+    deadline = null, not_before = null, token = (random() * 9e15)::bigint + 1,
+    generation = (g.generation::bigint + case when $3::text is null then 65535 else 0 end) % 2147483647 + 1
 from held h
 where g.tenant = any (array[h.tenant]) and g.name = h.name
