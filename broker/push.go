@@ -34,7 +34,13 @@ func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string,
 
 // WatchMemory is for servers that keep requests in limited memory. While isScarce reports true, pushes to queues with
 // storage=direct stop waiting for slow uploads, and are written to the database. isScarce must not block.
-func (b *Broker) WatchMemory(isScarce func() bool) { b.commits.WatchMemory(isScarce) }
+//
+// b may be nil, as it is for a spool that has started without the database.
+func (b *Broker) WatchMemory(isScarce func() bool) {
+	if b != nil {
+		b.commits.WatchMemory(isScarce)
+	}
+}
 
 // StartLookup begins a lookup. Like a push, it creates missing queues and partitions. Call it outside a transaction.
 func (b *Broker) StartLookup(ctx context.Context, tenant uuid.UUID, items []PushItem) (*IDLookup, error) {

@@ -17,9 +17,7 @@ import (
 // produceAPIs returns Produce and InitProducerId. Appends wait until ctx ends, whatever happens to their connection.
 func (s *Server) produceAPIs(ctx context.Context) []api {
 	service := produce.NewService(s.env.Broker, s.transactions.service, s.topicLimits, int64(s.limits.RequestBytes))
-	if s.env.Broker != nil {
-		s.env.Broker.WatchMemory(func() bool { return s.budget.Scarce() || service.Scarce() })
-	}
+	s.env.Broker.WatchMemory(func() bool { return s.budget.Scarce() || service.Scarce() })
 	start := func(_ context.Context, c *call, request kmsg.Request) pending {
 		return startProduce(ctx, service, c, request.(*kmsg.ProduceRequest))
 	}

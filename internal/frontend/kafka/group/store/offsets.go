@@ -87,7 +87,8 @@ func queueFence(batch *pgx.Batch, key Key, memberID string, granted []int64) *st
 func scanRestricted(group *state.Group) func(pgx.Row) error {
 	return func(row pgx.Row) error {
 		m := &state.Member{}
-		err := row.Scan(&m.ID, &m.InstanceID, &m.Pending, &m.Digest, &m.Subscription, &group.ProtocolType, &group.Topics)
+		err := row.Scan(&m.ID, &m.InstanceID, &m.Pending, &m.Digest, &m.Subscription,
+			&group.ProtocolType, &group.Topics)
 		if err != nil || m.ID == "" {
 			return err
 		}
