@@ -5,8 +5,10 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	tieringstore "waggle/internal/feature/tiering/store"
 	"waggle/internal/storage/objectstore"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/memstore"
@@ -34,9 +36,12 @@ func TestObjectStorageIsExamined(t *testing.T) {
 	require.Contains(t, requireFinding(t, report, "object-deletion-stopped").Text, "a copy")
 	require.Contains(t, requireFinding(t, report, "objects-inherited").Text, "1 object (2 KiB)")
 
+	execute(t, plane.URL, `update waggle.queue set options = options || '{"storage": "direct"}'`)
+	require.NoError(t, tieringstore.WriteFallback(t.Context(), plane.Env.DB, uuid.Nil, "stalled"))
 	config.ObjectStore = store
 	report = examine(t, config)
 	require.Contains(t, requireFinding(t, report, "object-store-failing").Text, "WG0970")
+	require.Contains(t, requireFinding(t, report, "direct-fallback").Text, "stalled")
 	require.Empty(t, store.Names())
 	require.True(t, report.Has("sequences-behind"), "the first examination has repaired nothing")
 
