@@ -927,7 +927,7 @@ var table = []Code{
 		ID: "WG0977", Text: `new queue is not tiered`,
 		Meaning: "`--default-queue-options` has `storage=tiered` or `storage=direct`, but the upgrade is not " +
 			"finished or a live broker has no `--object-store`. The queue was created with `storage=database`.",
-		Remedy: "Fix the logged cause, then set `storage` with `waggle queue configure`.",
+		Remedy: "Fix the logged cause, then run `waggle queue configure QUEUE storage=tiered` (or `direct`).",
 	},
 	{
 		ID: "WG0978", Text: `direct writes fall back to the database`,

@@ -162,7 +162,7 @@ func (c *cluster) call(ctx context.Context, method, url string, body []byte) int
 	if err != nil {
 		return 0
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 
 	_, _ = io.Copy(io.Discard, response.Body)
 	return response.StatusCode

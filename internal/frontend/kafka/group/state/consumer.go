@@ -20,8 +20,10 @@ const (
 	// broker of an earlier release lets no classic member join them.
 	ByBroker = "(broker)"
 
-	// HeartbeatInterval and ConsumerSession are Kafka's defaults. In the consumer protocol, the broker sets them.
-	HeartbeatInterval, ConsumerSession = 5 * time.Second, 45 * time.Second
+	// HeartbeatInterval is Kafka's default. In the consumer protocol, the broker sets it.
+	HeartbeatInterval = 5 * time.Second
+	// ConsumerSession is the session timeout, with the same rule.
+	ConsumerSession = 45 * time.Second
 )
 
 // Subscription is what a member of the consumer protocol wants to read.
