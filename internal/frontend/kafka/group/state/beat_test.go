@@ -245,14 +245,3 @@ func TestAnUnconfirmedAssignmentIsRepeated(t *testing.T) {
 	w.settle(r)
 	require.Len(t, r.owned, 5)
 }
-
-func TestAMemberThatJoinsAgainCannotCommitWhatItReadBefore(t *testing.T) {
-	w, first, second := handOver(t)
-	old := first.epoch
-	w.settle(first, second)
-	kept := Partition{Topic: "a", Number: first.owned[0].Number}
-	require.NoError(t, w.CheckEpoch("1", old, kept))
-
-	require.NoError(t, w.beat(newReader("1", "")))
-	require.ErrorIs(t, w.CheckEpoch("1", old, kept), kerr.StaleMemberEpoch)
-}

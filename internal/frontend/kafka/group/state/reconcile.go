@@ -58,12 +58,9 @@ func (g *Group) reconcile(m *Member, b *Beat, now time.Time) {
 		return
 	}
 	c.endRevocation()
-	if b.Epoch == JoinEpoch { // it has given up everything, and reads again from the committed offsets
-		c.setAssigned(nil)
-	}
 
 	lost := c.Assigned.Without(c.Target)
-	if len(lost) > 0 {
+	if len(lost) > 0 && b.Epoch != JoinEpoch { // a joining member has given up everything
 		c.Assigned = c.Assigned.Without(lost)
 		c.Revoking = lost
 		c.RevokeBy = now.Add(m.Rebalance)
