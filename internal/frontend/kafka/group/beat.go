@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -159,11 +160,13 @@ func (c *Coordinator) allowedTopics(ctx context.Context, key Key, s state.Subscr
 	return slices.DeleteFunc(topics, func(t assign.Sized) bool { return !permit.allows(t.Name, key.Name) }), err
 }
 
-// checkDelivery refuses topics in which the group has key or message delivery.
+// checkDelivery refuses topics in which the group has key or message delivery. The error names one of them, because a
+// pattern can match a queue that the consumer's author does not know of.
 func (c *Coordinator) checkDelivery(ctx context.Context, key Key, topics []string) error {
 	conflicts, err := store.MessageDelivery(ctx, c.db, key, topics)
 	if err == nil && len(conflicts) > 0 {
-		return broker.ErrMessageDelivery
+		return fmt.Errorf("topic %q: %w; use another group ID, or leave the topic out of the subscription",
+			conflicts[0], broker.ErrMessageDelivery)
 	}
 	return err
 }

@@ -23,6 +23,8 @@ type beater struct {
 	regex *string
 	// owned is its last assignment, which its next heartbeat confirms.
 	owned []kmsg.ConsumerGroupHeartbeatRequestTopic
+	// refusal is the error message of the last response.
+	refusal *string
 }
 
 func (f *fixture) beater() *beater {
@@ -41,6 +43,7 @@ func (b *beater) beat() int16 {
 	}
 
 	response := kafkatest.Do[*kmsg.ConsumerGroupHeartbeatResponse](b.Conn, request)
+	b.refusal = response.ErrorMessage
 	if response.ErrorCode == 0 {
 		b.generation = response.MemberEpoch
 	}
@@ -147,6 +150,25 @@ func TestSubscriptionsFollowTheTopicsOfTheirTenant(t *testing.T) {
 	_, err := f.broker.DeleteQueue(t.Context(), f.tenant, "later")
 	require.NoError(t, err)
 	b.await(8)
+}
+
+func TestAPatternThatMatchesAJobQueueOfTheGroupIsRefusedByName(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.createTopic(f.tenant, "log-jobs")
+	_, err := f.broker.ConfigureGroup(t.Context(), broker.ConfigureGroupRequest{
+		Tenant: f.tenant, Queue: "log-jobs", Group: groupID, Delivery: new(broker.PerKey),
+	})
+	require.NoError(t, err)
+
+	b := f.beater()
+	b.regex = new("log.*")
+	requireCode(t, kerr.InconsistentGroupProtocol, b.beat())
+	require.Contains(t, *b.refusal, `topic "log-jobs"`)
+	require.Contains(t, *b.refusal, "use another group ID")
+
+	b.regex = new("log")
+	b.await(4)
 }
 
 func TestAGroupChangesItsProtocolOnceItsMembersHaveLeft(t *testing.T) {
