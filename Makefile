@@ -146,7 +146,7 @@ test-proxies: postgres ## Test the documented proxy configurations and Varnish. 
 test-kafka: postgres ## Test real Kafka clients, the snippets of docs/clients/kafka.md and franz-go's own suite. Installs the clients.
 	@deploy/dev/ensure-kafka-clients.sh
 	WAGGLE_TEST_KAFKA=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
-		-run '^(TestRealClients|TestLibrdkafkaTransactions|TestTheDocumentedSnippetsRun|TestFranzGoIntegrationSuite|TestLagExporter|TestLibrdkafkaDescribesTheCluster|TestClientsFollowTheNodeIDsThroughAnUpgradeAndBack)$$' ./internal/frontend/kafka/e2e
+		-run '^(TestRealClients|TestLibrdkafka.*|TestTheDocumentedSnippetsRun|TestFranzGoIntegrationSuite|TestLagExporter|TestNoBrokerOmitsALeaderOfAnother|TestClientsFollowTheNodeIDsThroughAnUpgradeAndBack)$$' ./internal/frontend/kafka/e2e
 
 test-kafka-java: postgres ## Test Kafka's Java clients, tools and frameworks, and compare with Apache Kafka. Installs them. ONLY=Streams selects tests.
 	$(if $(ONLY),,@deploy/dev/ensure-kafka-java.sh)

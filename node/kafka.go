@@ -102,7 +102,9 @@ func (k *kafkaProtocol) serve(ctx context.Context, listener net.Listener) (front
 
 	host := n.frontendHost(k.logger)
 	host.Address = address
-	host.Peers = k.peers.nodes
+	host.Peers = k.peers.leaders
+	host.Listed = k.peers.listed
+	host.AgreedAt = k.peers.agreedAt
 	host.Upgraded = k.peers.upgraded
 	server := n.config.Kafka.Start(host, listener)
 

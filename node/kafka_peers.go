@@ -15,10 +15,7 @@ import (
 )
 
 const (
-	// kafkaPeersEvery is how often the registry is read. It is shorter than the default drain delay, so that a
-	// draining broker leaves every peer's Metadata before it closes, even with the mesh off.
-	kafkaPeersEvery = 2 * time.Second
-	// kafkaPeersSoon replaces kafkaPeersEvery for kafkaPeersSettle after this broker or a mesh member has started.
+	// kafkaPeersSoon replaces kafkanode.ReadEvery for kafkaPeersSettle after this broker or a mesh member has started.
 	kafkaPeersSoon   = 250 * time.Millisecond
 	kafkaPeersSettle = 3 * time.Second
 	// kafkaPeerSilence is the heartbeat age at which clients are no longer sent to a broker. A mistake costs little,
@@ -37,6 +34,7 @@ type kafkaPeers struct {
 	last    atomic.Pointer[registrySnapshot]
 	// upgrade is used by join, and then only by follow.
 	upgrade *kafkanode.Upgrade
+	roster  *kafkanode.Roster
 }
 
 // registrySnapshot is the live rows of the registry at one time.
@@ -45,9 +43,10 @@ type registrySnapshot struct {
 	readAt  time.Time
 	// upgraded says that no broker of an earlier release has a listener.
 	upgraded bool
+	scheme   kafkanode.Scheme
 	// nodes has the addresses of the rows and of this broker.
 	nodes []kafkanode.Node
-	// assignedAt is when their IDs were read from the database. It is zero unless upgraded.
+	// assignedAt is when their IDs were read from the database. It is zero while the IDs are hashes.
 	assignedAt time.Time
 }
 
@@ -67,6 +66,9 @@ func (p *kafkaPeers) join(ctx context.Context, address string) error {
 	if _, err := p.read(ctx); err != nil {
 		return &DatabaseError{err}
 	}
+
+	isOwn := func(n kafkanode.Node) bool { return n.Address == address }
+	p.roster = kafkanode.NewRoster(slices.DeleteFunc(p.nodes(), isOwn))
 	return nil
 }
 
@@ -84,16 +86,28 @@ func (p *kafkaPeers) read(ctx context.Context) ([]pg.Broker, error) {
 		return nil, err
 	}
 
-	next := &registrySnapshot{brokers: brokers, readAt: began, upgraded: upgraded}
+	scheme, err := p.nextScheme(ctx, upgraded)
+	if err != nil {
+		return nil, err
+	}
+
+	next := &registrySnapshot{brokers: brokers, readAt: began, upgraded: upgraded, scheme: scheme}
 	if err := p.identify(ctx, next); err != nil {
 		return nil, err
 	}
 
-	if previous := p.last.Swap(next); previous != nil && previous.upgraded != upgraded {
+	if previous := p.last.Swap(next); previous != nil && previous.scheme.Assigned != scheme.Assigned {
 		p.node.logger.Info("kafka node IDs changed", zap.Bool("all_upgraded", upgraded),
 			zap.Int32("node_id", next.node(p.address).ID))
 	}
 	return brokers, nil
+}
+
+func (p *kafkaPeers) nextScheme(ctx context.Context, upgraded bool) (kafkanode.Scheme, error) {
+	if last := p.last.Load(); last != nil {
+		return last.scheme.Next(ctx, p.node.db, upgraded)
+	}
+	return kafkanode.FirstScheme(ctx, p.node.db, upgraded)
 }
 
 // identify fills in the nodes of a new snapshot.
@@ -105,7 +119,7 @@ func (p *kafkaPeers) identify(ctx context.Context, next *registrySnapshot) error
 		}
 	}
 	next.nodes = kafkanode.Hashed(addresses, p.node.config.Kafka.NodeID)
-	if !next.upgraded {
+	if !next.scheme.Assigned {
 		return nil
 	}
 
@@ -127,8 +141,10 @@ func (p *kafkaPeers) follow(ctx context.Context) {
 	started := time.Now()
 	tried := started
 	for retry.Sleep(ctx, kafkaPeersSoon) == nil {
+		p.roster.Update(p.nodes(), time.Now())
+
 		settling := time.Since(started) < kafkaPeersSettle || p.memberJustStarted()
-		if !settling && time.Since(tried) < kafkaPeersEvery {
+		if !settling && time.Since(tried) < kafkanode.ReadEvery {
 			continue
 		}
 
@@ -168,7 +184,19 @@ func (p *kafkaPeers) refresh(ctx context.Context) error {
 
 func (p *kafkaPeers) upgraded() bool { return p.last.Load().upgraded }
 
-// nodes returns the brokers that clients may be sent to, or this one if there are none.
+func (p *kafkaPeers) agreedAt() time.Time { return p.last.Load().scheme.AgreedAt }
+
+func (p *kafkaPeers) leaders() []kafkanode.Node {
+	leaders, _ := p.roster.Update(p.nodes(), time.Now())
+	return leaders
+}
+
+func (p *kafkaPeers) listed() []kafkanode.Node {
+	_, listed := p.roster.Update(p.nodes(), time.Now())
+	return listed
+}
+
+// nodes returns the brokers that serve and are not draining, or this one if there are none.
 func (p *kafkaPeers) nodes() []kafkanode.Node {
 	view := &mesh.View{}
 	if p.node.mesh != nil {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"time"
 
 	"waggle/api/auth"
 	"waggle/internal/feature"
@@ -36,11 +37,14 @@ type Host struct {
 	BudgetBytes int
 	// TLS serves the broker's current certificate. It is nil without --tls-cert.
 	TLS *tls.Config
-	// Address is the advertised host and port of the listener. Only Kafka has it, Peers and Upgraded.
+	// Address is the advertised host and port of the listener. Only Kafka has it and the functions below.
 	Address string
-	// Peers returns the brokers that serve the protocol and are not draining, or this one if there are none. It does
-	// not block.
+	// Peers returns the brokers that clients are sent to, or this one if there are none. It does not block.
 	Peers func() []kafkanode.Node
+	// Listed returns Peers and the brokers that have just started or stopped. It does not block.
+	Listed func() []kafkanode.Node
+	// AgreedAt returns the time from which all brokers use the IDs of Peers. It does not block.
+	AgreedAt func() time.Time
 	// Upgraded reports whether no broker of release 0.5.0 or earlier serves the protocol. It does not block.
 	Upgraded func() bool
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/frontend/kafka/javatest"
+	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/s3test"
 	"waggle/pg/pgtest"
@@ -172,6 +173,12 @@ func (c *cluster) call(ctx context.Context, method, url string, body []byte) int
 // file of random 7-bit characters.
 func kafkaLoad(settings ...string) load {
 	return func(c *cluster, brokers ...*broker) func() {
+		var addresses []string
+		for _, b := range brokers {
+			addresses = append(addresses, b.KafkaAddress())
+		}
+		kafkatest.AwaitLeaders(c.b, addresses...)
+
 		lines := make([]byte, 8000*(messageSize+1))
 		_, _ = rand.Read(lines) // it never fails
 		for i := range lines {
@@ -184,7 +191,7 @@ func kafkaLoad(settings ...string) load {
 		}
 
 		tool := javatest.Program{Module: javatest.KafkaModule, Class: "org.apache.kafka.tools.ProducerPerformance"}
-		return tool.Start(c.b, "--bootstrap-server", brokers[0].KafkaAddress(), "--topic", queue,
+		return tool.Start(c.b, "--bootstrap-server", addresses[0], "--topic", queue,
 			"--num-records", "100000000", "--throughput", "-1", "--payload-file", c.writeFile(string(lines)),
 			"--command-config", javatest.Properties(c.b, settings...)).Kill
 	}

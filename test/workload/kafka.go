@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/client"
+	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/testkit"
 )
 
@@ -27,6 +28,8 @@ type Kafka struct {
 // Start runs a group with one member for each topic. Its partitions have their leaders on all brokers.
 func (k Kafka) Start(t *testing.T, s *Site) *Traffic {
 	s.start(t, testkit.StartKafkaCluster)
+	kafkatest.AwaitLeaders(t, s.brokers.KafkaAddresses()...)
+
 	var fetched counter
 	running := consumers(t)
 	for _, topic := range s.Queues {

@@ -8,6 +8,11 @@
 // collided can change their IDs.
 //
 // Releases up to 0.5.0 use the 30-bit hash itself as the ID, and all brokers do so while one of those serves Kafka.
-// Each broker switches at its next read of the registry. Leaders, coordinators and the controller are always chosen by
-// hash, so brokers name the same addresses even during the switch.
+// Leaders, coordinators and the controller are always chosen by hash, so the switch does not move them.
+//
+// Brokers learn of a change at different times, and clients must not see it come and go. Since 2.10, librdkafka
+// destroys a node that a Metadata response omits, and then validates the offsets of its partitions at their next
+// leader. If that leader is omitted during the validation, the consumer can deadlock: rd_kafka_toppar_forget_leader and
+// the handler of OffsetForLeaderEpoch take two locks in opposite orders. [Roster] prevents that sequence when a broker
+// starts or stops, and [Scheme] when the IDs switch.
 package kafkanode

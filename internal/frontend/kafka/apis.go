@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"waggle/internal/frontend/kafka/leaderepoch"
 )
 
 // api is one request type and the versions that are advertised for it.
@@ -77,7 +79,8 @@ func (s *Server) add(apis ...api) {
 	}
 }
 
-func (s *Server) apiVersions(_ context.Context, _ *call, request *kmsg.ApiVersionsRequest) kmsg.Response {
+func (s *Server) apiVersions(_ context.Context, c *call, request *kmsg.ApiVersionsRequest) kmsg.Response {
+	c.conn.epochs = leaderepoch.NewClient(request.ClientSoftwareName, request.ClientSoftwareVersion)
 	return s.versions(request.Version)
 }
 

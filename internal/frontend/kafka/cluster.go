@@ -2,12 +2,16 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
+
+	"waggle/internal/lib/retry"
 )
 
 // Broker is an advertised address, as Kafka clients see it.
@@ -40,6 +44,46 @@ func (s *Server) brokers() []Broker {
 
 	slices.SortFunc(brokers, func(a, b Broker) int { return cmp.Compare(a.hash, b.hash) })
 	return slices.CompactFunc(brokers, func(a, b Broker) bool { return a.ID == b.ID })
+}
+
+// agreedBrokers returns the brokers that lead, and those that Metadata lists. It waits while the IDs switch.
+// Package kafkanode has the reasons.
+func (s *Server) agreedBrokers(ctx context.Context) (leaders, listed []Broker, err error) {
+	for {
+		// The brokers are read first, so that a switch in between cannot go unnoticed.
+		leaders = s.brokers()
+		listed = s.withListed(leaders)
+		wait := s.untilAgreed()
+		if wait <= 0 {
+			return leaders, listed, nil
+		}
+		if err := retry.Sleep(ctx, wait); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+// untilAgreed is positive while the IDs switch.
+func (s *Server) untilAgreed() time.Duration {
+	if s.config.AgreedAt == nil {
+		return 0
+	}
+	return time.Until(s.config.AgreedAt())
+}
+
+// withListed appends the brokers that have just started or stopped.
+func (s *Server) withListed(leaders []Broker) []Broker {
+	if s.config.Listed == nil {
+		return leaders
+	}
+
+	listed := slices.Clone(leaders)
+	for _, other := range s.config.Listed() {
+		if !slices.ContainsFunc(listed, func(b Broker) bool { return b.ID == other.ID }) {
+			listed = append(listed, other)
+		}
+	}
+	return listed
 }
 
 // coordinates reports whether this broker is the coordinator of a group or a transactional ID.

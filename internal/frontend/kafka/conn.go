@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/internal/frontend/kafka/leaderepoch"
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/frontend/kafka/produce"
 	"waggle/internal/lib/chans"
@@ -54,6 +55,8 @@ type conn struct {
 
 	// standalone has the groups that it has committed to without being a member. Only handlers use it.
 	standalone map[string]bool
+	// epochs adapts leader epochs to the client. Only handlers use it.
+	epochs leaderepoch.Client
 }
 
 // started is a request that waits for its turn to respond.

@@ -24,8 +24,9 @@ func takesTurns(key kmsg.Key) bool {
 // enterGate waits for a request's turn. Only the reader calls it, so no request waits for a later one's share.
 func (c *conn) enterGate(ctx context.Context, request *started, key kmsg.Key, size int) (err error) {
 	mayWait := c.behindPoll > 0 && c.behindPoll <= c.unfinished.Load()
+	held := key == kmsg.Metadata && c.server.untilAgreed() > 0
 	switch {
-	case longPolls(key):
+	case longPolls(key), held:
 		c.behindPoll = 1
 	case mayWait:
 		c.behindPoll++
@@ -41,7 +42,7 @@ func (c *conn) enterGate(ctx context.Context, request *started, key kmsg.Key, si
 	if err != nil {
 		return &closeError{reason: closedShutdown}
 	}
-	if mayWait { // responses are in order, so this one would hold its share until the poll ends
+	if mayWait || held { // responses are in order, so this one would hold its share until the wait ends
 		request.ticket.Leave()
 	}
 	return nil

@@ -82,15 +82,20 @@ func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest)
 	for i, slot := range slots {
 		read.Entries[i] = slot.entry
 	}
-	logs, epochs, release, err := s.fetchLogs(ctx, read, slots)
+	logs, epochs, release, err := s.fetchLogs(ctx, c, read, slots)
 	if err != nil {
 		s.log.Debug("kafka fetch failed", zap.Error(err))
 		return refuse(kerr.NotLeaderForPartition.Code)
 	}
 
 	encoder := fetchEncoders.Get().(*fetchbatch.Encoder)
+	now := time.Now()
 	for i, slot := range slots {
+		slot.epoch = c.conn.epochs.ForFetch(slot.entry.TopicPartition, slot.epoch, epochs, now)
 		slot.fill(&logs[i], epochs, encoder, read.MaxBytes, request.Version)
+		if !errors.Is(logs[i].Err, broker.ErrUnknownTopic) {
+			c.conn.epochs.Fetched(slot.entry.TopicPartition, epochs, now)
+		}
 	}
 	return reply{response: response, scarce: s.env.Broker.FetchMemoryScarce, release: func() {
 		if encoder.Len() <= broker.MaxTopicFetchBytes {
@@ -102,7 +107,7 @@ func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest)
 }
 
 // fetchLogs also returns the epochs after the read, which may have waited through a failover.
-func (s *Server) fetchLogs(ctx context.Context, read broker.TopicFetch, slots []fetchSlot,
+func (s *Server) fetchLogs(ctx context.Context, c *call, read broker.TopicFetch, slots []fetchSlot,
 ) (logs []broker.TopicLog, epochs leaderepoch.Epochs, release func(), err error) {
 	named := leaderepoch.None
 	for _, slot := range slots {
@@ -112,7 +117,12 @@ func (s *Server) fetchLogs(ctx context.Context, read broker.TopicFetch, slots []
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	if slices.ContainsFunc(slots, func(slot fetchSlot) bool { return epochs.Check(slot.epoch) != 0 }) {
+
+	now := time.Now()
+	isRefused := func(slot fetchSlot) bool {
+		return epochs.Check(c.conn.epochs.ForFetch(slot.entry.TopicPartition, slot.epoch, epochs, now)) != 0
+	}
+	if slices.ContainsFunc(slots, isRefused) {
 		read.MaxWait = 0
 	}
 

@@ -22,7 +22,7 @@ func TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge(t *testing.T)
 			list.Partitions = append(list.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: i})
 		}
 
-		c := &call{roles: roles}
+		c := &call{conn: &conn{}, roles: roles}
 		fetched := s.fetch(t.Context(), c, &kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{fetch}}).response
 		listed := s.listOffsets(t.Context(), c, &kmsg.ListOffsetsRequest{Topics: []kmsg.ListOffsetsRequestTopic{list}})
 		ends := &kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
@@ -40,7 +40,7 @@ func TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge(t *testing.T)
 	require.Equal(t, []int16{denied, denied, denied}, codes(auth.RoleWriteOnly, 1))
 	require.Equal(t, []int16{invalid, invalid, invalid}, codes(auth.RoleReadOnly, maxReadPartitions+1))
 
-	writer := &call{roles: auth.RoleReadWrite}
+	writer := &call{conn: &conn{}, roles: auth.RoleReadWrite}
 	deleted := s.deletePartitionRecords(t.Context(), writer, "t", kmsg.DeleteRecordsRequestTopicPartition{})
 	require.Equal(t, denied, deleted.ErrorCode)
 }

@@ -132,7 +132,7 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 		offsets, err = h.coordinator.Offsets(ctx, key, names)
 	}
 	if err == nil {
-		offsets, err = h.server.withCurrentEpochs(ctx, offsets)
+		offsets, err = h.server.withCurrentEpochs(ctx, c, offsets)
 	}
 
 	found := kmsg.NewOffsetFetchResponseGroup()

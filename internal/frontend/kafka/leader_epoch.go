@@ -79,6 +79,7 @@ func epochSlots(c *call, request *kmsg.OffsetForLeaderEpochRequest, response *km
 func (s *Server) fillEpochEnds(ctx context.Context, c *call, slots []epochSlot) error {
 	named := leaderepoch.None
 	for _, slot := range slots {
+		c.conn.epochs.Named(slot.asked.CurrentLeaderEpoch)
 		named = max(named, slot.asked.CurrentLeaderEpoch, slot.asked.LeaderEpoch)
 	}
 	epochs, err := s.epochs.Get(ctx, named)
@@ -102,6 +103,7 @@ func (s *Server) fillEpochEnds(ctx context.Context, c *call, slots []epochSlot) 
 		if slot.answer.ErrorCode == 0 && known[i] != leaderepoch.None {
 			slot.answer.LeaderEpoch = known[i]
 			slot.answer.EndOffset = foundOrEnd(offsets[i])
+			c.conn.epochs.Validated(slot.partition, epochs)
 		}
 	}
 	return nil
@@ -164,9 +166,9 @@ func (s *Server) metadataEpoch(ctx context.Context, topics []metadataTopic) int3
 
 // withCurrentEpochs removes every epoch but the current one from offsets that have just been read.
 //
-// sarama sends the epoch that it has fetched with all its later offsets, which capOffsets would hold at the end of a
-// past epoch. The epoch of another cluster would make Java and franz-go rewind, or wait for newer metadata.
-func (s *Server) withCurrentEpochs(ctx context.Context, offsets []store.Offset) ([]store.Offset, error) {
+// A client may repeat the epoch with its later offsets, which capOffsets would hold at the end of a past epoch.
+// The epoch of another cluster would make Java and franz-go rewind, or wait for newer metadata.
+func (s *Server) withCurrentEpochs(ctx context.Context, c *call, offsets []store.Offset) ([]store.Offset, error) {
 	named := leaderepoch.None
 	for _, offset := range offsets {
 		named = max(named, offset.LeaderEpoch)
@@ -180,7 +182,7 @@ func (s *Server) withCurrentEpochs(ctx context.Context, offsets []store.Offset) 
 		return nil, err
 	}
 	for i := range offsets {
-		if offsets[i].LeaderEpoch != epochs.Current() {
+		if offsets[i].LeaderEpoch != epochs.Current() || !c.conn.epochs.SeesCommitted() {
 			offsets[i].LeaderEpoch = leaderepoch.None
 		}
 	}

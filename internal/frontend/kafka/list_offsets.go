@@ -97,6 +97,7 @@ func (s *Server) fillOffsets(
 ) error {
 	named := leaderepoch.None
 	for _, slot := range slots {
+		c.conn.epochs.Named(slot.asked.CurrentLeaderEpoch)
 		named = max(named, slot.asked.CurrentLeaderEpoch)
 	}
 	epochs, err := s.epochs.Get(ctx, named)

@@ -59,25 +59,29 @@ func (s *Server) metadataAPI() api {
 
 func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRequest, memory *semaphore.Weighted,
 ) (reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	bounded, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 
-	topics, err := s.metadataTopics(ctx, c, request)
+	topics, err := s.metadataTopics(bounded, c, request)
 	if err != nil {
 		return reply{}, err
 	}
 
-	epoch := s.metadataEpoch(ctx, topics)
+	epoch := c.conn.epochs.ForMetadata(s.metadataEpoch(bounded, topics))
 
 	var outcome reply
 	if size := limitPartitions(topics); size > metadataSmall {
-		if err := memory.Acquire(ctx, size); err != nil {
+		if err := memory.Acquire(bounded, size); err != nil {
 			return reply{}, err
 		}
 		outcome.release = func() { memory.Release(size) }
 	}
-	outcome.response = s.metadataResponse(request, topics, epoch)
-	return outcome, nil
+
+	outcome.response, err = s.metadataResponse(ctx, request, topics, epoch)
+	if err != nil && outcome.release != nil {
+		outcome.release()
+	}
+	return outcome, err
 }
 
 // limitPartitions refuses the topics whose partitions exceed the limit of a response. It returns the number of topics
@@ -96,20 +100,26 @@ func limitPartitions(topics []metadataTopic) int64 {
 	return int64(len(topics) + partitions)
 }
 
-func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metadataTopic, epoch int32) kmsg.Response {
-	brokers := s.brokers()
+func (s *Server) metadataResponse(ctx context.Context, request *kmsg.MetadataRequest, topics []metadataTopic,
+	epoch int32,
+) (kmsg.Response, error) {
+	brokers, listed, err := s.agreedBrokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	response := request.ResponseKind().(*kmsg.MetadataResponse)
 	response.ClusterID = kmsg.StringPtr(s.config.ClusterID)
 	// Any broker can act as the controller. All name the same one, because some tools compare their responses.
 	response.ControllerID = brokers[0].ID
-	for _, b := range brokers {
+	for _, b := range listed {
 		entry := kmsg.NewMetadataResponseBroker()
 		entry.NodeID, entry.Host, entry.Port = b.ID, b.Host, b.Port
 		response.Brokers = append(response.Brokers, entry)
 	}
 
 	response.Topics = metadataEntries(brokers, topics, epoch, request.Version)
-	return response
+	return response, nil
 }
 
 // metadataTopics returns the topics that a request asks for.

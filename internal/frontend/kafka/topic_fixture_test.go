@@ -34,7 +34,8 @@ func newTopicClient(t *testing.T, env feature.Env) topicClient {
 	t.Cleanup(server.stop)
 	server.apis = map[int16]api{}
 	server.add(server.topicAPIs()...)
-	return topicClient{t: t, server: server, sender: call{tenant: uuid.New(), roles: auth.RoleAdmin}}
+	sender := call{tenant: uuid.New(), roles: auth.RoleAdmin, conn: &conn{server: server}}
+	return topicClient{t: t, server: server, sender: sender}
 }
 
 // topicPlane returns the plane's environment with another broker, whose configuration change may edit.

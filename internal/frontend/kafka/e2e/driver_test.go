@@ -42,6 +42,11 @@ func drivers(t *testing.T) []driver {
 			codecs:  all,
 		},
 		{
+			name:    "confluent-kafka-2.6",
+			command: []string{pythons(t)["2.6"], filepath.Join(folder, "confluent.py")},
+			codecs:  all[:1],
+		},
+		{
 			name:           "kafka-python",
 			command:        []string{testkit.DebianPython, filepath.Join(folder, "kafka_python.py")},
 			codecs:         all,

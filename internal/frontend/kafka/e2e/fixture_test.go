@@ -53,8 +53,8 @@ func startClusterOn(t *testing.T, database string, brokers int, settings ...stri
 func (c *cluster) awaitBrokers(t *testing.T) {
 	t.Helper()
 	for _, seed := range c.kafka.SeedBrokers() {
-		eventually(t, "Metadata names every broker", func() bool {
-			response, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), seed)
+		eventually(t, "every broker serves", func() bool {
+			response, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(t.Context(), seed)
 			return err == nil && len(response.Brokers) == len(c.brokers)
 		})
 	}

@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -27,15 +28,22 @@ type topology struct {
 	// roles has the addresses of the controller, the leaders of the topic "ledger" and some coordinators.
 	roles            []string
 	consumerProtocol bool
+	// serving counts the brokers without those that have just started or stopped.
+	serving int
+}
+
+func (seen topology) hasSmallIDs() bool {
+	return slices.Max(slices.Collect(maps.Keys(seen.addresses))) < kafkanode.IDLimit
 }
 
 func topologyOf(t *testing.T, broker *testkit.Member) topology {
 	conn := kafkatest.Dial(t, broker.KafkaAddress())
 	defer func() { _ = conn.Close() }()
 
+	serving := kafkatest.Do[*kmsg.DescribeClusterResponse](conn, kmsg.NewPtrDescribeClusterRequest()).Brokers
 	request := &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: new("ledger")}}}
 	metadata := kafkatest.Do[*kmsg.MetadataResponse](conn, request)
-	seen := topology{addresses: map[int32]string{}}
+	seen := topology{addresses: map[int32]string{}, serving: len(serving)}
 	for _, b := range metadata.Brokers {
 		seen.addresses[b.NodeID] = net.JoinHostPort(b.Host, fmt.Sprint(b.Port))
 	}
@@ -59,19 +67,23 @@ func topologyOf(t *testing.T, broker *testkit.Member) topology {
 func agreedTopology(t *testing.T, brokers testkit.Cluster, count int) topology {
 	t.Helper()
 	upgraded := !slices.ContainsFunc(brokers, func(m *testkit.Member) bool { return m.Build != "" })
-	for _, broker := range brokers {
-		eventually(t, broker.Name+" knows its peers", func() bool {
+	var switched bool
+	eventually(t, "every broker knows its peers", func() bool {
+		known := true
+		for _, broker := range brokers {
 			seen := topologyOf(t, broker)
-			return len(seen.addresses) == count && seen.consumerProtocol == upgraded
-		})
-	}
+			require.False(t, switched && !seen.hasSmallIDs(), "%s uses the old IDs after a peer", broker.Name)
+			switched = upgraded && seen.hasSmallIDs()
+
+			known = known && seen.serving == count && len(seen.addresses) == count
+			known = known && seen.consumerProtocol == upgraded && seen.hasSmallIDs() == upgraded
+		}
+		return known
+	})
 
 	agreed := topologyOf(t, brokers[0])
 	for _, broker := range brokers[1:] {
 		require.Equal(t, agreed, topologyOf(t, broker))
-	}
-	for id := range agreed.addresses {
-		require.True(t, !upgraded || id < kafkanode.IDLimit, "node ID %d", id)
 	}
 	return agreed
 }
@@ -111,9 +123,13 @@ func TestNodeIDsSurviveACollisionAndARestart(t *testing.T) {
 
 func TestLibrdkafkaDescribesTheCluster(t *testing.T) {
 	requireRealClients(t)
-	command := []string{currentPython(t), testkit.Path(t, "deploy/test/kafka/confluent_cluster.py")}
-	s := &session{T: t, driver: driver{command: command}, cluster: startCluster(t, 3), topic: "described"}
-	s.feed(nil, "describe")
+	for _, version := range []string{"2.6", "current"} {
+		t.Run(version, func(t *testing.T) {
+			command := []string{pythons(t)[version], testkit.Path(t, "deploy/test/kafka/confluent_cluster.py")}
+			s := &session{T: t, driver: driver{command: command}, cluster: startCluster(t, 3), topic: "described"}
+			s.feed(nil, "describe")
+		})
+	}
 }
 
 func TestClientsFollowTheNodeIDsThroughAnUpgradeAndBack(t *testing.T) {
@@ -127,24 +143,15 @@ func TestClientsFollowTheNodeIDsThroughAnUpgradeAndBack(t *testing.T) {
 
 	load := kafkaledger.Start(t, kafkaledger.Config{Topic: "ledger", Steady: true}, c.brokers.KafkaAddresses())
 	before := agreedTopology(t, c.brokers, 3)
-	var echoes []*consumer
-	for name, python := range map[string]string{"debian": testkit.DebianPython, "current": currentPython(t)} {
-		c.createTopic(t, name, 6)
-		command := []string{python, testkit.Path(t, "deploy/test/kafka/confluent_echo.py")}
-		s := &session{T: t, driver: driver{command: command}, cluster: c, topic: name, longLived: true}
-		echo := s.consume()
-		echo.next(1)
-		echoes = append(echoes, echo)
-	}
+	clients := echoes{}
 
-	for _, build := range []string{"", earlier} {
+	for round, build := range []string{"", earlier} {
+		maps.Copy(clients, startEchoes(t, c, fmt.Sprint("round", round)))
 		for _, broker := range c.brokers {
 			restartAs(t, broker, build)
 			require.Equal(t, before.roles, agreedTopology(t, c.brokers, 3).roles)
 			load.AwaitProgress(t)
-			for _, echo := range echoes {
-				echo.next(len(echo.unread()) + 5)
-			}
+			clients.awaitProgress(t)
 		}
 	}
 	load.Finish(t)

@@ -3,6 +3,7 @@ package javatest
 import (
 	"testing"
 
+	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
@@ -28,10 +29,6 @@ func StartClusterOn(t testing.TB, database string, settings ...string) *Cluster 
 	t.Helper()
 	brokers := testkit.StartKafkaCluster(t, database, 3, settings...)
 	cluster := &Cluster{Endpoint: Endpoint{Addresses: brokers.KafkaAddresses()}, Brokers: brokers, Database: database}
-
-	testkit.Eventually(t, "Metadata names every broker", func() bool {
-		testkit.BackOff(t.Context())
-		return cluster.ready(t)
-	})
+	kafkatest.AwaitLeaders(t, cluster.Addresses...)
 	return cluster
 }
