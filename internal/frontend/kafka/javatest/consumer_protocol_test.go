@@ -1,6 +1,7 @@
 package javatest_test
 
 import (
+	"fmt"
 	"syscall"
 	"testing"
 	"time"
@@ -123,6 +124,30 @@ func TestConsumerProtocolKeepsAStaticMembersPartitions(t *testing.T) {
 		r.awaitShares("other", "restarted")
 		require.Equal(t, epoch, r.describe().Epoch, "the group has rebalanced")
 		r.audit()
+	})
+}
+
+func TestConsumerProtocolReplacesAKilledMember(t *testing.T) {
+	withEachClient(t, func(t *testing.T, client groupClient) {
+		r := startGroupRun(t, startSingleBroker(t, pgtest.New(t, pgtest.Finalized()).URL), client)
+		r.start(memberConfig{name: "survivor"})
+		victim := startLibrdkafka(r, memberConfig{name: "victim"})
+		r.awaitShares("survivor", "victim")
+
+		victim.Kill()
+		r.awaitShares("survivor", "")
+		r.awaitShares("survivor")
+		r.drain()
+
+		// What the victim had not committed is received twice.
+		distinct := map[string]bool{}
+		for _, e := range r.events() {
+			if e.kind == "received" {
+				distinct[fmt.Sprint(e.partition, e.entry)] = true
+			}
+		}
+		require.Len(t, distinct, groupPartitions*len(r.acked[0]))
+		require.Empty(t, r.lines("error", "lost"))
 	})
 }
 

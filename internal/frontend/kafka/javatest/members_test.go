@@ -84,6 +84,11 @@ func javaMember(r *groupRun, config memberConfig) func() {
 }
 
 func librdkafkaMember(r *groupRun, config memberConfig) func() {
+	process := startLibrdkafka(r, config)
+	return func() { stopMember(r.T, process) }
+}
+
+func startLibrdkafka(r *groupRun, config memberConfig) *testkit.Process {
 	arguments := append([]string{testkit.Path(r, "deploy/test/kafka/confluent_member.py")}, config.arguments(r)...)
 	process := testkit.StartProgram(r, testkit.Path(r, "bin/kafka/python/bin/python3"), nil, nil, arguments...)
 	r.Cleanup(func() {
@@ -91,7 +96,7 @@ func librdkafkaMember(r *groupRun, config memberConfig) func() {
 			r.Logf("%s logged:\n%s", config.name, process.Log.Tail(20))
 		}
 	})
-	return func() { stopMember(r.T, process) }
+	return process
 }
 
 func stopMember(t *testing.T, process *testkit.Process) {
