@@ -37,7 +37,7 @@ var mayImport = map[string][]string{
 	// A front end checks tokens, and may keep the state of its protocol in a store package.
 	"internal/frontend": append([]string{"api", "api/auth", "client", "internal/feature", "pg"}, dataPlane...),
 	kafkaFixture:        {"internal/frontend", "internal/testkit"},
-	javaFixture:         {"internal/testkit", "pg"},
+	javaFixture:         {"internal/testkit", "pg", kafkaFixture},
 	sqsFixture:          {"internal/frontend", "internal/testkit", "internal/feature"},
 	tenantLedger:        {"client", "internal/testkit", kafkaFixture, sqsFixture},
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
@@ -74,7 +74,7 @@ var mayImport = map[string][]string{
 	// The system tests. Only their test files import the product.
 	"test": nil,
 	// The message paths that two suites share.
-	workloads: {"client", "internal/testkit", sqsFixture},
+	workloads: {"client", "internal/testkit", kafkaFixture, sqsFixture},
 	// Its Go program uses only the SDK, as an application does.
 	"test/clienttest": {"client"},
 	// These judge what is deployed, and are modules of their own.
