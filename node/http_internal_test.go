@@ -24,8 +24,9 @@ func TestAStartThatFailsGivesTheAddressBack(t *testing.T) {
 	n, err := New(config, zap.NewNop())
 	require.NoError(t, err)
 	require.ErrorContains(t, n.Start(t.Context()), "connection refused")
-	_, err = net.Dial("tcp", n.listener.Addr().String())
-	require.ErrorContains(t, err, "connection refused")
+
+	// A dial could reach another test's listener on the same port, or the copy that a starting child process holds.
+	require.ErrorIs(t, n.listener.Close(), net.ErrClosed)
 }
 
 func TestAStartThatIsStoppedAnswersThoseWhoWait(t *testing.T) {
