@@ -118,7 +118,8 @@ func TestNodeIDsSurviveACollisionAndARestart(t *testing.T) {
 	require.Subset(t, after.roles, []string{first, second})
 
 	restartAs(t, colliding, "")
-	require.Equal(t, after, topologyOf(t, colliding))
+	require.Equal(t, after.addresses, topologyOf(t, colliding).addresses)
+	require.Equal(t, after, agreedTopology(t, append(brokers, colliding), 2))
 }
 
 func TestLibrdkafkaDescribesTheCluster(t *testing.T) {
