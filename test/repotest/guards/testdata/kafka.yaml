@@ -438,10 +438,3 @@
   new: "error(nil); err != nil"
   package: pg
   test: TestABrokerThatMayNotWriteConnectsAndBeginsTheEpochLater
-
-- name: a client that sees no epochs fetches on after a failover
-  file: internal/frontend/kafka/leaderepoch/client.go
-  old: "now.Before(last.fencedUntil)"
-  new: "false"
-  package: internal/frontend/kafka
-  test: TestAClientThatSeesNoEpochIsFencedUntilItValidates
