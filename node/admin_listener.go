@@ -30,6 +30,10 @@ func (n *Node) listenAdmin() error {
 		}
 		return nil
 	})
-	n.parts.undo("admin", func(context.Context) error { return server.Close() })
+	n.parts.undo("admin", func(context.Context) error {
+		err := server.Close()
+		_ = listener.Close() // the server does not know it until Serve has begun
+		return err
+	})
 	return nil
 }

@@ -61,6 +61,7 @@ func (n *Node) listen() error {
 		defer cancel()
 		_ = n.server.Shutdown(ctx) // after a start that failed; otherwise nobody is left
 		_ = n.server.Close()
+		_ = listener.Close() // the server does not know it until Serve has begun
 		return nil
 	})
 	return nil

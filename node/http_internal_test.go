@@ -25,7 +25,7 @@ func TestAStartThatFailsGivesTheAddressBack(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorContains(t, n.Start(t.Context()), "connection refused")
 
-	// A dial could reach another test's listener on the same port, or the copy that a starting child process holds.
+	// A dial could reach another test's listener on the same port.
 	require.ErrorIs(t, n.listener.Close(), net.ErrClosed)
 }
 
