@@ -1,6 +1,5 @@
 """Calls a task's function for a job, in the same way in a worker, a child process and the test harness."""
 
-import asyncio
 import inspect
 import logging
 from typing import Any
@@ -12,6 +11,7 @@ from ..errors import InvalidRequestError, TooLargeError, WaggleError
 from . import api, codec
 from .context import Attempt, current_attempt
 from .flow_handle import check_flow_id
+from .handler_loop import complete
 from .middleware import HandlerMiddleware
 from .options import FLOW_HEADER
 from .outcomes import Outcomes, read_outcome
@@ -56,7 +56,7 @@ def _call(task: Definition, job: Job[Any], middleware: list[HandlerMiddleware]) 
 
     result = task.function(**_arguments(task, job, rows))
     if inspect.iscoroutine(result):  # A plain decorator hides an async function.
-        result = asyncio.run(result)
+        result = complete(result)
     _set_result(job, result)
 
 

@@ -2,6 +2,7 @@
 
 import functools
 import importlib
+import inspect
 import traceback
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
@@ -23,6 +24,7 @@ from .._duration import format_time
 from .._tasks.app import App
 from .._tasks.connection import Connection
 from .._tasks.context import current_job
+from .._tasks.handler_loop import complete
 from .._tasks.options import DEFAULT_TIMEOUT, Priority, SubmitOptions, TaskOptions, check_name, rules_of
 from .._tasks.task import Definition, Submission
 from .._worker.job import DeadLetter, Snooze
@@ -198,7 +200,12 @@ class WaggleBackend(BaseTaskBackend):
 
 def _call(result: TaskResult) -> Any:
     context = [TaskContext(task_result=result)] if result.task.takes_context else []
-    value = result.task.call(*context, *result.args, **result.kwargs)
+    # For an async function, `call` would create an event loop for each job.
+    call = result.task.acall if inspect.iscoroutinefunction(result.task.func) else result.task.call
+    value = call(*context, *result.args, **result.kwargs)
+    if inspect.iscoroutine(value):
+        value = complete(value)
+
     try:
         return normalize_json(value)
     except (TypeError, ValueError) as problem:
