@@ -4,6 +4,7 @@ import os
 import uuid
 
 import pytest
+from values_support import shop, shop_harness  # noqa: F401
 from worker_support import prefetching, rig  # noqa: F401
 
 

@@ -1,6 +1,7 @@
 """Converts arguments and results to JSON values by what they are, and back by their annotations.
 
-An error names the field and never quotes a value, because a dead letter's reason is not encrypted.
+An error names the field, and quotes neither a value nor a dictionary's key, because stored errors are not encrypted.
+For the same reason, it does not refer to the error of a constructor or validator.
 """
 
 import base64
@@ -19,8 +20,9 @@ from uuid import UUID
 
 from .._duration import parse_time
 from .._json import dumps
-from ..errors import InvalidRequestError
-from .hints import field_types
+from ..errors import InvalidRequestError, WaggleError
+from . import models, shapes
+from .hints import field_types, qualifier
 
 _EXACT = (str, int, bool, types.NoneType)
 _FROM_TEXT: dict[type, abc.Callable[[str], object]] = {
@@ -41,6 +43,8 @@ _COLLECTIONS: dict[type, type] = {
     abc.Iterable: list,
     abc.Set: set,
 }
+# What a constructor or validator raises for a bad value.
+_REFUSALS = (ValueError, TypeError, ArithmeticError, LookupError, AttributeError, AssertionError)
 
 
 def encode(value: object, path: str) -> Any:
@@ -81,8 +85,10 @@ def _encode(value: Any, path: str) -> Any:
         case bytes():
             return base64.b64encode(value).decode()
 
-    if _is_model(type(value)):
-        return _convert(lambda: value.model_dump(mode="json", by_alias=True, round_trip=True), type(value), path)
+    if shapes.is_model(type(value)):
+        # Pydantic's warnings quote values.
+        dump = functools.partial(value.model_dump, mode="json", by_alias=True, round_trip=True, warnings=False)
+        return _convert(dump, type(value), path)
     if dataclasses.is_dataclass(type(value)):
         names = [field.name for field in dataclasses.fields(value)]
         return {name: _encode(getattr(value, name), f"{path}.{name}") for name in names}
@@ -107,8 +113,8 @@ def _decode(hint: Any, value: Any, path: str) -> Any:
     if origin is typing.Literal:
         return _decode_literal(arguments, value, path)
     if origin is typing.Annotated and _has_constraints(arguments[1:]):
-        return _validate(sys.modules["pydantic"].TypeAdapter(hint).validate_json, value, path)
-    if origin is typing.Annotated or _qualifier(hint):
+        return _validate(sys.modules["pydantic"].TypeAdapter(hint).validate_json, hint, value, path)
+    if origin is typing.Annotated or qualifier(hint):
         return _decode(arguments[0], value, path)
     if isinstance(origin, type):
         return _decode_class(origin, arguments, value, path)
@@ -144,22 +150,22 @@ def _decode_class(kind: Any, arguments: tuple[Any, ...], value: Any, path: str) 
             _decode(key_type, key, f"{path}'s key"): _decode(item_type, item, f"{path}[...]") for key, item in pairs
         }
 
-    if _is_model(kind):
-        return _validate(kind.model_validate_json, value, path)
+    if shapes.is_model(kind):
+        return _validate(kind.model_validate_json, kind, value, path)
     if dataclasses.is_dataclass(kind):
         return _decode_dataclass(kind, value, path)
-    if hasattr(kind, "__required_keys__"):
+    if shapes.is_typed_dict(kind):
         return _decode_typed_dict(kind, value, path)
     raise InvalidRequestError(f"{path} is declared as {kind.__name__}, which JSON cannot hold; use a dataclass")
 
 
 def _decode_union(choices: tuple[Any, ...], value: Any, path: str) -> Any:
-    """Prefer the value's own type, then a class that drops none of its fields, then the first choice that fits."""
+    """Prefer the value's own type, then the class whose fields match best, then the first choice that fits."""
     if type(value) in choices:
         return value
 
     problems = []
-    for choice in sorted(choices, key=lambda choice: _dropped_fields(choice, value)):
+    for choice in sorted(choices, key=lambda choice: _misfit(choice, value)):
         try:
             return _decode(choice, value, path)
         except InvalidRequestError as problem:
@@ -168,14 +174,10 @@ def _decode_union(choices: tuple[Any, ...], value: Any, path: str) -> Any:
     raise InvalidRequestError(", or ".join(problems)[:1000])
 
 
-def _dropped_fields(hint: Any, value: Any) -> int:
-    if not isinstance(value, dict) or not isinstance(hint, type):
-        return 0
-    if _is_model(hint):
-        return len(value.keys() - typing.cast(Any, hint).model_fields.keys())
-    if dataclasses.is_dataclass(hint) or hasattr(hint, "__required_keys__"):
-        return len(value.keys() - field_types(hint).keys())
-    return 0
+def _misfit(hint: Any, value: Any) -> tuple[int, int]:
+    if not isinstance(value, dict):
+        return 0, 0
+    return min(shapes.misfit(shapes.class_of(choice), value) for choice in shapes.choices_of(hint))
 
 
 def _decode_literal(choices: tuple[Any, ...], value: Any, path: str) -> Any:
@@ -221,19 +223,9 @@ def _decode_typed_dict(kind: Any, value: Any, path: str) -> Any:
     for name, hint in field_types(kind).items():
         if name in value:
             decoded[name] = _decode(hint, value[name], f"{path}.{name}")
-        elif name in kind.__required_keys__ and _qualifier(hint) != "NotRequired":
+        elif name in kind.__required_keys__ and qualifier(hint) != "NotRequired":
             raise InvalidRequestError(f"{path}.{name} is missing")
     return decoded
-
-
-def _qualifier(hint: Any) -> str | None:
-    """Compare by name, because qualifiers can come from typing_extensions."""
-    name = getattr(typing.get_origin(hint), "_name", None)
-    return name if name in ("Required", "NotRequired", "ReadOnly", "Final") else None
-
-
-def _is_model(kind: type) -> bool:
-    return hasattr(kind, "model_validate_json")
 
 
 def _has_constraints(metadata: tuple[object, ...]) -> bool:
@@ -241,13 +233,19 @@ def _has_constraints(metadata: tuple[object, ...]) -> bool:
     return "pydantic" in sys.modules and any(name.startswith(("pydantic", "annotated_types")) for name in modules)
 
 
-def _validate(validate_json: abc.Callable[[str], object], value: Any, path: str) -> Any:
+def _validate(validate_json: abc.Callable[[str], object], hint: Any, value: Any, path: str) -> Any:
+    choices = shapes.choices_of(hint)
+    adapted = models.with_input_keys(choices, value)
+    text = dumps(adapted)
     try:
-        return validate_json(dumps(value))
+        return validate_json(text)
     except sys.modules["pydantic"].ValidationError as error:
         first = error.errors()[0]
-        field = ".".join([path, *map(str, first["loc"])])
-        raise InvalidRequestError(f"{field} fails Pydantic's check {first['type']!r}") from None
+        field = models.error_path(choices, adapted, first["loc"], path)
+        failure: WaggleError = InvalidRequestError(f"{field} fails Pydantic's check {first['type']!r}")
+    except Exception as error:
+        failure = _without_data(error, f"{path} was not validated")
+    raise failure
 
 
 def _expect(kind: type, value: Any, path: str) -> Any:
@@ -259,5 +257,12 @@ def _expect(kind: type, value: Any, path: str) -> Any:
 def _convert(conversion: abc.Callable[[], object], kind: type, path: str) -> Any:
     try:
         return conversion()
-    except (ValueError, TypeError, ArithmeticError) as error:
-        raise InvalidRequestError(f"{path} is not a valid {kind.__name__}") from error
+    except Exception as error:
+        failure = _without_data(error, f"{path} is not a valid {kind.__name__}")
+    raise failure  # Outside the handler, so that it has no context.
+
+
+def _without_data(error: Exception, problem: str) -> WaggleError:
+    """Keep only the type and stack of an error. One that may pass, such as an OSError, lets the job be retried."""
+    kind = InvalidRequestError if isinstance(error, (*_REFUSALS, RecursionError)) else WaggleError
+    return kind(f"{problem} ({type(error).__name__})").with_traceback(error.__traceback__)

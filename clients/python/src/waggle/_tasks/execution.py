@@ -8,13 +8,12 @@ from .._client import AsyncClient
 from .._worker.job import DeadLetter, Job, RetryAfter, Snooze
 from .._worker.outcome import HandBack, LoggedFailure
 from ..errors import InvalidRequestError, TooLargeError, WaggleError
-from . import api, codec
+from . import api
 from .context import Attempt, current_attempt
 from .flow_handle import check_flow_id
 from .handler_loop import complete
 from .middleware import HandlerMiddleware
 from .options import FLOW_HEADER
-from .outcomes import Outcomes, read_outcome
 from .stack import describe
 from .task import Definition
 
@@ -57,7 +56,7 @@ def _call(task: Definition, job: Job[Any], middleware: list[HandlerMiddleware]) 
     result = task.function(**_arguments(task, job, rows))
     if inspect.iscoroutine(result):  # A plain decorator hides an async function.
         result = complete(result)
-    _set_result(job, result)
+    _set_result(task, job, result)
 
 
 async def _call_async(task: Definition, job: Job[Any], middleware: list[HandlerMiddleware]) -> None:
@@ -71,7 +70,7 @@ async def _call_async(task: Definition, job: Job[Any], middleware: list[HandlerM
         rows = await task.app._connection.call_async(lambda client: _read_inputs(client, job))
 
     result = await task.function(**_arguments(task, job, rows))
-    _set_result(job, result)
+    _set_result(task, job, result)
 
 
 def _verdict(task: Definition, job: Job[Any], error: BaseException) -> Exception:
@@ -118,19 +117,16 @@ async def _read_inputs(client: AsyncClient, job: Job[Any]) -> list[api.Row]:
 
 def _arguments(task: Definition, job: Job[Any], rows: list[api.Row]) -> dict[str, Any]:
     try:
-        arguments = task.signature.decode(job.data)
-        for name, result_type in task.signature.outcomes.items():
-            arguments[name] = Outcomes(read_outcome(row, result_type) for row in rows)
+        return task.signature.decode(job.data) | task.signature.decode_outcomes(rows)
     except InvalidRequestError as problem:
         raise DeadLetter(f"invalid arguments for the task {task.name!r}: {problem}") from None
-    return arguments
 
 
-def _set_result(job: Job[Any], result: object) -> None:
+def _set_result(task: Definition, job: Job[Any], result: object) -> None:
     if result is None:
         return
 
     try:
-        job.set_result(codec.encode(result, "result"))
+        job.set_result(task.signature.encode_result(result))
     except (InvalidRequestError, TooLargeError) as problem:
         raise DeadLetter(f"the handler's result cannot be stored: {problem}") from None

@@ -52,3 +52,9 @@ def field_types(kind: type) -> dict[str, Any]:
             hint = typing.ForwardRef(annotation, is_class=True) if isinstance(annotation, str) else annotation
             found[name] = resolve(hint, namespace)
     return found
+
+
+def qualifier(hint: Any) -> str | None:
+    """Return the name of a qualifier such as NotRequired. It can come from typing or from typing_extensions."""
+    name = getattr(typing.get_origin(hint), "_name", None)
+    return name if name in ("Required", "NotRequired", "ReadOnly", "Final") else None

@@ -1,14 +1,16 @@
 """Maps a call of a task's function to a JSON object, and back."""
 
+import contextlib
 import inspect
 import re
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..errors import InvalidRequestError
-from . import codec, hints
-from .outcomes import Outcomes
+from ..errors import InvalidRequestError, WaggleError
+from . import codec, dropped, fidelity, hints, shapes
+from .notices import Notices
+from .outcomes import Outcomes, read_outcome
 
 _OUTCOMES = re.compile(r"\bOutcomes\b")
 
@@ -31,7 +33,7 @@ def check_function(function: Callable[..., object]) -> None:
 class Signature:
     """The parameters and result of a function. Create it once the function's module has defined all its types."""
 
-    def __init__(self, function: Callable[..., object]) -> None:
+    def __init__(self, function: Callable[..., object], task: str, is_external: bool) -> None:
         signature = hints.signature_of(function)
         # The class is often imported only for type checkers.
         namespace = {"Outcomes": Outcomes, **getattr(inspect.unwrap(function), "__globals__", {})}
@@ -44,6 +46,9 @@ class Signature:
         self._types: dict[str, Any] = {}
         # The type of **kwargs, if the function has them.
         self._extra_type: Any = None
+        self._extra_path = ""
+        self._is_external = is_external
+        self._notices = Notices(task)
 
         for parameter in signature.parameters.values():
             self._add(parameter, hints.resolve(parameter.annotation, namespace))
@@ -52,19 +57,64 @@ class Signature:
         self._sent = signature.replace(parameters=sent)
 
     def encode(self, args: Sequence[object], kwargs: Mapping[str, object]) -> dict[str, Any]:
-        """Return the payload for a call. Raises InvalidRequestError if a worker would refuse it."""
+        """Return the payload for a call. Raises InvalidRequestError if a worker would refuse or change it."""
         try:
             self._sent.bind(*args, **kwargs)
         except TypeError as problem:
             raise InvalidRequestError(str(problem)) from None
 
         given = dict(zip(self._types, args, strict=False), **kwargs)
-        payload = {name: codec.encode(value, name) for name, value in given.items()}
-        self.decode(payload)
+        payload = {name: codec.encode(value, self._path(name)) for name, value in given.items()}
+        for name, received in self._decode(payload).items():
+            if received is not given[name]:
+                # Another program may know a type that the declaration of its task leaves out.
+                choices = shapes.choices_of(self._type(name))
+                fidelity.check(choices, given[name], received, self._path(name), only_declared=self._is_external)
         return payload
 
-    def decode(self, payload: object) -> dict[str, Any]:
-        """Return the keyword arguments for a payload. Unknown ones are dropped: the sender may be newer."""
+    def decode(self, payload: Any) -> dict[str, Any]:
+        """Return the keyword arguments for a payload. Unknown ones only cause a warning: the sender may be newer."""
+        arguments = self._decode(payload)
+        for name, value in payload.items():
+            if name in arguments:
+                self._warn_of_dropped_fields(self._type(name), value, arguments[name], self._path(name))
+            else:
+                self._warn_of_drop(dropped.shown_name(name))
+        return arguments
+
+    def decode_outcomes(self, rows: Sequence[Mapping[str, Any]]) -> dict[str, Outcomes[Any]]:
+        """Return the keyword arguments for the jobs of the previous stage."""
+        arguments = {}
+        for name, result_type in self.outcomes.items():
+            arguments[name] = Outcomes(read_outcome(row, result_type) for row in rows)
+            for row, outcome in zip(rows, arguments[name], strict=True):
+                self._warn_of_dropped_fields(result_type, row.get("result"), outcome.result, f"{name}[...].result")
+        return arguments
+
+    def encode_result(self, result: object) -> Any:
+        """Return a result as JSON values. Raises InvalidRequestError if its reader would get another value.
+
+        The handler has done its work by now, so a change where no type is declared only causes a warning.
+        """
+        encoded = codec.encode(result, "result")
+        try:
+            received = codec.decode(self.result_type, encoded, "result")
+        except WaggleError:
+            return encoded  # The reader gets this error.
+
+        choices = shapes.choices_of(self.result_type)
+        try:
+            fidelity.check(choices, result, received, "result")
+        except InvalidRequestError as problem:
+            change = str(problem)
+        else:
+            return encoded
+
+        fidelity.check(choices, result, received, "result", only_declared=True)
+        self._notices.warn(change)
+        return encoded
+
+    def _decode(self, payload: object) -> dict[str, Any]:
         if not isinstance(payload, dict):
             raise InvalidRequestError(f"the payload must be a JSON object, not {type(payload).__name__}")
         for name in self.required:
@@ -73,10 +123,31 @@ class Signature:
 
         arguments = {}
         for name, value in payload.items():
-            hint = self._types.get(name, self._extra_type)
+            hint = self._type(name)
             if hint is not None:
-                arguments[name] = codec.decode(hint, value, name)
+                arguments[name] = codec.decode(hint, value, self._path(name))
         return arguments
+
+    def _type(self, name: str) -> Any:
+        return self._types.get(name, self._extra_type)
+
+    def _path(self, name: str) -> str:
+        """Return an argument's name for errors. Those of **kwargs are the keys of a dictionary."""
+        return name if name in self._types else self._extra_path
+
+    def _warn_of_dropped_fields(self, hint: Any, value: Any, decoded: Any, path: str) -> None:
+        if decoded is value:
+            return
+
+        with contextlib.suppress(RecursionError):  # A warning must not fail the job.
+            for field in dropped.find(shapes.choices_of(hint), value, decoded, path):
+                self._warn_of_drop(field)
+
+    def _warn_of_drop(self, path: str) -> None:
+        self._notices.warn(
+            f"dropping {path} from a job's arguments, because the handler does not declare it; "
+            "if it was renamed, also accept the old name until its jobs are done"
+        )
 
     def _add(self, parameter: inspect.Parameter, hint: Any) -> None:
         # The type of the results may be imported only for type checkers.
@@ -87,6 +158,7 @@ class Signature:
             self.outcomes[parameter.name] = typing.get_args(hint)[0]
         elif parameter.kind is parameter.VAR_KEYWORD:
             self._extra_type = hint
+            self._extra_path = f"{parameter.name}[...]"
         else:
             self._types[parameter.name] = hint
             if parameter.default is parameter.empty:

@@ -61,7 +61,7 @@ class Definition:
     def signature(self) -> Signature:
         """The function's types. They are read late, because its module may define them below it."""
         if self._signature is None:
-            self._signature = Signature(self.function)
+            self._signature = Signature(self.function, self.name, self.is_external)
         return self._signature
 
 
@@ -131,7 +131,7 @@ class Submission:
         try:
             self._arguments = task.signature.encode(args, kwargs)
         except InvalidRequestError as problem:
-            raise InvalidRequestError(f"invalid arguments for the task {task.name!r}: {problem}") from problem.__cause__
+            raise InvalidRequestError(f"invalid arguments for the task {task.name!r}: {problem}") from None
 
         self.task = task
         self.queue = f"{task.app.name}.{options.get('priority') or task.priority}"

@@ -1,0 +1,277 @@
+"""Arguments and results arrive equal or are refused, errors quote none of them, and what is dropped is logged."""
+
+import enum
+import traceback
+from collections import OrderedDict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+from typing import Any, Literal, NamedTuple, TypedDict
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+import pytest
+from values_support import PRIVATE, echo, push
+
+from waggle import InvalidRequestError
+from waggle.tasks import JobFailedError, Outcomes
+
+ID = UUID(int=7)
+BERLIN = ZoneInfo("Europe/Berlin")
+
+
+class Color(enum.Enum):
+    RED = "red"
+
+
+class Team(str, enum.Enum):
+    RED = "red"
+
+
+class Point(NamedTuple):
+    x: int
+    y: int
+
+
+class Booking(TypedDict):
+    on: date
+
+
+@dataclass
+class Charge:
+    amount: int
+
+
+@dataclass
+class Refund:
+    amount: int
+
+
+@dataclass
+class Tip(Charge):
+    note: str = ""
+
+
+@dataclass
+class Opened:
+    kind: Literal["opened"]
+
+
+@dataclass
+class Closed:
+    kind: Literal["closed"]
+
+
+@dataclass
+class Cents:
+    amount: int
+
+    def __post_init__(self):
+        self.amount *= 100
+
+
+@dataclass
+class Counted:
+    count: int = field(init=False, default=0)
+    cache: int = field(init=False, default=0, compare=False)
+
+
+@dataclass
+class Cart:
+    items: list[Charge]
+    by_owner: dict[str, Charge] = field(default_factory=dict)
+    tags: Sequence[str] = ()
+
+
+@dataclass
+class Checked:
+    name: str
+
+    def __post_init__(self):
+        raise {"k": KeyError, "v": ValueError, "a": AssertionError, "o": OSError}[self.name[0]](self.name)
+
+
+def counted(**fields):
+    value = Counted()
+    vars(value).update(fields)
+    return value
+
+
+EQUAL = [
+    (Tip | Charge, Charge(1)),
+    (Charge | Tip, Tip(1)),
+    (Opened | Closed, Closed("closed")),
+    (Counted, counted(cache=1)),
+    (datetime, datetime(2030, 7, 1, tzinfo=BERLIN)),
+    (time, time(1, tzinfo=timezone(timedelta(hours=2)))),
+    (dict[str, int], OrderedDict(a=1)),
+    (Any, {"team": Team.RED}),
+    (str, Team.RED),
+    (float, 1),
+    (set[tuple[UUID, int]], {(ID, 1), (ID, 2)}),
+    (frozenset[int], {1, 2}),
+    (tuple[int, int], Point(1, 2)),
+]
+CHANGED = [
+    (Charge | Refund, Refund(1)),
+    (list[Charge | Refund] | None, [Charge(1), Refund(1)]),
+    (list[Charge] | list[Refund], [Refund(1)]),
+    (Charge, Tip(1)),
+    (Charge, Refund(1)),
+    (Charge, {"amount": 1, "note": ""}),
+    (Cart, Cart([], {PRIVATE: Tip(1)})),
+    (Charge | dict[str, int], {"amount": 1}),
+    (Cents, Cents(1)),
+    (Counted, counted(count=1)),
+    (str | UUID, ID),
+    (str | Decimal, Decimal(1)),
+    (Color | str, Color.RED),
+    (Color | Team, Team.RED),
+    (datetime | date, date(2030, 1, 2)),
+    (list[int] | tuple[int, ...], (1,)),
+    (set[str | UUID], {ID}),
+    (dict[str | UUID, int], {ID: 1}),
+    (dict[UUID, int], {ID: 1, str(ID): 2}),
+    (float, 2**70 + 1),
+    (str, b"text"),
+    (bytes, "text"),
+    (time, time(1, tzinfo=BERLIN)),
+]
+UNDECLARED = [(1, 2), {1}, ID, Decimal(1), date(2030, 1, 2), b"x", Color.RED, Charge(1)]
+
+
+@pytest.mark.parametrize(("hint", "value"), EQUAL)
+def test_values_arrive_equal(shop, hint, value, caplog):
+    assert echo(shop, hint).submit(value).result() == value
+    assert caplog.text == ""
+
+
+@pytest.mark.parametrize(
+    ("hint", "value", "expected"),
+    [
+        (Sequence[int], (1, 2), [1, 2]),
+        (Iterable[UUID], {ID}, [ID]),
+        (set[UUID], [ID, ID], {ID}),
+        (UUID | None, str(ID), ID),
+        (Cart, {"items": [Charge(1)]}, Cart([Charge(1)], {}, [])),
+        (dict[str, int], Charge(1), {"amount": 1}),
+        (Decimal, Decimal("sNaN"), Decimal("sNaN")),
+    ],
+)
+def test_a_value_is_converted_to_the_declared_type(shop, hint, value, expected):
+    assert repr(echo(shop, hint).submit(value).result()) == repr(expected)
+
+
+def test_a_time_that_occurs_twice_keeps_its_offset(shop):
+    second = datetime(2030, 10, 27, 2, 30, fold=1, tzinfo=BERLIN)
+    assert echo(shop, datetime).submit(second).result().timestamp() == second.timestamp()
+
+
+@pytest.mark.parametrize(("hint", "value"), CHANGED)
+def test_a_value_that_would_change_is_refused(shop, shop_harness, hint, value):
+    task = echo(shop, hint)
+    for send in (task.submit, task.job):
+        with pytest.raises(InvalidRequestError, match=r"value.* would") as caught:
+            send(value)
+        assert PRIVATE not in str(caught.value)
+    assert shop_harness.sent() == []
+
+    def produce():
+        return value
+
+    produce.__annotations__ = {"return": hint}
+    with pytest.raises(JobFailedError, match=r"cannot be stored: result.* would"):
+        shop.task(produce).submit().result()
+
+
+@pytest.mark.parametrize("value", UNDECLARED)
+def test_a_value_that_is_not_json_needs_an_annotation(shop, value, caplog):
+    for hint, sent in ((Any, value), (dict[str, Any], {"a": [value]}), (Booking, {"on": date.min, "more": value})):
+        with pytest.raises(InvalidRequestError, match="annotate"):
+            echo(shop, hint).submit(sent)
+
+    # Another program has its own types, and a handler that has done its work must not fail.
+    shop.external_task(name="elsewhere")(lambda value: None).submit(value)
+    assert shop.task(name="loose")(lambda: value).submit().result() != value
+    assert "task 'loose': result would arrive as" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("hint", "value"),
+    [
+        (Color, PRIVATE),
+        (date, PRIVATE),
+        (datetime, PRIVATE),
+        (time, PRIVATE),
+        (UUID, PRIVATE.ljust(32, "z")),
+        (dict[Color, int], {PRIVATE: 1}),
+        (dict[str, Charge], {PRIVATE: {"amount": PRIVATE}}),
+        *((Checked, {"name": kind + PRIVATE}) for kind in "kvao"),
+    ],
+)
+def test_no_error_quotes_a_value_or_key(shop, hint, value, caplog):
+    def outcomes(previous): ...
+
+    outcomes.__annotations__ = {"previous": Outcomes[hint]}
+    task = echo(shop, hint)
+    source = shop.task(name="source")(lambda: value)
+    nested = shop.task(name="nested", retries=0)(lambda: task.submit(value))
+    flow = shop.flow(source.job()).then(shop.task(retries=0)(outcomes).job())
+
+    for handle in (push(task, {"value": value}), nested.submit(), flow.submit()):
+        with pytest.raises(JobFailedError) as caught:
+            handle.result()
+        assert PRIVATE not in caught.value.error
+
+    with pytest.raises(Exception, match="result") as caught:
+        task.handle(str(source.submit())).result()
+    assert PRIVATE not in "".join(traceback.format_exception(caught.value)) + caplog.text
+
+
+def test_a_passing_fault_in_a_constructor_is_retried(shop):
+    task = echo(shop, Checked, retries=1)
+    attempts = [len(push(task, {"value": {"name": name}}).wait().attempts) for name in ("value", "os")]
+    assert attempts == [1, 2]
+
+
+def test_the_names_of_further_keyword_arguments_are_keys(shop):
+    @shop.task
+    def tally(**counts: int): ...
+
+    with pytest.raises(InvalidRequestError, match=r"counts\[...\] must be int"):
+        tally.submit(**{PRIVATE: "1"})
+    with pytest.raises(JobFailedError, match=r"counts\[...\] must be int"):
+        push(tally, {PRIVATE: "1"}).result()
+
+
+def test_a_dropped_argument_or_field_is_named(shop, caplog):
+    @shop.task
+    def pay(cart: Cart | None, simulate: bool = False): ...
+
+    item = {"amount": 1, "tax": 2}
+    payload = {"cart": {"items": [item, item], "by_owner": {PRIVATE: item}}, "dry_run": True, f"{PRIVATE}@x.org": 1}
+    for _ in range(2):
+        push(pay, payload).result()
+
+    names = [record.getMessage().split()[3] for record in caplog.records]
+    assert sorted(names) == ["[...]", "cart.by_owner[...].tax", "cart.items[...].tax", "dry_run"]
+    assert caplog.text.count("task 'pay': dropping") == 4
+
+
+def test_a_dropped_field_of_an_outcome_is_named(shop, caplog):
+    @shop.task
+    def total(charges: Outcomes[Charge]): ...
+
+    shop.flow(echo(shop, Tip).job(Tip(1))).then(total.job()).submit().result()
+    assert "dropping charges[...].result.note" in caplog.text
+
+
+def test_warnings_are_limited_and_come_again(shop, caplog, monkeypatch):
+    task = echo(shop, int)
+    push(task, {"value": 1} | {f"old{number}": 1 for number in range(1000)}).result()
+    assert len(caplog.records) == 20
+
+    monkeypatch.setattr("waggle._tasks.notices.INTERVAL", 0)
+    push(task, {"value": 1, "old0": 1}).result()
+    assert len(caplog.records) == 21
