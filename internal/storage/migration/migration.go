@@ -46,4 +46,6 @@ const (
 	ConnectionShares = JobEndings
 	// DirectWrites is the same migration. Its builds know storage=direct, whose first use raises the floor to it.
 	DirectWrites = JobEndings
+	// Ticks adds what a schedule remembers of the ticks that it has fired.
+	Ticks = 28
 )
