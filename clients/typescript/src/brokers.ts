@@ -9,10 +9,19 @@ const PASS_OVER_MS = 5000;
 
 const LOOKUP_INTERVAL_MS = 10_000;
 
+/** One for TCP, up to two for TLS, and one for the request. */
+const TLS_ROUND_TRIPS = 4;
+
 /** One result of resolving a host name. */
 export interface IpAddress {
   address: string;
   family: number;
+}
+
+/** Where a URL points. */
+export interface Server {
+  readonly host: string;
+  readonly port: number;
 }
 
 /** How to write special characters in a URL. */
@@ -22,6 +31,8 @@ export const ESCAPING = "percent-encode any password: @ as %40, / as %2F, ? as %
 export class Broker {
   /** The base URL, without credentials or a trailing slash. */
   readonly address: string;
+  /** The host and port of the address. */
+  readonly server: Server;
   /** Set if the address may be the beginning of a password, which a comma has divided. */
   readonly isSecret: boolean;
   /** Names the broker in responses and errors. It is the address, unless that is secret. */
@@ -35,11 +46,14 @@ export class Broker {
   readonly #basicCredentials: string;
   #lookUpAt = 0;
   #downUntil = 0;
+  #roundTripMs: number | undefined;
 
   /** `alias` replaces a secret address. */
   constructor(text: string, alias?: string) {
     const url = parseUrl(text);
     this.address = url.origin + url.pathname.replace(/\/+$/, "");
+    const defaultPort = url.protocol === "https:" ? 443 : 80;
+    this.server = { host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(url.port) || defaultPort };
     this.isSecret = alias !== undefined;
     this.url = alias ?? this.address;
 
@@ -59,6 +73,16 @@ export class Broker {
     return performance.now() < this.#downUntil;
   }
 
+  /** How long a request may take if it needs a TLS handshake. It is 0 without TLS, and before the first response. */
+  get newConnectionMs(): number {
+    return this.address.startsWith("https:") ? TLS_ROUND_TRIPS * (this.#roundTripMs ?? 0) : 0;
+  }
+
+  /** Records how long a response took to begin. The quickest one stands for the round trip. */
+  noteLatency(ms: number): void {
+    this.#roundTripMs = Math.min(ms, this.#roundTripMs ?? ms);
+  }
+
   /** Makes requests prefer other brokers for a while. */
   passOver(): void {
     this.#downUntil = performance.now() + PASS_OVER_MS;
@@ -71,8 +95,7 @@ export class Broker {
     }
 
     this.#lookUpAt = Number.POSITIVE_INFINITY;
-    const host = new URL(this.address).hostname.replace(/^\[|\]$/g, "");
-    lookup(host, { all: true }, (error, addresses) => {
+    lookup(this.server.host, { all: true }, (error, addresses) => {
       this.addresses = error ? this.addresses : addresses;
       this.#lookUpAt = performance.now() + LOOKUP_INTERVAL_MS;
     });

@@ -53,7 +53,9 @@ export class Client {
 
   /** Returns a handle for sending to a queue. All handles of one name share their batches and order. */
   queue<T = unknown>(name: string): Queue<T> {
-    return new Queue(name, this.#transport, (messages, signal) => this.#enqueue(name, messages, signal));
+    return new Queue(name, this.#transport, (messages, signal, spentMs) =>
+      this.#enqueue(name, messages, signal, spentMs),
+    );
   }
 
   /** Restores a handle from its text, without a request. Throws an InvalidRequestError for any other text. */
@@ -94,7 +96,7 @@ export class Client {
     this.#transport.close();
   }
 
-  #enqueue(queue: string, messages: Message[], signal: AbortSignal | undefined): Promise<SendResult[]> {
+  #enqueue(queue: string, messages: Message[], signal: AbortSignal | undefined, spentMs = 0): Promise<SendResult[]> {
     // The submit of a task that began before `close` may get here after it.
     if (this.#closing !== undefined && this.#submits.isIdle) {
       throw new ClosedError("the client is closed; create a new one");
@@ -107,6 +109,6 @@ export class Client {
       producer = new Producer(this.#settings, queue, () => producers.delete(queue));
       producers.set(queue, producer);
     }
-    return producer.send(messages, signal);
+    return producer.send(messages, signal, spentMs);
   }
 }

@@ -1,5 +1,6 @@
 // Classifies failed attempts: whether they may have been applied, and whether another broker can help.
 import { type Broker, ESCAPING } from "./brokers.js";
+import { endsPrerendering } from "./cache.js";
 import { TooLargeError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { printable } from "./refusal.js";
 import type { TransportRequest } from "./transport.js";
@@ -16,6 +17,9 @@ export function errorOfAttempt(broker: Broker, request: TransportRequest, error:
   }
   if (error instanceof TooLargeError) {
     return withUnknownOutcome(error);
+  }
+  if (endsPrerendering(error)) {
+    return error;
   }
 
   // fetch wraps the network's error in a TypeError that says only "fetch failed".

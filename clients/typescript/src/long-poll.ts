@@ -7,13 +7,15 @@ import { randomUUID } from "node:crypto";
 import { WaggleError } from "./errors.js";
 import type { WaitingPoll } from "./liveness.js";
 import type { TransportRequest, TransportResponse } from "./transport.js";
-import { sleep } from "./wait.js";
+import { abortable, sleep } from "./wait.js";
 
 /** The longest wait. It is below the 29 or 30 s that many proxies allow. */
 export const LONG_POLL_MS = 25_000;
-/** The time limit of a request that ends a poll. It leaves time for another if one meets a frozen broker. */
-export const END_TIMEOUT_MS = 300;
+/** The time limit of a request that ends a poll. It covers a TLS handshake with a distant broker. */
+export const END_TIMEOUT_MS = 2000;
 
+/** When a second request joins a silent one, which may have met a frozen broker. */
+const END_OVERLAP_MS = 300;
 const END_PAUSE_MS = 50;
 /** How long polls stay shorter after one was cut off. */
 const SHORTEN_FOR_MS = 600_000;
@@ -100,7 +102,8 @@ export class LongPoll implements WaitingPoll {
     this.#ending = new AbortController();
     const { signal } = this.#ending;
     while (!signal.aborted) {
-      await this.#send({ ...this.endRequest, signal }).catch(() => {}); // only the pop's response shows success
+      const request = this.#send({ ...this.endRequest, signal });
+      await abortable(request, AbortSignal.timeout(END_OVERLAP_MS)).catch(() => {}); // only the pop shows success
       await sleep(END_PAUSE_MS, signal).catch(() => {});
     }
   }

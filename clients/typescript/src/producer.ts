@@ -123,7 +123,7 @@ export class Producer {
   }
 
   /** Takes the messages' place in the order at once, and resolves when all are durable. */
-  send(messages: Message[], signal: AbortSignal | undefined): Promise<SendResult[]> {
+  send(messages: Message[], signal: AbortSignal | undefined, spentMs = 0): Promise<SendResult[]> {
     const { maxPendingBytes, sendTimeoutMs } = this.#settings;
     const send = new Send(messages);
 
@@ -142,7 +142,7 @@ export class Producer {
     }
 
     const stopListening = onAbort(signal, () => send.abort(signal as AbortSignal));
-    const deadline = new ResponseTimeout(() => send.fail(this.#timeoutError()), sendTimeoutMs);
+    const deadline = new ResponseTimeout(() => send.fail(this.#timeoutError()), sendTimeoutMs - spentMs);
     this.#pending.add(send);
     this.#pendingBytes += send.bytes;
     send.cleanUp = () => {

@@ -13,6 +13,9 @@ const SEND_OPTIONS = [...MESSAGE_OPTIONS, "signal"];
 const SUBMIT_OPTIONS = [...SEND_OPTIONS, "group"];
 const ITEM_FIELDS = [...MESSAGE_OPTIONS, "data"];
 
+/** A private option of `submit`: the part of `sendTimeoutMs` that a task has spent waiting for its queues. */
+export const SPENT_MS: unique symbol = Symbol("spentMs");
+
 /** The options of a send. */
 export interface SendOptions extends MessageOptions, CallOptions {}
 
@@ -95,7 +98,7 @@ export type QueueChanges = {
 };
 
 /** Hands messages that are all delayed, or all not, to the queue's producer. */
-export type Enqueue = (messages: Message[], signal: AbortSignal | undefined) => Promise<SendResult[]>;
+export type Enqueue = (messages: Message[], signal: AbortSignal | undefined, spentMs?: number) => Promise<SendResult[]>;
 
 /** Sends messages of type T to one queue. Get one from `client.queue(name)`. */
 export class Queue<T = unknown> {
@@ -132,7 +135,8 @@ export class Queue<T = unknown> {
     groupPath(this.name, group); // refuses names that no handle can have, before the job is sent
 
     const message = encodeMessage(this.name, data, options);
-    const [result] = await this.#enqueue([message], options.signal);
+    const spentMs = (options as { [SPENT_MS]?: number })[SPENT_MS];
+    const [result] = await this.#enqueue([message], options.signal, spentMs);
     return new JobHandle(this.#transport, nameOfSent(this.name, group, message, result as SendResult));
   }
 

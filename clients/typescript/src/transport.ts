@@ -1,7 +1,8 @@
 // Sends requests to the brokers, with failover, timeouts and token refresh.
 
 import { hostname } from "node:os";
-import { type Broker, brokersOf, type IpAddress, rankBrokers } from "./brokers.js";
+import { type Broker, brokersOf, type IpAddress, rankBrokers, type Server } from "./brokers.js";
+import { noStore } from "./cache.js";
 import { checkPositive, MAX_TIMER_MS } from "./check.js";
 import {
   ClosedError,
@@ -157,6 +158,17 @@ export class Transport {
   /** Whether requests go to the brokers through the global fetch. */
   get isDirect(): boolean {
     return this.#fetch === undefined && this.#respond === undefined;
+  }
+
+  /** The host and port of the brokers, if the client has one URL. With several, a job's broker is not known. */
+  get server(): Server | undefined {
+    const isKnown = this.#brokers.length === 1 && !this.isDiverted;
+    return isKnown ? this.#brokers[0]?.server : undefined;
+  }
+
+  /** How long a request to the most distant broker may take on a new connection. */
+  get newConnectionMs(): number {
+    return Math.max(...this.#brokers.map((broker) => broker.newConnectionMs));
   }
 
   /** Whether `divert` has been called. */
@@ -338,6 +350,7 @@ export class Transport {
     request.signal?.throwIfAborted();
 
     const stopWatching = this.#watch(broker, request, attempt);
+    const sentAt = performance.now();
     let response: Response;
     let body: Uint8Array;
     try {
@@ -347,7 +360,9 @@ export class Transport {
         body: request.body ?? null,
         redirect: "manual",
         signal: attempt.signal,
+        ...noStore(),
       });
+      broker.noteLatency(performance.now() - sentAt);
       if (response.status === 200) {
         request.onContent?.();
       }

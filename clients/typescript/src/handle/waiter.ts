@@ -4,6 +4,7 @@ import { InvalidRequestError, NotFoundError, WaggleError, WaitTimeoutError } fro
 import { ResponseTimeout } from "../timeout.js";
 import type { CallOptions, Transport } from "../transport.js";
 import { abortable, onAbort, sleep } from "../wait.js";
+import { noteWait } from "../worker/waits.js";
 import { pollsOf } from "./polls.js";
 
 /** The least time from one request about a job to the next. */
@@ -59,6 +60,7 @@ export class Waiter<Status extends { state: string; progress?: Progress | undefi
     const { signal, timeoutMs } = this.#options;
     const { closed } = this.#api.transport;
     signal?.throwIfAborted();
+    noteWait();
 
     const ignoreCaller = onAbort(signal, () => this.#ended.abort(signal?.reason));
     const ignoreClient = onAbort(closed, () => this.#ended.abort(closed.reason));

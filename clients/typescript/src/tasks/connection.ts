@@ -5,6 +5,7 @@ import { JobHandle } from "../handle/handle.js";
 import { type JobName, parseName } from "../handle/name.js";
 import { type RawJson, stringifyJson } from "../json.js";
 import { Outbox, type OutboxTarget } from "../outbox.js";
+import { SPENT_MS } from "../queue.js";
 import { type Submits, submitsOf } from "../submits.js";
 import { type CallOptions, type Transport, transportOf } from "../transport.js";
 import type { Logger } from "../worker/log.js";
@@ -26,6 +27,8 @@ export interface Admission extends CallOptions {
   readonly unique?: string | undefined;
   readonly delayMs?: number | undefined;
   readonly debounceMs?: number | undefined;
+  /** How long the submit has waited for the declaration. */
+  readonly spentMs?: number | undefined;
 }
 
 /** The response to a submit. */
@@ -51,10 +54,11 @@ export class Connection {
   }
 
   /** Sends a job: a unique one with its own request, and any other through the client's producer. */
-  async submit(job: EncodedJob, { unique, delayMs, debounceMs, signal }: Admission): Promise<Submitted> {
+  async submit(job: EncodedJob, { unique, delayMs, debounceMs, spentMs, signal }: Admission): Promise<Submitted> {
     const { queue, key, headers, payload } = job;
     if (unique === undefined) {
-      const handle = await this.#client.queue(queue).submit(payload, { group: GROUP, key, headers, delayMs, signal });
+      const options = { group: GROUP, key, headers, delayMs, signal, [SPENT_MS]: spentMs };
+      const handle = await this.#client.queue(queue).submit(payload, options);
       return { job: JobHandle.nameOf(handle), duplicate: false };
     }
 

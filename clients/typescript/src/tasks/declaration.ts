@@ -1,4 +1,5 @@
 import { printable } from "../refusal.js";
+import { submitsOf } from "../submits.js";
 import { ResponseTimeout } from "../timeout.js";
 import type { Transport, TransportRequest } from "../transport.js";
 import { backoffMs, sleep } from "../wait.js";
@@ -7,7 +8,7 @@ import type { Logger } from "../worker/log.js";
 import type { TaskSchedule } from "./definition.js";
 import { callRoute, isOutage } from "./request.js";
 
-/** How long the first plain sends wait for the declaration. */
+/** How long the first plain sends wait for the declaration, unless that is more than half of `sendTimeoutMs`. */
 const WAIT_MS = 3000;
 /** The longest pause between a worker's attempts, and the shortest between those of plain sends. */
 const RETRY_MS = 5000;
@@ -16,6 +17,8 @@ const SENDER_LIMITS = { timeoutMs: 10_000, rounds: 1 };
 
 /** Has the broker create an app's queues, groups and schedules. */
 export class Declaration {
+  /** How long the first plain sends wait. The rest of their time is for a broker that can only spool them. */
+  readonly waitMs: number;
   readonly #app: string;
   readonly #transport: Transport;
   readonly #logger: Logger;
@@ -26,6 +29,7 @@ export class Declaration {
   #retryAt = 0;
 
   constructor(app: string, transport: Transport, logger: Logger) {
+    this.waitMs = Math.min(WAIT_MS, submitsOf(transport).timeoutMs / 2);
     this.#app = app;
     this.#transport = transport;
     this.#logger = logger;
@@ -74,7 +78,7 @@ export class Declaration {
   async #waitBriefly(): Promise<void> {
     let timeout: ResponseTimeout | undefined;
     const expired = new Promise<void>((resolve) => {
-      timeout = new ResponseTimeout(resolve, WAIT_MS);
+      timeout = new ResponseTimeout(resolve, this.waitMs);
     });
 
     try {

@@ -89,9 +89,10 @@ export function define(name: string, options: TaskOptions, logger: Logger): Defi
     throw new InvalidRequestError("timezone applies to a schedule; give cron too");
   }
 
+  const taskLogger = safeLogger(logger, { task: name });
   return {
     name,
-    args: new ArgsCodec(name, options.args),
+    args: new ArgsCodec(name, options.args, taskLogger),
     priority,
     schedule: cron === undefined ? undefined : { task: name, cron: checkName("cron", cron), timezone, priority },
     rules: {
@@ -99,7 +100,7 @@ export function define(name: string, options: TaskOptions, logger: Logger): Defi
       backoffMs,
       retryLimit: retries,
       describeFailure: describeWithStack,
-      logger: safeLogger(logger, { task: name }),
+      logger: taskLogger,
     },
   };
 }

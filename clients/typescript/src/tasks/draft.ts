@@ -1,5 +1,6 @@
 import { parseJson } from "../json.js";
 import { encodeMetadata } from "../message.js";
+import type { EncodedArgs } from "./args.js";
 import type { EncodedJob } from "./connection.js";
 import type { AppCore } from "./core.js";
 import type { Definition } from "./definition.js";
@@ -12,21 +13,24 @@ import { injectTrace, loadTracing } from "./tracing.js";
 export class Draft {
   readonly app: AppCore;
   readonly task: Definition;
+  readonly #args: EncodedArgs;
   readonly #job: EncodedJob;
 
   /** Copies the arguments and options. */
   constructor(app: AppCore, task: Definition, args: unknown, options: TaskJobOptions) {
     const { key, headers = {} } = encodeMetadata(options);
     const queue = app.queue(options.priority ?? task.priority);
+    const isRemote = app.tasks.get(task.name)?.args !== task.args;
 
     this.app = app;
     this.task = task;
-    this.#job = { queue, key, headers, payload: task.args.encode(args) };
+    this.#args = task.args.encode(args, isRemote);
+    this.#job = { queue, key, headers, payload: this.#args.payload };
   }
 
   /** Validates the arguments. */
   check(): void | Promise<void> {
-    return this.task.args.check(this.#job.payload);
+    return this.task.args.check(this.#args);
   }
 
   /** Passes the job through the app's middleware to `deliver`. */

@@ -2,6 +2,8 @@
 import { WaggleError } from "../errors.js";
 import type { ActiveJob } from "../worker/job.js";
 import { DeadLetter } from "../worker/outcomes.js";
+import { encodeReport } from "../worker/reports.js";
+import { conversionsOf } from "./conversions.js";
 import type { AppCore } from "./core.js";
 import type { LocalTask, TaskJob } from "./definition.js";
 import { FlowApi } from "./flow-api.js";
@@ -22,19 +24,24 @@ export function runTask(app: AppCore, task: LocalTask, delivered: ActiveJob): Pr
 
   async function run(): Promise<void> {
     const result = await wrapHandler(app.middleware, job, callHandler);
-    storeResult(job, result);
+    storeResult(task, job, result);
   }
 
-  return inAttempt(job, () => inSpan(job, run));
+  return inAttempt(job, () => inSpan(job, app.connection.transport.server, run));
 }
 
-function storeResult(job: TaskJob, result: unknown): void {
+function storeResult(task: LocalTask, job: TaskJob, result: unknown): void {
   if (result === undefined) {
     return;
   }
 
   try {
-    job.setResult(result);
+    const json = encodeReport("result", result);
+
+    // A Date and a toJSON are part of the result's declared type; see ResultOf.
+    const conversions = conversionsOf(result).filter(({ kind }) => kind !== "date" && kind !== "toJSON");
+    job.setResult(json);
+    task.args.conversionLog.note("a result", conversions);
   } catch (cause) {
     // A retry would repeat the handler's work, only to fail in the same way.
     throw new DeadLetter(new WaggleError(`the result of task ${job.task} cannot be stored`, { cause }));

@@ -4,14 +4,12 @@ import { boundText, DeadLetter, describe, RetryAfter } from "../worker/outcomes.
 /** Returns `Type: message` and the stack, innermost frame first, within the size of a stored error. It never throws. */
 export function describeWithStack(thrown: unknown): string {
   try {
-    const isVerdict = thrown instanceof DeadLetter || thrown instanceof RetryAfter;
-    const error = isVerdict && isError(thrown.cause) ? thrown.cause : thrown;
+    const error = withoutVerdict(thrown);
     if (!isError(error)) {
       return boundText(`Error: ${describe(error)}`);
     }
 
-    // A subclass has the name "Error" unless it sets another.
-    const type = error.name === "Error" ? error.constructor.name || error.name : error.name;
+    const type = classOf(error);
     const cause = error.cause === undefined ? "" : describe(error.cause);
     const message = error.message.includes(cause) ? error.message : `${error.message}: ${cause}`;
 
@@ -22,6 +20,22 @@ export function describeWithStack(thrown: unknown): string {
   } catch {
     return describe(thrown);
   }
+}
+
+/** Returns the class of a failure, for a span's `error.type`. `_OTHER` is OpenTelemetry's word for an unknown one. */
+export function errorTypeOf(thrown: unknown): string {
+  const error = withoutVerdict(thrown);
+  return isError(error) ? classOf(error) : "_OTHER";
+}
+
+function withoutVerdict(thrown: unknown): unknown {
+  const isVerdict = thrown instanceof DeadLetter || thrown instanceof RetryAfter;
+  return isVerdict && isError(thrown.cause) ? thrown.cause : thrown;
+}
+
+/** A subclass has the name "Error" unless it sets another. */
+function classOf(error: Error): string {
+  return error.name === "Error" ? error.constructor.name || error.name : error.name;
 }
 
 function isError(value: unknown): value is Error {

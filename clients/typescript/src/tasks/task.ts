@@ -64,11 +64,14 @@ export class Task<in Args, out Result> {
 
     return connection.submits.run(async () => {
       await draft.check();
+
+      const beganAt = performance.now();
       if (admission.unique === undefined) {
         await abortable(connection.declaration.attempt(), admission.signal);
       }
+      const spentMs = Math.floor(Math.min(performance.now() - beganAt, connection.declaration.waitMs));
 
-      const submitted = await draft.send((job) => connection.submit(job, admission));
+      const submitted = await draft.send((job) => connection.submit(job, { ...admission, spentMs }));
       return new TaskHandle(connection.transport, submitted.job, submitted.duplicate);
     });
   }

@@ -1,7 +1,9 @@
 // Continues traces from senders into handlers, if the application has OpenTelemetry.
 import type * as OpenTelemetry from "@opentelemetry/api";
-import { describe, Snooze } from "../worker/outcomes.js";
+import type { Server } from "../brokers.js";
+import { describe, HandlerTimeoutError, Snooze } from "../worker/outcomes.js";
 import type { TaskJob } from "./definition.js";
+import { errorTypeOf } from "./stack.js";
 
 let api: typeof OpenTelemetry | undefined;
 let loading: Promise<void> | undefined;
@@ -29,27 +31,28 @@ export function injectTrace(headers: Record<string, string>): void {
 }
 
 /** Runs a handler in a consumer span that continues the sender's trace. */
-export function inSpan(job: TaskJob, run: () => Promise<void>): Promise<void> {
-  return api === undefined ? run() : runTraced(api, job, run);
+export function inSpan(job: TaskJob, server: Server | undefined, run: () => Promise<void>): Promise<void> {
+  return api === undefined ? run() : runTraced(api, job, server, run);
 }
 
-async function runTraced(api: typeof OpenTelemetry, job: TaskJob, run: () => Promise<void>): Promise<void> {
-  const attributes = {
-    "messaging.system": "waggle",
-    "messaging.operation.type": "process",
-    "messaging.destination.name": job.queue,
-    "messaging.message.id": job.id,
-    "waggle.task": job.task,
-    "waggle.attempt": job.attempt,
-  };
+async function runTraced(
+  api: typeof OpenTelemetry,
+  job: TaskJob,
+  server: Server | undefined,
+  run: () => Promise<void>,
+): Promise<void> {
   const parent = api.propagation.extract(api.ROOT_CONTEXT, job.headers);
-  const tracer = api.trace.getTracer("waggle");
-  const span = tracer.startSpan(`process ${job.task}`, { kind: api.SpanKind.CONSUMER, attributes }, parent);
+  const sender = api.trace.getSpanContext(parent);
+  const links = sender === undefined ? [] : [{ context: sender }];
+  const options = { kind: api.SpanKind.CONSUMER, attributes: attributesOf(job, server), links };
+  const span = api.trace.getTracer("waggle").startSpan(`process ${job.task}`, options, parent);
 
   try {
     await api.context.with(api.trace.setSpan(parent, span), run);
   } catch (error) {
     if (!(error instanceof Snooze)) {
+      const hasTimedOut = job.signal.reason instanceof HandlerTimeoutError;
+      span.setAttribute("error.type", errorTypeOf(hasTimedOut ? job.signal.reason : error));
       span.recordException(error instanceof Error ? error : describe(error));
       span.setStatus({ code: api.SpanStatusCode.ERROR, message: describe(error) });
     }
@@ -57,4 +60,20 @@ async function runTraced(api: typeof OpenTelemetry, job: TaskJob, run: () => Pro
   } finally {
     span.end();
   }
+}
+
+/** Follows OpenTelemetry's semantic conventions for messaging spans. */
+function attributesOf(job: TaskJob, server: Server | undefined): OpenTelemetry.Attributes {
+  return {
+    "messaging.system": "waggle",
+    "messaging.operation.name": "process",
+    "messaging.operation.type": "process",
+    "messaging.destination.name": job.queue,
+    "messaging.destination.partition.id": job.partition,
+    "messaging.consumer.group.name": job.group,
+    "messaging.message.id": job.id,
+    ...(server && { "server.address": server.host, "server.port": server.port }),
+    "waggle.task": job.task,
+    "waggle.attempt": job.attempt,
+  };
 }

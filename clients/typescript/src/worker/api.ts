@@ -138,6 +138,11 @@ export class GroupApi {
     return this.#transport.isDirect;
   }
 
+  /** How long a request may take on a new connection. */
+  get newConnectionMs(): number {
+    return this.#transport.newConnectionMs;
+  }
+
   /** Keeps the token and the addresses for another thread fresh. */
   refreshTargets(): void {
     this.#transport.refreshTargets();

@@ -1,4 +1,5 @@
 import { UnavailableError, UnsupportedError, WaggleError } from "../errors.js";
+import { Recent } from "../recent.js";
 import { ResponseTimeout } from "../timeout.js";
 import { onAbort } from "../wait.js";
 import { AckQueue, type PendingAck } from "./acks.js";
@@ -23,6 +24,9 @@ const POLL_MS = 500;
 /** How long a stopping worker that holds nothing waits for a silent pop. It covers a short poll and the exit. */
 const POP_GRACE_MS = 800;
 
+/** What a stop allows a distant broker for ending a poll, beyond the time on the network. */
+const END_MARGIN_MS = 200;
+
 /** Paces the polls if a proxy or a stopping broker responds without waiting. */
 const MIN_EMPTY_POLL_MS = 100;
 
@@ -31,6 +35,10 @@ const MAX_WAIT_MS = 1000;
 
 /** How long a stopping worker waits for a response that is due. */
 const RESPONSE_WAIT_MS = 3000;
+
+const FULL_WARNING =
+  "a handler waits for a job or flow while all slots are busy, so this worker cannot run it; " +
+  "make the rest of the handler a later stage of a flow, or raise concurrency";
 
 /** A queue of a worker or pool. */
 export interface ServedQueue {
@@ -64,6 +72,7 @@ export class Scheduler implements Source {
   readonly #ackRequests = new AbortController();
   readonly #popRequests = new AbortController();
   readonly #stopTimeouts: ResponseTimeout[] = [];
+  readonly #warnings = new Recent();
 
   /** The runs that have not started, oldest first. */
   readonly #waiting: Run[] = [];
@@ -110,6 +119,7 @@ export class Scheduler implements Source {
       pace: this.#slots.pace,
       stopping: stop.signal,
       advance: () => this.#slots.advance(),
+      onWait: () => this.#warnIfFull(),
     });
   }
 
@@ -184,9 +194,18 @@ export class Scheduler implements Source {
     }
     if (this.#stop.signal.aborted && holdsNothing) {
       // Not earlier, because a handler can block the event loop while a response waits to be read.
-      this.#grace ??= new ResponseTimeout(() => this.#abandonSilentPop(), POP_GRACE_MS);
+      const graceMs = Math.max(POP_GRACE_MS, this.#api.newConnectionMs + END_MARGIN_MS);
+      this.#grace ??= new ResponseTimeout(() => this.#abandonSilentPop(), graceMs);
     }
     this.#setWakeTimer();
+  }
+
+  /** If all handlers wait for jobs that only this worker can run, nothing moves until their timeouts. */
+  #warnIfFull(): void {
+    const isFull = this.occupied >= this.concurrency || this.#slots.isFull();
+    if (isFull && this.#warnings.add(FULL_WARNING)) {
+      this.#settings.logger.warn(FULL_WARNING, { concurrency: this.concurrency });
+    }
   }
 
   #beginStop(): void {

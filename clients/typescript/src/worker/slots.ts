@@ -93,6 +93,11 @@ export class Slots {
     return this.#limit(this.#concurrency) - this.#occupied();
   }
 
+  /** Reports whether every slot has a handler. */
+  isFull(): boolean {
+    return this.#occupied() >= this.#concurrency;
+  }
+
   /** Reports whether no slot has a handler. */
   isEmpty(): boolean {
     return this.#occupied() === 0;
