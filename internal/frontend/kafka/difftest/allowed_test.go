@@ -83,6 +83,7 @@ var allowed = []allowance{
 		`commit of -1: OffsetFetch.Groups.*: ok / absent`),
 	allow("A member's commit or heartbeat to a group that does not exist gets `UNKNOWN_MEMBER_ID`.",
 		`no consumer group: .*: GROUP_ID_NOT_FOUND / UNKNOWN_MEMBER_ID`,
+		`commit to absent group: .*: (GROUP_ID_NOT_FOUND|ILLEGAL_GENERATION) / UNKNOWN_MEMBER_ID`,
 		`no group: OffsetCommit.*: ILLEGAL_GENERATION / UNKNOWN_MEMBER_ID`),
 	allow("The empty group name cannot have offsets.",
 		`empty group name: OffsetCommit.*: ok / INVALID_GROUP_ID`),

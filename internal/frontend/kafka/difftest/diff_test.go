@@ -46,6 +46,7 @@ var scenarios = []func(*session){
 	(*session).subscriptions,
 	(*session).badHeartbeats,
 	(*session).protocolChanges,
+	(*session).commitsByState,
 }
 
 func TestResponsesMatchApacheKafka(t *testing.T) {

@@ -38,7 +38,7 @@ func (s *session) commitAs(p producer, m member, at partition, offset int64) {
 	offsets := []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: at.number, Offset: offset, LeaderEpoch: -1}}
 	s.do(&kmsg.TxnOffsetCommitRequest{
 		Version: 3, TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch,
-		Group: m.group, MemberID: m.id, Generation: m.generation,
+		Group: m.group, MemberID: m.id, InstanceID: m.instance, Generation: m.generation,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: at.topic, Partitions: offsets}},
 	})
 }

@@ -35,7 +35,7 @@ func (g *Group) CheckEpoch(memberID string, epoch int32, partitions ...Partition
 	}
 
 	c := m.Consumer
-	if epoch == c.Epoch && epoch != AwayEpoch {
+	if epoch == c.Epoch {
 		return nil
 	}
 	if epoch < c.Epoch && len(partitions) > 0 && c.hasHeldSince(epoch, partitions) {

@@ -45,6 +45,9 @@ const (
 	InitialDelay = 500 * time.Millisecond
 )
 
+// noGeneration is the generation of a request whose sender is not a member.
+const noGeneration = -1
+
 // Phase is the state of a group, under the name that Kafka gives it.
 type Phase string
 
@@ -170,12 +173,7 @@ func (g *Group) CheckHeartbeat(who Identity, generation int32) error {
 // CheckCommit returns nil if the sender may commit offsets. Members may do so while a rebalance is being prepared,
 // because their partitions have no other owner before the next generation.
 func (g *Group) CheckCommit(who Identity, generation int32, partitions ...Partition) error {
-	// In the consumer protocol, a client has an ID without being a member. But so has one that a seek has evicted.
-	wasEvicted := g.ProtocolType == "" && g.Generation > 0
-	if generation < 0 && (who.MemberID == "" || g.Phase == Empty && !wasEvicted) {
-		if g.Phase != Empty {
-			return kerr.UnknownMemberID
-		}
+	if g.admitsNonMember(who, generation) {
 		return nil
 	}
 	if g.UsesConsumerProtocol() {
@@ -191,16 +189,38 @@ func (g *Group) CheckCommit(who Identity, generation int32, partitions ...Partit
 	return nil
 }
 
-// CheckTransactionalCommit is CheckCommit for a transaction, which may commit in any phase, and without a member.
+// CheckTransactionalCommit is CheckCommit for a transaction, which may commit in any phase. It may also name no sender
+// at all while the group has members, because older versions of the request have no fields for one.
 func (g *Group) CheckTransactionalCommit(who Identity, generation int32, partitions ...Partition) error {
-	if who == (Identity{}) && generation < 0 {
+	if g.admitsNonMember(who, generation) {
 		return nil
 	}
+
+	isAnonymous := who == Identity{}
 	if g.UsesConsumerProtocol() {
+		if isAnonymous && generation == noGeneration {
+			return nil
+		}
 		return g.checkEpochInTransaction(who.MemberID, generation, partitions)
+	}
+
+	if isAnonymous && generation < 0 {
+		return nil
 	}
 	_, err := g.current(who, generation)
 	return err
+}
+
+// admitsNonMember reports whether an administrator, or a consumer that assigns its own partitions, may commit. They
+// have no generation, and may commit while the group is empty, whatever IDs they send.
+func (g *Group) admitsNonMember(who Identity, generation int32) bool {
+	if generation >= 0 || g.Phase != Empty {
+		return false
+	}
+
+	// In the consumer protocol, a client has an ID without being a member. But so has one that a seek has evicted.
+	wasEvicted := g.ProtocolType == "" && g.Generation > 0
+	return who.MemberID == "" || !wasEvicted
 }
 
 // Leave removes a member. An administrator may name a static member by its instance ID alone.

@@ -250,6 +250,17 @@ func TestWhoMayCommitAndHeartbeat(t *testing.T) {
 	}
 }
 
+func TestAnEvictedGroupRefusesCommitsWithAMemberID(t *testing.T) {
+	t.Parallel()
+	evicted := &Group{Phase: Empty, Generation: 2}
+	for _, check := range []func(Identity, int32, ...Partition) error{
+		evicted.CheckCommit, evicted.CheckTransactionalCommit,
+	} {
+		require.Equal(t, kerr.UnknownMemberID, check(Identity{MemberID: "a"}, -1))
+		require.NoError(t, check(Identity{InstanceID: "host"}, -1))
+	}
+}
+
 func TestWaitingSyncGetsAnAssignmentThatARebalanceHasOvertaken(t *testing.T) {
 	t.Parallel()
 	s := stableScene(t)

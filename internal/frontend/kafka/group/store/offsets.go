@@ -46,9 +46,9 @@ func WriteCursors(batch *pgx.Batch, c txnstore.Cursors) kafkatxn.Written {
 	return written
 }
 
-// Fence allows a commit if check accepts the group, which has only its phase, its generation and the named member, if
-// there is one. granted is nil, or has the IDs of the queues to which a restricted sender commits. The group then also
-// has what is needed to check the sender's grants.
+// Fence allows a commit if check accepts the group, which has only its phase, generation, protocol type and leader, and
+// the named member, if there is one. granted is nil, or has the IDs of the queues to which a restricted sender commits.
+// The group then also has what is needed to check the sender's grants.
 func Fence(key Key, member string, granted []int64, check func(*state.Group) error) kafkatxn.GroupFence {
 	return func(batch *pgx.Batch) func() bool {
 		group := queueFence(batch, key, member, granted)
@@ -62,7 +62,7 @@ func queueFence(batch *pgx.Batch, key Key, memberID string, granted []int64) *st
 	pg.AwaitKafkaTurn(batch, key.Tenant, key.Name, true)
 
 	batch.Queue(sql("commit_fence"), key.Tenant, key.Name).Query(func(rows pgx.Rows) error {
-		columns := []any{&group.Phase, &group.Generation, &group.ProtocolType}
+		columns := []any{&group.Phase, &group.Generation, &group.ProtocolType, &group.Leader}
 		_, err := pgx.ForEachRow(rows, columns, func() error { return nil })
 		return err
 	})
