@@ -153,6 +153,7 @@ func (x *exchange) read() (action.Caller, any, *protocol.Error) {
 	}
 	caller.BaseURL = x.baseURL()
 	caller.Origin = audit.Sender(x.r, audit.SQS)
+	caller.TraceHeader = x.r.Header.Get("X-Amzn-Trace-Id")
 
 	request, refusal := x.encoding.Decode(x.r, body)
 	x.action = request.Action

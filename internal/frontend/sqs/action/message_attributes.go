@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"waggle/broker/segment"
 	"waggle/internal/frontend/sqs/protocol"
@@ -86,8 +87,8 @@ func checkAttribute(attribute segment.Attribute) error {
 	name, base := attribute.Name, baseType(attribute.Type)
 	switch {
 	case !validAttributeName(name):
-		return protocol.InvalidParameterValue.Errorf("attribute name %.80q is invalid: use up to 256 letters, digits, "+
-			"hyphens, underscores and single inner dots, without the prefix AWS. or Amazon.", name)
+		return protocol.InvalidParameterValue.Errorf("attribute name %.80q is invalid: use up to 256 bytes of letters, "+
+			"digits, hyphens, underscores and single inner dots, without the prefix AWS. or Amazon.", name)
 	case !validAttributeType(attribute.Type):
 		return protocol.InvalidParameterValue.Errorf("attribute %.80q needs the type String, Number or Binary, "+
 			"optionally followed by a dot and a label, in up to 256 bytes", name)
@@ -115,11 +116,18 @@ func validAttributeName(name string) bool {
 	}
 
 	for part := range strings.SplitSeq(name, ".") {
-		if !isIdentifier(part) {
+		if part == "" || strings.ContainsFunc(part, isForeignToAttributeNames) {
 			return false
 		}
 	}
 	return true
+}
+
+// isForeignToAttributeNames admits letters and digits outside ASCII, as AWS does despite its documentation. It admits
+// none above U+FFFF: SDKs that sort names as UTF-16 would compute another digest of the attributes than the others.
+func isForeignToAttributeNames(r rune) bool {
+	isAllowed := unicode.IsLetter(r) || unicode.IsDigit(r) || r == '-' || r == '_'
+	return !isAllowed || r > 0xffff
 }
 
 func validAttributeType(dataType string) bool {

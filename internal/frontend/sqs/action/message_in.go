@@ -1,6 +1,7 @@
 package action
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"math/big"
@@ -29,6 +30,8 @@ type incoming struct {
 	body       []byte
 	attributes segment.Attributes
 	group      string
+	// requestTrace is stored as the trace header if the attributes have none. The response's digests leave it out.
+	requestTrace string
 	// deduplicationID is set for FIFO queues, and delay only for standard ones.
 	deduplicationID string
 	delay           time.Duration
@@ -43,8 +46,9 @@ func sizeOf(in *protocol.Outgoing) int {
 	return size
 }
 
-// parseMessage validates a message for the queue.
-func parseMessage(in *protocol.Outgoing, q *queue) (m *incoming, err error) {
+// parseMessage validates a message for the queue. requestTrace is the trace header of the HTTP request. An invalid one
+// is ignored, because a proxy may have added it without the sender's knowledge.
+func parseMessage(in *protocol.Outgoing, q *queue, requestTrace string) (m *incoming, err error) {
 	limit := q.settings.maxMessageBytes()
 	switch {
 	case in.MessageBody == "":
@@ -65,6 +69,9 @@ func parseMessage(in *protocol.Outgoing, q *queue) (m *incoming, err error) {
 	}
 	if m.attributes.TraceHeader, err = parseTraceHeader(in.MessageSystemAttributes); err != nil {
 		return nil, err
+	}
+	if validTraceHeader(requestTrace) {
+		m.requestTrace = requestTrace
 	}
 
 	if q.fifo() {
@@ -133,12 +140,15 @@ func (m *incoming) item(q *queue, partition string) broker.PushItem {
 		item.HasTransactionID = true
 	}
 
+	attributes := m.attributes
+	attributes.TraceHeader = cmp.Or(attributes.TraceHeader, m.requestTrace)
+
 	if m.group != "" {
 		item.Metadata = item.Metadata.WithKey([]byte(m.group))
 	}
 	item.Metadata = withHeaders(item.Metadata, m.attributes.Message)
 	item.Metadata = item.Metadata.WithEncoding(payload.Classify(m.body))
-	item.Metadata = item.Metadata.WithAttributes(m.attributes)
+	item.Metadata = item.Metadata.WithAttributes(attributes)
 	if m.delay > 0 {
 		item.Metadata = item.Metadata.WithTimestamp(time.Now().UnixMilli())
 	}

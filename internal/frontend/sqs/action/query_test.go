@@ -15,6 +15,7 @@ type queryResponse struct {
 	Messages []struct {
 		Body, ReceiptHandle string
 		Attribute           []struct{ Name, Value string }
+		AttributeNames      []string `xml:"MessageAttribute>Name"`
 	} `xml:"ReceiveMessageResult>Message"`
 }
 

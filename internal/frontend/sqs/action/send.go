@@ -108,7 +108,7 @@ func (c *send) checkFIFOBatch(q *queue) error {
 func (c *send) attempt(ctx context.Context, q *queue, pending []int, errs []error) {
 	var immediate, delayed []int
 	for _, i := range pending {
-		c.parsed[i], errs[i] = parseMessage(c.messages[i], q)
+		c.parsed[i], errs[i] = parseMessage(c.messages[i], q, c.caller.TraceHeader)
 		switch {
 		case errs[i] != nil:
 		case c.parsed[i].delay > 0:

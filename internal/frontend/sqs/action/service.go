@@ -75,6 +75,8 @@ type Caller struct {
 	BaseURL string
 	// Origin is where the request came from, for the audit trail.
 	Origin audit.Actor
+	// TraceHeader is the request's X-Amzn-Trace-Id, unchecked. It may be empty.
+	TraceHeader string
 }
 
 // Result is the outcome of an action that has succeeded.

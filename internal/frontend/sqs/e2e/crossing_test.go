@@ -115,7 +115,7 @@ func crossingAttributesFromSQS(t *testing.T, c *crossingCluster) {
 	attributes := map[string]types.MessageAttributeValue{
 		"count": {DataType: new("Number.int"), StringValue: new("7")},
 		"image": {DataType: new("Binary.gif"), BinaryValue: []byte{0xff, 0}},
-		"text":  {DataType: new("String"), StringValue: new("é\n<")},
+		"tëxt":  {DataType: new("String"), StringValue: new("é\n<")},
 	}
 	id := c.send(t, &sdk.SendMessageInput{
 		QueueUrl: url, MessageBody: new("text"), MessageAttributes: attributes,
@@ -125,17 +125,17 @@ func crossingAttributesFromSQS(t *testing.T, c *crossingCluster) {
 	})
 
 	m := c.pop(t, "crossing-typed", 1)[id]
-	require.Equal(t, map[string]string{"count": "7", "text": "é\n<"}, m.Headers)
+	require.Equal(t, map[string]string{"count": "7", "tëxt": "é\n<"}, m.Headers)
 	require.Equal(t, &client.WireAttributes{
 		Message: []client.WireAttribute{
 			{Name: "count", Type: "Number.int", Value: []byte("7")},
 			{Name: "image", Type: "Binary.gif", Value: []byte{0xff, 0}},
-			{Name: "text", Type: "String", Value: []byte("é\n<")},
+			{Name: "tëxt", Type: "String", Value: []byte("é\n<")},
 		},
 		TraceHeader: crossingTrace,
 	}, m.Wire.Attributes)
 
-	headers := []kgo.RecordHeader{{Key: "count", Value: []byte("7")}, {Key: "text", Value: []byte("é\n<")}}
+	headers := []kgo.RecordHeader{{Key: "count", Value: []byte("7")}, {Key: "tëxt", Value: []byte("é\n<")}}
 	require.Equal(t, headers, c.consume(t, "crossing-typed", 1)[0].Headers)
 
 	copyURL := c.createQueue(t, "crossing-typed-copy")
@@ -284,7 +284,7 @@ func crossingHeadersIntoSQS(t *testing.T, c *crossingCluster) {
 	headers := append(slices.Clone(forbidden), oversized)
 	want := map[string]types.MessageAttributeValue{}
 	for i := range 70 {
-		name := fmt.Sprint("h", 99-i)
+		name := fmt.Sprint("hé", 99-i)
 		headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte("é")})
 		if i == 0 {
 			headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte("repeated")})
