@@ -54,14 +54,13 @@ func writeDeadLetters(w io.Writer, letters []client.DeadLetterMessage) {
 	hasTasks := false
 	for i := range letters {
 		l := &letters[i]
-		task, cause := l.Headers[taskinfo.TaskHeader], l.Error
+		task := l.Headers[taskinfo.TaskHeader]
 		if task != "" {
 			hasTasks = true
-			cause = readable.Headline(cause)
 		}
 		rows = append(rows, []string{
 			l.ID, show.Time(l.FailedAt), l.Queue, l.Partition, l.Group, l.TransactionID,
-			number(int64(l.RetryCount)), show.OrDash(task), show.OrDash(cause),
+			number(int64(l.RetryCount)), show.OrDash(task), show.OrDash(readable.Headline(l.Error)),
 		})
 	}
 

@@ -151,7 +151,7 @@ func writeFlowFailures(w io.Writer, jobs []client.FlowJob, total int) {
 		job := &jobs[i]
 		rows = append(rows, []string{
 			strconv.Itoa(job.Stage + 1), strconv.Itoa(job.Position), show.OrDash(job.Task), job.Queue,
-			string(job.State), show.OrDash(show.TaskError(job.Error)),
+			string(job.State), show.OrDash(show.ShortError(job.Error)),
 		})
 	}
 	printf(w, "\n")

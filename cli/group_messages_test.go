@@ -11,7 +11,7 @@ func TestGroupMessagesPrintsUserTextAsText(t *testing.T) {
 	t.Parallel()
 	f, asked := noting(t, `{"delivery":"key","counts":{"retryWait":1,"behindKey":1},"nextAfter":"3.1","messages":[
 		{"partition":"p","offset":0,"transactionId":"t0","key":"a\u001b[2J","state":"retry_wait","attempt":2,
-			"retryAt":"2031-04-05T06:00:00Z","lastError":"no\naccount"},
+			"retryAt":"2031-04-05T06:00:00Z","lastError":"no\taccount\n    at charge"},
 		{"partition":"p","offset":1,"transactionId":"t1","key":"a","state":"behind_key","behindOffset":0}]}`)
 
 	got := run(t, "", "group", "messages", "a/b", "--queue", "q", "--state=retry-wait", "--limit=2", "--url", f.URL)
@@ -20,7 +20,7 @@ func TestGroupMessagesPrintsUserTextAsText(t *testing.T) {
 	require.Equal(t, `0 leased, 1 waiting for a retry, 1 behind their key, 0 ready
 
 PARTITION  OFFSET  TRANSACTION  KEY         STATE       ATTEMPT  UNTIL                 ERROR
-p          0       t0           a\u001b[2J  retry_wait  2        2031-04-05T06:00:00Z  no\naccount
+p          0       t0           a\u001b[2J  retry_wait  2        2031-04-05T06:00:00Z  no\taccount
 p          1       t1           a           behind_key  0        offset 0              -
 
 More follow: add --after 3.1

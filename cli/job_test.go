@@ -36,7 +36,7 @@ func TestBadJobNamesAndSettingsSendNothing(t *testing.T) {
 func TestJobStatusPrintsUserTextAsText(t *testing.T) {
 	t.Parallel()
 	f := answering(t, http.StatusOK, `{"state":"completed","partition":"p","offset":0,"progress":null,"result":[1],
-		"attempts":[{"attempt":1,"endedAt":"2031-04-05T06:00:00Z","outcome":"failed","error":"a\n\u001b[2J"}]}`)
+		"attempts":[{"attempt":1,"endedAt":"2031-04-05T06:00:00Z","outcome":"failed","error":"a\t\u001b[2J\n    at resize"}]}`)
 
 	got := run(t, "", "job", "status", "--queue", "q", "--id", "i", "--wait", "--url", f.URL)
 	requireCode(t, ExitDone, got)
@@ -46,7 +46,7 @@ offset     0
 result     [1]
 
 ATTEMPT  STARTED  ENDED                 OUTCOME  ERROR
-1        -        2031-04-05T06:00:00Z  failed   a\n\u001b[2J
+1        -        2031-04-05T06:00:00Z  failed   a\t\u001b[2J
 `, got.stdout)
 }
 

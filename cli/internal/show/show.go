@@ -112,11 +112,8 @@ func StateEnd(m *client.OpenMessage) time.Time {
 	return time.Time{}
 }
 
-// ShortError truncates a consumer's error.
-func ShortError(text string) string { return spelling.Clip(text, shownErrorRunes) }
-
-// TaskError is ShortError without the stack trace that a task's error has.
-func TaskError(text string) string { return ShortError(readable.Headline(text)) }
+// ShortError shortens a consumer's error to one line, without its stack trace.
+func ShortError(text string) string { return spelling.Clip(readable.Headline(text), shownErrorRunes) }
 
 // Alike returns up to three of the names that somebody may have meant, the nearest first.
 func Alike(name string, names []string) []string {

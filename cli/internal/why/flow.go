@@ -133,7 +133,7 @@ func describeFirst(job *client.FlowJob) string {
 		text += " until " + show.Time(job.DueAt)
 	}
 	if job.Error != "" {
-		text += fmt.Sprintf("; its last error was %q", show.TaskError(job.Error))
+		text += fmt.Sprintf("; its last error was %q", show.ShortError(job.Error))
 	}
 	return text + "."
 }

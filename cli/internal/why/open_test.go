@@ -31,7 +31,7 @@ func openFacts(counts client.OpenCounts, unread int64, change ...func(*Facts)) *
 	}
 	soon := new(whyNow.Add(time.Minute))
 	retry := client.OpenMessage{
-		State: client.OpenRetryWait, RetryAt: soon, LastError: "refused", Blocks: counts.BehindKey,
+		State: client.OpenRetryWait, RetryAt: soon, LastError: "refused\n    at charge", Blocks: counts.BehindKey,
 	}
 	d.Open.NextExpiry = example(counts.Leased, client.OpenMessage{State: client.OpenLeased, LeaseExpiresAt: soon})
 	d.Open.NextRetry = example(counts.RetryWait, retry)

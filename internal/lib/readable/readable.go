@@ -4,6 +4,7 @@ package readable
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -64,13 +65,24 @@ func cutNumber(text string) (number, after string) {
 	return strings.TrimLeft(text[:len(text)-len(after)], "0"), after
 }
 
-// Headline returns the first line of an error, which leaves out its stack trace. If that line only introduces the
-// others, the error stays whole.
+// stackFrame matches one frame of a stack trace, with the line break before it.
+var stackFrame = regexp.MustCompile(strings.Join([]string{
+	`\n\s+at .*`,                  // JavaScript and Java
+	`\n\s+File ".*(\n {4}.*)*`,    // Python, perhaps with source lines
+	`\ngoroutine \d+ \[.*`,        // the heading of a Go stack
+	`\n.*\n\t.+:\d+( \+0x\w+)?\b`, // Go
+}, "|"))
+
+// Headline returns an error as one line, without its stack trace. That is its first line or, if this only introduces
+// the others, all lines of its message.
 func Headline(text string) string {
+	text = strings.TrimSpace(text)
 	line, _, _ := strings.Cut(text, "\n")
 	line = strings.TrimSpace(line)
-	if line == "" || strings.ContainsAny(line[len(line)-1:], ":{[") {
-		return text
+	if line == "" || !strings.ContainsAny(line[len(line)-1:], ":{[") {
+		return line
 	}
-	return line
+
+	message := stackFrame.ReplaceAllString(text, "")
+	return strings.Join(strings.Fields(message), " ")
 }

@@ -28,7 +28,17 @@ func TestCompareOrdersNumbersByValue(t *testing.T) {
 
 func TestHeadlineKeepsTheCause(t *testing.T) {
 	require.Equal(t, "KeyError: a", Headline("KeyError: a\r\n  at resize"))
-	for _, whole := range []string{"", "plain", "\nlate", "Traceback:\nKeyError", "{\n}"} {
-		require.Equal(t, whole, Headline(whole))
+	for text, want := range map[string]string{
+		"":       "",
+		"plain":  "plain",
+		"\nlate": "late",
+
+		"Error: \n    at resize (a.js:1:2)":                        "Error:",
+		"HTTPError: {\n  \"code\": 7\n}\n  File \"a.py\", line 1":  `HTTPError: { "code": 7 }`,
+		"error: invalid:\nno photo\nmain.resize\n\t/app/a.go:12":   "error: invalid: no photo",
+		"panic: [\n1]\ngoroutine 7 [running]:\nf()\n\ta.go:1 +0x5": "panic: [ 1]",
+		"Traceback:\n  File \"a.py\", line 1\n    f()\nKeyError":   "Traceback: KeyError",
+	} {
+		require.Equal(t, want, Headline(text))
 	}
 }

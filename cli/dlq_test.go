@@ -1,0 +1,17 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/client"
+)
+
+func TestDeadLettersAreListedWithoutStackTraces(t *testing.T) {
+	t.Parallel()
+	var listed strings.Builder
+	writeDeadLetters(&listed, []client.DeadLetterMessage{{Error: "panic: no photo\ngoroutine 7 [running]:"}})
+	require.True(t, strings.HasSuffix(listed.String(), "  panic: no photo\n"), listed.String())
+}
