@@ -7,7 +7,9 @@ import weakref
 from collections.abc import Awaitable, Callable, Sequence
 from ssl import SSLContext  # gevent may later replace it with a subclass
 from typing import Any, TypeVar
+from urllib.parse import urlsplit
 
+from ._deadline import check_send_timeout
 from ._duration import Duration, seconds
 from ._handle.handles import AsyncJobHandle, JobHandle
 from ._handle.ref import parse_ref
@@ -38,6 +40,8 @@ class AsyncClient:
         tenant: The tenant's ID, for brokers that run with tenancy. The default is none.
         timeout: The limit for one attempt of a request, including its response. The default is 30 s.
         tls: The certificates and settings for https URLs. The default is that of httpx.
+        send_timeout: The limit for a whole send or submit, which then raises UnavailableError with the code
+            "send_timeout". By default it is retried for a minute, and its last attempt may take longer.
     """
 
     def __init__(
@@ -48,6 +52,7 @@ class AsyncClient:
         tenant: str | None = None,
         timeout: Duration = 30.0,
         tls: SSLContext | None = None,
+        send_timeout: Duration | None = None,
     ) -> None:
         if urls is None:
             urls = DEFAULT_URL
@@ -62,7 +67,7 @@ class AsyncClient:
 
         urls = urls.split(",") if isinstance(urls, str) else list(urls)
         self._transport = Transport(urls, TokenSource(token, timeout), tenant, timeout, tls)
-        self._producer = Producer(self._transport)
+        self._producer = Producer(self._transport, check_send_timeout(send_timeout))
 
     def queue(self, name: str) -> AsyncQueue[Any]:
         """Return a queue to send to. All sends of this client to one queue share their requests and their order."""
@@ -110,6 +115,9 @@ class AsyncClient:
 class Client:
     """A blocking client, with the arguments of AsyncClient. Share one among threads. It also works after a fork."""
 
+    # The host and port of the broker, if there is only one.
+    _server: tuple[str, int] | None = None
+
     def __init__(
         self,
         urls: str | Sequence[str] | None = None,
@@ -118,10 +126,15 @@ class Client:
         tenant: str | None = None,
         timeout: Duration = 30.0,
         tls: SSLContext | None = None,
+        send_timeout: Duration | None = None,
     ) -> None:
         if urls and not isinstance(urls, str):
             urls = tuple(urls)  # A forked child reads them again.
-        self._loop = Loop(functools.partial(AsyncClient, urls, token=token, tenant=tenant, timeout=timeout, tls=tls))
+        create = functools.partial(
+            AsyncClient, urls, token=token, tenant=tenant, timeout=timeout, tls=tls, send_timeout=send_timeout
+        )
+        self._loop = Loop(create)
+        self._server = _only_server(self._async._transport)
 
         # A client that is dropped without close() must not leave its thread behind.
         finalizer = weakref.finalize(self, self._loop.close, wait=False)
@@ -171,3 +184,11 @@ class Client:
 
     def _call(self, function: Callable[[AsyncClient], Awaitable[T]]) -> T:
         return self._loop.call(lambda: function(self._async))
+
+
+def _only_server(transport: Transport) -> tuple[str, int] | None:
+    if len(transport._brokers) != 1:
+        return None
+
+    url = urlsplit(transport._brokers[0].url)
+    return url.hostname or "", url.port or (443 if url.scheme == "https" else 80)

@@ -55,6 +55,19 @@ async def execute_async(tx: Any, statement: Statement) -> None:
         )
 
 
+def is_async(tx: object) -> bool:
+    """Report whether a transaction is one for `execute_async`."""
+    return _is(tx, "psycopg", "AsyncConnection") or _is(
+        tx, "sqlalchemy.ext.asyncio", "AsyncSession", "AsyncConnection", "async_scoped_session"
+    )
+
+
+def is_blocking(tx: object) -> bool:
+    """Report whether a transaction is one for `execute`."""
+    is_sqlalchemy = _is(tx, "sqlalchemy.orm", "Session", "scoped_session") or _is(tx, "sqlalchemy.engine", "Connection")
+    return is_sqlalchemy or _is(tx, "psycopg", "Connection") or hasattr(tx, "in_atomic_block")
+
+
 def _check_psycopg(connection: Any) -> None:
     if connection.autocommit and connection.info.transaction_status.name == "IDLE":
         raise InvalidRequestError("the connection is not in a transaction; send inside connection.transaction()")

@@ -7,19 +7,21 @@ Delayed messages have a lane of their own: they cannot be spooled, and must not 
 import asyncio
 import copy
 import functools
+import math
 import random
 import sys
 import time
 from collections import OrderedDict
 from dataclasses import dataclass, field
 
+from ._deadline import Deadline
 from ._message import SPREAD_PARTITIONS, Item, SendResult
 from ._push import BATCH_BYTES, Outcome, Pusher, first_batch, size_of
 from ._transport import Transport
 from .errors import ClosedError, UnavailableError, WaggleError
 
 RETRY_FOR = 60.0
-"""The seconds for which a send is retried after temporary failures."""
+"""The seconds for which a send is retried after temporary failures, unless it has a `send_timeout`."""
 MAX_WAITING_BYTES = 64 << 20
 """The limit for the unfinished sends of one lane. An empty lane accepts a larger send, or burst of sends."""
 
@@ -34,13 +36,19 @@ class _Send:
     pending: list[Item]
     """The items that are not stored yet."""
     size: int
-    deadline: float
+    deadline: Deadline
     done: asyncio.Future[None]
     results: dict[Item, SendResult] = field(default_factory=dict)
+    retry_until: float = math.inf
+    """The end of the retries of a send without a deadline."""
     unknown: bool = False
     """Whether an attempt may have stored a pending item."""
     max_sharers: int = sys.maxsize
     """How many sends may share a request that begins with this one."""
+
+    def renew_retries(self) -> None:
+        if not self.deadline.is_set:
+            self.retry_until = time.monotonic() + RETRY_FOR
 
 
 _Batch = dict[_Send, list[Item]]
@@ -49,26 +57,32 @@ _Batch = dict[_Send, list[Item]]
 class Producer:
     """The lanes of a client. A lane exists only while it has sends."""
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: Transport, send_timeout: float | None = None) -> None:
         self._transport = transport
+        self._send_timeout = send_timeout
         self._pusher = Pusher(transport)
         self._lanes: dict[tuple[str, bool], _Lane] = {}
         self._calls = 0
         self._idle: asyncio.Event | None = None  # Exists once the client is closing.
 
-    async def send(self, queue: str, items: list[Item]) -> list[SendResult]:
+    def deadline(self, send_timeout: float | None = None) -> Deadline:
+        """Start the time of a send. The default limit is the client's."""
+        return Deadline(send_timeout or self._send_timeout)
+
+    async def send(self, queue: str, items: list[Item], deadline: Deadline | None = None) -> list[SendResult]:
         """Store the items and return their results in order."""
         self._transport.check_usable()
         if self._idle is not None:
             raise ClosedError("the client is closed")
 
+        deadline = deadline or self.deadline()
         results: dict[Item, SendResult] = {}
         self._calls += 1
         try:
             for delayed in (False, True):
                 part = [item for item in items if item.delayed == delayed]
                 if part:
-                    results |= await self._lane(queue, delayed).send(part)
+                    results |= await self._lane(queue, delayed).send(part, deadline)
         except WaggleError as error:
             error.outcome_unknown |= bool(results)
             raise
@@ -115,10 +129,12 @@ class _Lane:
         self._waiting: OrderedDict[_Send, None] = OrderedDict()  # Includes the sends in flight.
         self._waiting_bytes = 0
         self._in_burst = False
+        self._in_flight: _Batch = {}
+        self._last_failure: WaggleError | None = None
         self.task = asyncio.create_task(self._run())
         self.task.add_done_callback(self._fail_rest)
 
-    async def send(self, items: list[Item]) -> dict[Item, SendResult]:
+    async def send(self, items: list[Item], deadline: Deadline) -> dict[Item, SendResult]:
         size = sum(map(size_of, items))
         if not self._in_burst and self._waiting and self._waiting_bytes + size > MAX_WAITING_BYTES:
             raise UnavailableError(
@@ -131,15 +147,26 @@ class _Lane:
             self._in_burst = True
             asyncio.get_running_loop().call_soon(self._end_burst)
 
-        send = _Send(items, size, time.monotonic() + RETRY_FOR, asyncio.get_running_loop().create_future())
+        loop = asyncio.get_running_loop()
+        send = _Send(items, size, deadline, loop.create_future())
+        send.renew_retries()
         self._waiting[send] = None
         self._waiting_bytes += size
 
+        timer = loop.call_later(deadline.remaining(), self._time_out, send) if deadline.is_set else None
         try:
             await send.done
         finally:
+            if timer is not None:
+                timer.cancel()
             self._finish(send, None)
         return send.results
+
+    def _time_out(self, send: _Send) -> None:
+        """Fail a send at its deadline. Its request goes on, because other sends may share it or must follow it."""
+        send.unknown |= send in self._in_flight
+        send.deadline.last_failure = self._last_failure
+        self._finish(send, send.deadline.error(outcome_unknown=send.unknown))
 
     def _end_burst(self) -> None:
         self._in_burst = False
@@ -147,8 +174,10 @@ class _Lane:
     async def _run(self) -> None:
         pause = _FIRST_PAUSE
         while self._waiting:
-            batch = self._take()
-            failure = await self._attempt(batch) if batch else None
+            self._in_flight = self._take()
+            failure = await self._attempt(self._in_flight) if self._in_flight else None
+            self._in_flight = {}
+            self._last_failure = failure
 
             if failure is None:
                 pause = _FIRST_PAUSE
@@ -205,7 +234,7 @@ class _Lane:
     def _expire(self, failure: WaggleError) -> None:
         """Fail the sends whose time ends before the next attempt."""
         next_attempt = time.monotonic() + (failure.retry_after or 0)
-        for send in [send for send in self._waiting if send.deadline <= next_attempt]:
+        for send in [send for send in self._waiting if send.retry_until <= next_attempt]:
             self._finish(send, failure)
 
     def _finish(self, send: _Send, failure: WaggleError | None) -> None:
@@ -251,7 +280,7 @@ def _record(send: _Send, outcomes: list[tuple[Item, Outcome]]) -> WaggleError | 
 
     send.pending = failed + send.pending[len(outcomes) :]
     if failure is None:  # A long send gets its time again for each request.
-        send.deadline = time.monotonic() + RETRY_FOR
+        send.renew_retries()
     return failure
 
 

@@ -6,6 +6,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from .._deadline import Deadline
 from .._json import dumps
 from .._producer import RETRY_FOR
 from .._refusal import printable
@@ -52,6 +53,13 @@ async def request_with_retries(
                 raise
 
         await asyncio.sleep(pause)
+
+
+async def submit(transport: Transport, route: str, body: str, deadline: Deadline, **options: Any) -> Response:
+    """Make the request that stores a job or flow, with retries until the deadline of its send."""
+    retry_for = deadline.retry_for(RETRY_FOR)
+    with deadline.enforced(may_store=True):
+        return await request_with_retries(transport, "POST", route, body=body, retry_for=retry_for, **options)
 
 
 async def declare(transport: Transport, app: str, schedules: Sequence[Mapping[str, str]] = ()) -> None:

@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .._client import Client
+from .._deadline import check_send_timeout
 from .._duration import Duration
 from ..errors import InvalidRequestError
 from . import tracing
@@ -49,21 +50,25 @@ class App:
         client: The connection to the brokers, also for asyncio. By default it comes from the variables WAGGLE_URL,
             WAGGLE_TOKEN or WAGGLE_TOKEN_FILE, and WAGGLE_TENANT.
         schema: The brokers' --schema, for jobs that are sent in a database transaction. Default "waggle".
+        send_timeout: The limit for each submit of a job or flow. The default is the client's.
     """
 
-    def __init__(self, name: str, client: Client | None = None, *, schema: str = "waggle") -> None:
+    def __init__(
+        self, name: str, client: Client | None = None, *, schema: str = "waggle", send_timeout: Duration | None = None
+    ) -> None:
         if client is not None and not isinstance(client, Client):
             raise InvalidRequestError("an App needs a waggle.Client, which also serves its methods for asyncio")
 
         self.name = check_name(name, "app")
         self._connection = Connection(client, schema)
+        self._send_timeout = check_send_timeout(send_timeout)
         self._queues = {f"{name}.{priority}": weight for priority, weight in WEIGHTS.items()}
         self._tasks: dict[str, Definition] = {}
         self._send_middleware: list[SendMiddleware] = []
         self._handler_middleware: list[HandlerMiddleware] = []
         if tracing.IS_INSTALLED:
-            self.send_middleware(tracing.trace_send)
-            self.handler_middleware(tracing.trace_handler)
+            self.send_middleware(lambda send: tracing.trace_send(self._connection, send))
+            self.handler_middleware(lambda job: tracing.trace_handler(self._connection, job))
 
     @property
     def client(self) -> Client:

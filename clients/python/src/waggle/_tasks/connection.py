@@ -9,7 +9,9 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
+from .. import _database
 from .._client import AsyncClient, Client
+from .._deadline import Deadline
 from .._handle.ref import JobRef
 from .._producer import RETRY_FOR
 from .._transport import Transport
@@ -63,10 +65,20 @@ class Connection:
 
     def insert(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
         """Write a job to the outbox."""
+        if _database.is_async(transaction):
+            raise InvalidRequestError(
+                f"submit cannot use the {type(transaction).__name__} in transaction=, which is for asyncio; "
+                "await submit_async instead"
+            )
         Outbox[Any](queue, schema=self._schema).send_many(transaction, [message])
 
     async def insert_async(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
         """Do the same in asyncio."""
+        if _database.is_blocking(transaction):
+            raise InvalidRequestError(
+                f"submit_async cannot use the {type(transaction).__name__} in transaction=, which blocks; "
+                "call submit in the transaction's thread instead"
+            )
         await AsyncOutbox[Any](queue, schema=self._schema).send_many(transaction, [message])
 
     def before_wait(self, subject: JobRef | str) -> None:
@@ -110,16 +122,20 @@ class Declaration:
         if error is not None and not error.retryable:
             raise copy.copy(error)
 
-    async def require(self) -> None:
+    async def require(self, deadline: Deadline) -> None:
         """Declare the app, and retry for as long as a send does."""
-        deadline = time.monotonic() + RETRY_FOR
-        while not self._is_done:
-            error = await asyncio.shield(self._shared_request())
-            if error is None:
-                return
-            if not error.retryable or time.monotonic() >= deadline:
-                raise copy.copy(error)
-            await asyncio.sleep(DECLARE_PAUSE)
+        retry_until = time.monotonic() + deadline.retry_for(RETRY_FOR)
+        with deadline.enforced(may_store=False):
+            while not self._is_done:
+                error = await asyncio.shield(self._shared_request())
+                if error is None:
+                    break
+                if not error.retryable or time.monotonic() >= retry_until:
+                    raise copy.copy(error)
+
+                deadline.last_failure = error
+                await asyncio.sleep(DECLARE_PAUSE)
+        deadline.last_failure = None
 
     def _shared_request(self) -> "asyncio.Task[WaggleError | None]":
         now = time.monotonic()

@@ -12,6 +12,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
 
 from .._client import AsyncClient
+from .._deadline import check_send_timeout
+from .._duration import Duration
 from .._eager import eager
 from .._json import dumps, utf8
 from ..errors import InvalidRequestError
@@ -67,25 +69,29 @@ class Flow(Generic[R]):
         longer._stages = stages
         return longer
 
-    def submit(self) -> FlowHandle[R]:
-        """Start the flow, and return when it is durable. The retry of a handler finds the flow that it submitted."""
-        return self._app._connection.call(self._encode())
+    def submit(self, *, send_timeout: Duration | None = None) -> FlowHandle[R]:
+        """Start the flow, and return when it is durable. The retry of a handler finds the flow that it submitted.
+
+        `send_timeout` replaces the app's limit for the submit.
+        """
+        return self._app._connection.call(self._encode(send_timeout))
 
     @eager
-    def submit_async(self) -> Coroutine[Any, Any, FlowHandle[R]]:
+    def submit_async(self, *, send_timeout: Duration | None = None) -> Coroutine[Any, Any, FlowHandle[R]]:
         """Do the same as `submit` in asyncio."""
-        return self._app._connection.call_async(self._encode())
+        return self._app._connection.call_async(self._encode(send_timeout))
 
-    def _encode(self) -> Callable[[AsyncClient], Awaitable[FlowHandle[R]]]:
+    def _encode(self, send_timeout: Duration | None) -> Callable[[AsyncClient], Awaitable[FlowHandle[R]]]:
         """Run the middleware in the caller's context, and return what sends the request."""
+        limit = check_send_timeout(send_timeout) or self._app._send_timeout
         attempt = current_attempt.get()
         if self._id is not None or attempt is None:
-            return self._encode_with(self._id)
+            return self._encode_with(self._id, limit)
 
         unconfirmed = attempt.unconfirmed_flows
         flow_id = unconfirmed.pop(self, None) or attempt.next_flow_id(self._name)
         with self._keeping_id_on_error(unconfirmed, flow_id):
-            send = self._encode_with(flow_id)
+            send = self._encode_with(flow_id, limit)
 
         async def send_in_attempt(client: AsyncClient) -> FlowHandle[R]:
             with self._keeping_id_on_error(unconfirmed, flow_id):
@@ -101,19 +107,24 @@ class Flow(Generic[R]):
             unconfirmed[self] = flow_id
             raise
 
-    def _encode_with(self, stable_id: str | None) -> Callable[[AsyncClient], Awaitable[FlowHandle[R]]]:
+    def _encode_with(
+        self, stable_id: str | None, limit: float | None
+    ) -> Callable[[AsyncClient], Awaitable[FlowHandle[R]]]:
         flow_id = stable_id or str(uuid.uuid4())
         stages = [{"jobs": [job.flow_fields() for job in stage.jobs], "single": stage.single} for stage in self._stages]
         body = dumps({"id": flow_id, "name": self._name, "onFailure": self._on_failure, "stages": stages})
-        return partial(self._send, flow_id=flow_id, body=body, may_exist=stable_id is not None)
+        return partial(self._send, flow_id=flow_id, body=body, may_exist=stable_id is not None, limit=limit)
 
-    async def _send(self, client: AsyncClient, *, flow_id: str, body: str, may_exist: bool) -> FlowHandle[R]:
+    async def _send(
+        self, client: AsyncClient, *, flow_id: str, body: str, may_exist: bool, limit: float | None
+    ) -> FlowHandle[R]:
+        deadline = client._producer.deadline(limit)
         connection = self._app._connection
         jobs = [job for stage in self._stages for job in stage.jobs]
         for app in sorted({job.task.app.name for job in jobs}):
-            await connection.declaration(client, app).require()
+            await connection.declaration(client, app).require(deadline)
 
-        response = await api.request_with_retries(client._transport, "POST", "flows", body=body)
+        response = await api.submit(client._transport, "flows", body, deadline)
         # A random ID is taken only if this request was repeated.
         duplicate = response.read(lambda fields: bool(fields["duplicate"])) and may_exist
         result_types = {(job.queue, job.task.name): job.task.signature.result_type for job in jobs}

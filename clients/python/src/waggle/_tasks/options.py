@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Literal, TypedDict
 
+from .._deadline import check_send_timeout
 from .._duration import Duration, seconds
 from .._json import utf8
 from .._message import Message, metadata_fields
@@ -59,6 +60,8 @@ class SubmitOptions(TypedDict, total=False):
     """Further headers of the job."""
     transaction: object
     """Sends the job only if this database transaction commits. `waggle.outbox` lists the supported libraries."""
+    send_timeout: Duration | None
+    """Replaces the app's limit for the submit."""
 
 
 def check_name(name: str, kind: str) -> str:
@@ -101,6 +104,7 @@ def rules_of(options: TaskOptions) -> JobRules:
 def check_submit_options(options: SubmitOptions) -> None:
     """Raise InvalidRequestError for a bad value or combination."""
     _check_known(options, SubmitOptions)
+    check_send_timeout(options.get("send_timeout"))
     metadata_fields(Message(None, key=options.get("key"), headers=options.get("headers")))
     if options.get("priority") is not None:
         _check_priority(options["priority"])

@@ -23,10 +23,15 @@ def describe(error: BaseException) -> str:
     return error_text("\nCaused by ".join(parts))
 
 
-def _headline(error: BaseException) -> str:
+def type_name(error: BaseException) -> str:
+    """Return the name of an error's class, with its module unless it is built in or waggle's."""
     kind = type(error)
     is_well_known = kind.__module__.partition(".")[0] in ("builtins", "waggle")
-    name = kind.__name__ if is_well_known else f"{kind.__module__}.{kind.__qualname__}"
+    return kind.__name__ if is_well_known else f"{kind.__module__}.{kind.__qualname__}"
+
+
+def _headline(error: BaseException) -> str:
+    name = type_name(error)
     try:
         message = str(error)
     except Exception:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import functools
 import inspect
@@ -10,13 +11,15 @@ from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 
 from .._client import AsyncClient
+from .._deadline import Deadline, check_send_timeout
 from .._duration import milliseconds
 from .._eager import eager
 from .._handle.ref import JobRef, parse_ref, ref_of
 from .._message import Message, encode_item, metadata_fields, timing_fields, with_payload
-from ..errors import InvalidRequestError
+from .._worker.job import Job
+from ..errors import InvalidRequestError, UnavailableError
 from ..outbox import OutboxMessage
-from . import api
+from . import api, tracing
 from .handle import TaskHandle
 from .middleware import Send, sending
 from .options import (
@@ -55,6 +58,8 @@ class Definition:
         self.priority = options.get("priority", "normal")
         self.cron = options.get("cron")
         self.timezone = options.get("timezone")
+        # Is told of an attempt whose call does not return to the worker, and of the cause.
+        self.on_loss: Callable[[Job[Any], BaseException], None] | None = None
         self._signature: Signature | None = None
 
     @property
@@ -107,7 +112,7 @@ class Task(Generic[P, R]):
 
     def job(self, /, *args: P.args, **kwargs: P.kwargs) -> FlowJob[R]:
         """Return a job for a flow, without sending it. It may have the options `key`, `priority` and `headers`."""
-        refuse(self._options, "in a flow", "delay", "debounce", "unique", "transaction")
+        refuse(self._options, "in a flow", "delay", "debounce", "unique", "transaction", "send_timeout")
         return FlowJob(Submission(self._definition, self._options, args, kwargs))
 
     def handle(self, text: str) -> TaskHandle[R]:
@@ -139,6 +144,7 @@ class Submission:
         # Without it or a key, the producer chooses one partition for each batch.
         self.partition: str | None = None
         self._options = options
+        self._send_timeout = check_send_timeout(options.get("send_timeout")) or task.app._send_timeout
         self._headers = dict(options.get("headers") or {})
         self._connection = task.app._connection
 
@@ -150,7 +156,7 @@ class Submission:
             if transaction is None:
                 return self._connection.call(lambda client: self._send(client, send))
 
-            self._connection.call(self._try_to_declare)
+            self._connection.call(self._declare_for_outbox)
             self._connection.insert(transaction, self.queue, self._outbox_message(send))
             return self._outbox_handle()
 
@@ -162,7 +168,7 @@ class Submission:
             if transaction is None:
                 return await self._connection.call_async(lambda client: self._send(client, send))
 
-            await self._connection.call_async(self._try_to_declare)
+            await self._connection.call_async(self._declare_for_outbox)
             await self._connection.insert_async(transaction, self.queue, self._outbox_message(send))
             return self._outbox_handle()
 
@@ -180,20 +186,27 @@ class Submission:
         delay = self._options.get("delay") or None
         return Message(send.arguments, key=key, headers=send.headers, delay=delay, partition=self.partition)
 
-    async def _try_to_declare(self, client: AsyncClient) -> None:
-        await self._connection.declaration(client, self.task.app.name).attempt()
+    async def _try_to_declare(self, client: AsyncClient, deadline: Deadline) -> None:
+        with deadline.enforced(may_store=False):
+            await self._connection.declaration(client, self.task.app.name).attempt()
+
+    async def _declare_for_outbox(self, client: AsyncClient) -> None:
+        with contextlib.suppress(UnavailableError):  # The job itself needs no broker.
+            await self._try_to_declare(client, client._producer.deadline(self._send_timeout))
 
     async def _send(self, client: AsyncClient, send: Send) -> TaskHandle[Any]:
+        deadline = client._producer.deadline(self._send_timeout)
         message = self._message(send)
         if self._options.get("unique") is not None:
-            return await self._send_unique(client, message)
+            return await self._send_unique(client, message, deadline)
 
         item = encode_item(self.queue, message, self.transaction_id)
-        await self._try_to_declare(client)
-        results = await client._producer.send(self.queue, [item])
+        await self._try_to_declare(client, deadline)
+        results = await client._producer.send(self.queue, [item], deadline)
+        tracing.record_message(results[0].message_id, item.partition)
         return self._handle(ref_of(self.queue, GROUP, item, results[0]))
 
-    async def _send_unique(self, client: AsyncClient, message: Message[Any]) -> TaskHandle[Any]:
+    async def _send_unique(self, client: AsyncClient, message: Message[Any], deadline: Deadline) -> TaskHandle[Any]:
         fields = {
             "queue": self.queue,
             "unique": self._options["unique"],
@@ -206,10 +219,11 @@ class Submission:
             fields["debounceMs"] = milliseconds(debounce)
         body = with_payload(fields, message.data)
 
-        await self._connection.declaration(client, self.task.app.name).require()
-        transport = client._transport
-        response = await api.request_with_retries(transport, "POST", "tasks/submit", body=body, affinity=self.queue)
-        return response.read(lambda fields: self._handle(parse_ref(fields["job"]), fields["duplicate"]))
+        await self._connection.declaration(client, self.task.app.name).require(deadline)
+        response = await api.submit(client._transport, "tasks/submit", body, deadline, affinity=self.queue)
+        ref, duplicate = response.read(lambda fields: (parse_ref(fields["job"]), fields["duplicate"]))
+        tracing.record_message(ref.id or ref.message_id, ref.partition)
+        return self._handle(ref, duplicate)
 
     def _outbox_message(self, send: Send) -> OutboxMessage[Any]:
         key = self._options.get("key")

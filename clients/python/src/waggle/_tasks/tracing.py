@@ -1,12 +1,19 @@
-"""The middleware that continues a trace from the sender into the handler, if OpenTelemetry is installed."""
+"""The middleware that continues a trace from the sender into the handler, if OpenTelemetry is installed.
+
+The attributes are those of https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/.
+"""
 
 import contextlib
 from collections.abc import Iterator
+from contextvars import ContextVar
 from typing import Any
 
-from .._worker.job import Job, Snooze
+from .._worker.job import Job
+from .connection import Connection
+from .ending import failure_of
 from .middleware import Send
 from .options import FLOW_HEADER, TASK_HEADER
+from .stack import type_name
 
 try:
     from opentelemetry import context, propagate, trace
@@ -19,44 +26,93 @@ else:
 _OWN_HEADERS = frozenset({TASK_HEADER, FLOW_HEADER})
 _NO_SPAN = contextlib.nullcontext()
 
+# Further middleware may have made its own span the current one.
+_send_span: ContextVar["trace.Span | None"] = ContextVar("waggle.tasks.send_span", default=None)
+
 
 @contextlib.contextmanager
-def trace_send(send: Send) -> Iterator[None]:
+def trace_send(connection: Connection, send: Send) -> Iterator[None]:
     """Send in a producer span, which the job's headers name."""
-    attributes = _attributes("send", send.queue)
-    with _tracer.start_as_current_span(f"send {send.task}", kind=trace.SpanKind.PRODUCER, attributes=attributes):
-        propagate.inject(send.headers)
-        yield
+    attributes = _attributes(connection, "send", send.queue)
+    span = _tracer.start_span(f"send {send.task}", kind=trace.SpanKind.PRODUCER, attributes=attributes)
+
+    token = _send_span.set(span)
+    try:
+        with trace.use_span(span, record_exception=False, set_status_on_exception=False):
+            propagate.inject(send.headers)
+            yield
+    except BaseException as error:
+        _record_failure(span, error)
+        raise
+    finally:
+        _send_span.reset(token)
+        span.end()
 
 
-def trace_handler(job: Job[Any]) -> contextlib.AbstractContextManager[None]:
+def record_message(message_id: str | None, partition: str | None) -> None:
+    """Add what is known of a stored message to the span of the running send."""
+    span = _send_span.get()
+    if span is not None and message_id is not None:
+        span.set_attribute("messaging.message.id", message_id)
+    if span is not None and partition is not None:
+        span.set_attribute("messaging.destination.partition.id", partition)
+
+
+def trace_handler(connection: Connection, job: Job[Any]) -> contextlib.AbstractContextManager[None]:
     """Run the handler in a consumer span, with the sender's baggage."""
     # The API is often installed only as another library's dependency. Its get_tracer_provider would then read the
     # environment for every job. If this variable is renamed, each job gets a span that does nothing.
     has_no_provider = getattr(trace, "_TRACER_PROVIDER", True) is None
     if has_no_provider and _OWN_HEADERS.issuperset(job.headers):
         return _NO_SPAN
-    return _consumer_span(job)
+    return _consumer_span(connection, job)
 
 
 @contextlib.contextmanager
-def _consumer_span(job: Job[Any]) -> Iterator[None]:
+def _consumer_span(connection: Connection, job: Job[Any]) -> Iterator[None]:
     parent = propagate.extract(job.headers, context.Context())
-    attributes = {**_attributes("process", job.queue), "messaging.message.id": job.id}
-    span = _tracer.start_span(f"process {job.headers[TASK_HEADER]}", parent, trace.SpanKind.CONSUMER, attributes)
+    span = _start_consumer_span(connection, job, parent)
 
     token = context.attach(trace.set_span_in_context(span, parent))
+    raised = None
     try:
         yield
     except BaseException as error:
-        if not isinstance(error, Snooze):
-            span.record_exception(error)
-            span.set_status(trace.StatusCode.ERROR)
+        raised = error
         raise
     finally:
+        failure = failure_of(job, raised)
+        if failure is not None:
+            _record_failure(span, failure)
         context.detach(token)
         span.end()
 
 
-def _attributes(operation: str, queue: str) -> dict[str, str]:
-    return {"messaging.system": "waggle", "messaging.operation.type": operation, "messaging.destination.name": queue}
+def _start_consumer_span(connection: Connection, job: Job[Any], parent: "context.Context") -> "trace.Span":
+    attributes = _attributes(connection, "process", job.queue)
+    attributes["messaging.consumer.group.name"] = job.group
+    attributes["messaging.message.id"] = job.id
+    attributes["messaging.destination.partition.id"] = job.partition
+
+    sender = trace.get_current_span(parent).get_span_context()
+    links = [trace.Link(sender)] if sender.is_valid else []
+    return _tracer.start_span(f"process {job.headers[TASK_HEADER]}", parent, trace.SpanKind.CONSUMER, attributes, links)
+
+
+def _record_failure(span: "trace.Span", error: BaseException) -> None:
+    span.record_exception(error)
+    span.set_attribute("error.type", type_name(error))
+    span.set_status(trace.StatusCode.ERROR)
+
+
+def _attributes(connection: Connection, operation: str, queue: str) -> dict[str, str | int]:
+    attributes: dict[str, str | int] = {
+        "messaging.system": "waggle",
+        "messaging.operation.name": operation,
+        "messaging.operation.type": operation,
+        "messaging.destination.name": queue,
+    }
+    server = connection.client._server
+    if server is not None:
+        attributes["server.address"], attributes["server.port"] = server
+    return attributes

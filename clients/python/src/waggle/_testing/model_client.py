@@ -8,6 +8,7 @@ import httpx
 
 from .._broker import Response
 from .._client import AsyncClient, Client
+from .._deadline import Deadline
 from .._duration import format_time
 from .._handle.ref import parse_ref
 from .._json import dumps, loads
@@ -38,7 +39,7 @@ class _AsyncClient(AsyncClient):
 class _Producer(Producer):
     _transport: "_Transport"
 
-    async def send(self, queue: str, items: list[Item]) -> list[SendResult]:
+    async def send(self, queue: str, items: list[Item], deadline: Deadline | None = None) -> list[SendResult]:
         return [self._transport.push(item) for item in items]
 
 

@@ -8,6 +8,7 @@ import httpx
 
 from .._broker import Response
 from .._client import AsyncClient, Client
+from .._deadline import Deadline
 from .._json import dumps, loads
 from .._message import Item, SendResult
 from .._producer import Producer
@@ -66,7 +67,7 @@ class _Recorder(Transport):
 class _RecordingProducer(Producer):
     _transport: _Recorder
 
-    async def send(self, queue: str, items: list[Item]) -> list[SendResult]:
+    async def send(self, queue: str, items: list[Item], deadline: Deadline | None = None) -> list[SendResult]:
         return self._transport.record([loads(item.json) for item in items])
 
 
