@@ -133,6 +133,9 @@ func (m *message) standing() jobinfo.Standing {
 	case m.leased:
 		standing.State, standing.Due = jobinfo.Leased, time.UnixMicro(m.due)
 		standing.Lease = m.lease
+		if started := m.attemptStart(); started != 0 {
+			standing.Started = time.UnixMicro(started)
+		}
 	case m.delayed:
 		standing.State, standing.Due = jobinfo.RetryWait, time.UnixMicro(m.due)
 	case m.heap == nil:

@@ -41,12 +41,17 @@ func (r *rules) ending(m *message, outcome jobinfo.Outcome) entry {
 
 	e.Attempt = m.attempts
 	e.Outcome = outcome
-	e.Started = m.redelivered
-	if m.attempts == 1 {
-		e.Started = m.firstDelivered
-	}
+	e.Started = m.attemptStart()
 	e.Ended = min(r.now.UnixMicro(), m.due)
 	return e
+}
+
+// attemptStart returns when the message's latest delivery began, or 0 for a redelivery in a group without history.
+func (m *message) attemptStart() int64 {
+	if m.attempts == 1 {
+		return m.firstDelivered
+	}
+	return m.redelivered
 }
 
 // record adds the entry to the history, if the group has one and the entry says anything.

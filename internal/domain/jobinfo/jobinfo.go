@@ -105,6 +105,8 @@ type Standing struct {
 	Cancelling bool
 	// Lease holds a Leased job.
 	Lease [16]byte
+	// Started is when a Leased job was delivered. It is zero for a redelivery in a group without history.
+	Started time.Time
 	// Due is the end of its lease or retry delay, or zero.
 	Due time.Time
 	// LastError is from its last negative ack.

@@ -49,6 +49,8 @@ type Status struct {
 	Attempt int `json:"attempt,omitempty"`
 	// Cancelling says that a leased job has been cancelled.
 	Cancelling bool `json:"cancelling,omitempty"`
+	// StartedAt is when the attempt of a leased job began, if that is known.
+	StartedAt time.Time `json:"startedAt,omitzero"`
 	// DueAt is the end of the delay, the lease or the retry delay.
 	DueAt time.Time `json:"dueAt,omitzero"`
 	// LastError is from the last negative ack of an open job, or from the timer of a delayed one.
@@ -99,7 +101,7 @@ func (s *Service) Status(ctx context.Context, name Name, wait Wait) (*Status, er
 
 	status := &Status{
 		State: standing.State, Attempts: []Attempt{}, Attempt: standing.Attempt, Cancelling: standing.Cancelling,
-		DueAt: standing.Due.UTC(), LastError: standing.LastError, Reason: standing.Reason,
+		StartedAt: standing.Started.UTC(), DueAt: standing.Due.UTC(), LastError: standing.LastError, Reason: standing.Reason,
 	}
 	if job.timer != nil {
 		return status, nil

@@ -46,6 +46,22 @@ func TestAStatusHasEveryAttemptAndOutlivesTheMessage(t *testing.T) {
 	require.Nil(t, f.status("a", jobinfo.Completed).Progress)
 }
 
+func TestALeasedJobHasTheStartOfItsAttempt(t *testing.T) {
+	f := newFixture(t, withHistory)
+	f.push("a")
+
+	var starts []time.Time
+	for range 2 {
+		job := f.pop("a")["a"]
+		starts = append(starts, f.status("a", jobinfo.Leased).StartedAt)
+		f.reject(job, broker.AckFailed, "no", 0)
+	}
+
+	status := f.status("a", jobinfo.Ready)
+	require.Zero(t, status.StartedAt)
+	require.Equal(t, []time.Time{*status.Attempts[0].StartedAt, *status.Attempts[1].StartedAt}, starts)
+}
+
 func TestOnlyTheLeaseHolderWritesAResult(t *testing.T) {
 	f := newFixture(t, broker.ConfigureGroupRequest{})
 	f.push("a", "b", "c")
