@@ -163,6 +163,11 @@ def test_a_value_is_converted_to_the_declared_type(shop, hint, value, expected):
     assert repr(echo(shop, hint).submit(value).result()) == repr(expected)
 
 
+def test_a_set_may_become_a_list_in_any_order(shop):
+    numbers = set(range(20))
+    assert sorted(echo(shop, Iterable[int]).submit(numbers).result()) == sorted(numbers)
+
+
 def test_a_time_that_occurs_twice_keeps_its_offset(shop):
     second = datetime(2030, 10, 27, 2, 30, fold=1, tzinfo=BERLIN)
     assert echo(shop, datetime).submit(second).result().timestamp() == second.timestamp()

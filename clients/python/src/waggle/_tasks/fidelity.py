@@ -75,14 +75,15 @@ class _Comparison:
                 raise InvalidRequestError(f"{path}.{name} is private and would be lost; make it a field")
 
     def _compare_fields(self, sent: Any, received: Any, path: str, ignored: set[str]) -> None:
-        for field in shapes.fields_of(type(received)):
+        kind: type = type(received)
+        for field in shapes.fields_of(kind):
             if field.name not in ignored:
                 before = getattr(sent, field.name, None)
                 after = getattr(received, field.name, None)
                 self.compare(field.choices, before, after, f"{path}.{field.name}")
 
     def _compare_contents(self, choices: Choices, sent: Any, received: Any, path: str) -> None:
-        if isinstance(received, _SETS):
+        if isinstance(sent, _SETS) or isinstance(received, _SETS):
             self._compare_sets(choices, sent, received, path)
         elif len(sent) != len(received):
             raise InvalidRequestError(f"{path} would arrive with other items; check its keys and its validators")
@@ -187,7 +188,8 @@ def _is_equal(sent: Any, received: Any) -> bool:
         return received.is_nan()
     if isinstance(sent, datetime | time) and isinstance(received, datetime | time):
         return _clock_reading(sent) == _clock_reading(received)
-    if type(sent) is type(received) and type(sent).__eq__ is object.__eq__:
+    kind: Any = type(sent)
+    if kind is type(received) and kind.__eq__ is object.__eq__:
         return True  # No copy of such an object is equal to it.
 
     try:
