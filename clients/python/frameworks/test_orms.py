@@ -8,8 +8,9 @@ from sqlalchemy import NullPool, create_engine, make_url
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
-from waggle import InvalidRequestError
+from waggle import Client, InvalidRequestError
 from waggle.outbox import AsyncOutbox, Outbox
+from waggle.tasks import App
 
 DATABASE = os.environ["WAGGLE_TEST_BROKER_DATABASE"]
 DATA = {"text": "'\"\\{,} %s :p1 $1 é", "big": 2**63 + 1}
@@ -92,6 +93,15 @@ async def test_async_sqlalchemy(host, driver, kind):
 
     tx = await engine.connect() if kind == "connection" else ASYNC_SESSIONS[kind](engine)
     await check_async_commit_and_rollback(host, tx)
+
+
+@pytest.mark.parametrize("kind", ASYNC_SESSIONS)
+def test_a_blocking_submit_with_an_async_session_names_submit_async(host, kind):
+    session = ASYNC_SESSIONS[kind](create_async_engine(url_for("psycopg"), poolclass=NullPool))
+    with Client(os.environ["WAGGLE_TEST_BROKERS"]) as client:
+        task = App(host.queue, client).task(name="idle")(lambda: None)
+        with pytest.raises(InvalidRequestError, match="await submit_async"):
+            task.options(transaction=session).submit()
 
 
 def test_an_engine_and_another_database_are_refused():
