@@ -62,7 +62,7 @@ async def submit(transport: Transport, route: str, body: str, deadline: Deadline
         return await request_with_retries(transport, "POST", route, body=body, retry_for=retry_for, **options)
 
 
-async def declare(transport: Transport, app: str, schedules: Sequence[Mapping[str, str]] = ()) -> None:
+async def declare(transport: Transport, app: str, schedules: Sequence[Mapping[str, object]] = ()) -> None:
     """Create an app's queues and schedules, and log the broker's warnings."""
     fields = {"app": app, "schedules": schedules} if schedules else {"app": app}
     response = await request(transport, "POST", "tasks/declare", body=dumps(fields), rounds=1)

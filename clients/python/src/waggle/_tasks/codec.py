@@ -74,8 +74,11 @@ def _encode(value: Any, path: str) -> Any:
             raise InvalidRequestError(f"{path} is NaN or infinite, which JSON cannot hold; send it as a string")
         case str() | int() | float() | None:
             return value
-        case list() | tuple() | set() | frozenset():
+        case list() | tuple():
             return [_encode(item, f"{path}[{index}]") for index, item in enumerate(value)]
+        case set() | frozenset():
+            # The order of a set differs between processes, and the ID of a handler's flow must not.
+            return sorted(_encode(list(value), path), key=repr)
         case abc.Mapping():
             return {_encode_key(key, path): _encode(item, f"{path}[...]") for key, item in value.items()}
         case UUID() | Decimal():

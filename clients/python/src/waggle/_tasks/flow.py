@@ -20,6 +20,7 @@ from ..errors import InvalidRequestError
 from . import api
 from .context import current_attempt
 from .flow_handle import FlowHandle, check_flow_id
+from .flow_id import DerivedId, FlowIds
 from .task import FlowJob, Submission
 
 if TYPE_CHECKING:
@@ -70,7 +71,10 @@ class Flow(Generic[R]):
         return longer
 
     def submit(self, *, send_timeout: Duration | None = None) -> FlowHandle[R]:
-        """Start the flow, and return when it is durable. The retry of a handler finds the flow that it submitted.
+        """Start the flow, and return when it is durable.
+
+        In a handler, a later attempt of the job that submits an equal flow gets the first one, and any other flow
+        starts. If the flow can differ between attempts and must start only once, give it an `id`.
 
         `send_timeout` replaces the app's limit for the submit.
         """
@@ -86,37 +90,35 @@ class Flow(Generic[R]):
         limit = check_send_timeout(send_timeout) or self._app._send_timeout
         attempt = current_attempt.get()
         if self._id is not None or attempt is None:
-            return self._encode_with(self._id, limit)
+            return self._encode_with(self._id, {}, limit)
 
-        unconfirmed = attempt.unconfirmed_flows
-        flow_id = unconfirmed.pop(self, None) or attempt.next_flow_id(self._name)
-        with self._keeping_id_on_error(unconfirmed, flow_id):
-            send = self._encode_with(flow_id, limit)
+        derived = attempt.flow_ids.next(self._name, self._work())
+        with _keeping_id_on_error(attempt.flow_ids, derived):
+            send = self._encode_with(derived.id, derived.origin, limit)
 
         async def send_in_attempt(client: AsyncClient) -> FlowHandle[R]:
-            with self._keeping_id_on_error(unconfirmed, flow_id):
+            with _keeping_id_on_error(attempt.flow_ids, derived):
                 return await send(client)
 
         return send_in_attempt
 
-    @contextlib.contextmanager
-    def _keeping_id_on_error(self, unconfirmed: dict[object, str], flow_id: str) -> Iterator[None]:
-        try:
-            yield
-        except BaseException:
-            unconfirmed[self] = flow_id
-            raise
+    def _work(self) -> object:
+        """Describe what the caller has asked for, without what middleware adds."""
+        stages = [[stage.single, [job.work() for job in stage.jobs]] for stage in self._stages]
+        return [self._name, self._on_failure == "continue", stages]
 
     def _encode_with(
-        self, stable_id: str | None, limit: float | None
+        self, stable_id: str | None, query: api.Row, limit: float | None
     ) -> Callable[[AsyncClient], Awaitable[FlowHandle[R]]]:
         flow_id = stable_id or str(uuid.uuid4())
         stages = [{"jobs": [job.flow_fields() for job in stage.jobs], "single": stage.single} for stage in self._stages]
         body = dumps({"id": flow_id, "name": self._name, "onFailure": self._on_failure, "stages": stages})
-        return partial(self._send, flow_id=flow_id, body=body, may_exist=stable_id is not None, limit=limit)
+        return partial(
+            self._send, flow_id=flow_id, body=body, query=query, may_exist=stable_id is not None, limit=limit
+        )
 
     async def _send(
-        self, client: AsyncClient, *, flow_id: str, body: str, may_exist: bool, limit: float | None
+        self, client: AsyncClient, *, flow_id: str, body: str, query: api.Row, may_exist: bool, limit: float | None
     ) -> FlowHandle[R]:
         deadline = client._producer.deadline(limit)
         connection = self._app._connection
@@ -124,11 +126,22 @@ class Flow(Generic[R]):
         for app in sorted({job.task.app.name for job in jobs}):
             await connection.declaration(client, app).require(deadline)
 
-        response = await api.submit(client._transport, "flows", body, deadline)
+        response = await api.submit(client._transport, "flows", body, deadline, query=query)
+        if query:  # The broker may have found an equal flow under another ID.
+            flow_id = response.read(lambda fields: str(fields["id"]))
         # A random ID is taken only if this request was repeated.
         duplicate = response.read(lambda fields: bool(fields["duplicate"])) and may_exist
         result_types = {(job.queue, job.task.name): job.task.signature.result_type for job in jobs}
         return FlowHandle(connection, flow_id, result_types, duplicate)
+
+
+@contextlib.contextmanager
+def _keeping_id_on_error(flow_ids: FlowIds, derived: DerivedId) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:
+        flow_ids.keep(derived)
+        raise
 
 
 def _stage_of(jobs: object) -> _Stage:

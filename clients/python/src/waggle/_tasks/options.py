@@ -41,6 +41,12 @@ class TaskOptions(TypedDict, total=False):
     """Runs the task without arguments on this schedule, which a worker stores at its start."""
     timezone: str | None
     """The IANA time zone of `cron`. The default is UTC."""
+    catch_up: Literal["last", "all", "none"] | None
+    """Which ticks run after workers or brokers were down. With "last", a tick is skipped while the job of the previous
+    one has not started. "all" runs every tick, and "none" is "last" without the tick that brokers have missed. The
+    default is the stored policy, or "last" for a new schedule."""
+    overlap: bool
+    """False makes each job of `cron` wait until the previous one has ended, including its retries. Default True."""
 
 
 class SubmitOptions(TypedDict, total=False):
@@ -78,8 +84,23 @@ def check_task_options(options: TaskOptions) -> None:
     """Raise InvalidRequestError for options that `rules_of` does not cover."""
     _check_known(options, TaskOptions)
     _check_priority(options.get("priority", "normal"))
-    if options.get("timezone") is not None and options.get("cron") is None:
-        raise InvalidRequestError("timezone applies to a schedule; also set cron")
+    for name in ("timezone", "catch_up", "overlap"):
+        if options.get(name) is not None and options.get("cron") is None:
+            raise InvalidRequestError(f"{name} applies to a schedule; also set cron")
+    if options.get("catch_up") not in (None, "last", "all", "none"):
+        raise InvalidRequestError('catch_up must be "last", "all" or "none"')
+    if not isinstance(options.get("overlap", True), bool):
+        raise InvalidRequestError("overlap must be True or False")
+
+
+def schedule_fields(options: TaskOptions) -> dict[str, str | bool]:
+    """Return the optional fields of a task's schedule. Defaults are left out, because 0.6.0 refuses newer fields."""
+    fields: dict[str, str | bool | None] = {
+        "timezone": options.get("timezone"),
+        "catchUp": options.get("catch_up"),
+        "noOverlap": not options.get("overlap", True),
+    }
+    return {name: value for name, value in fields.items() if value}
 
 
 def rules_of(options: TaskOptions) -> JobRules:

@@ -20,6 +20,7 @@ from .._worker.job import Job
 from ..errors import InvalidRequestError, UnavailableError
 from ..outbox import OutboxMessage
 from . import api, tracing
+from .flow_id import work_headers
 from .handle import TaskHandle
 from .middleware import Send, sending
 from .options import (
@@ -31,6 +32,7 @@ from .options import (
     check_task_options,
     refuse,
     rules_of,
+    schedule_fields,
 )
 from .signature import Signature, check_function
 
@@ -58,6 +60,7 @@ class Definition:
         self.priority = options.get("priority", "normal")
         self.cron = options.get("cron")
         self.timezone = options.get("timezone")
+        self.schedule_fields = schedule_fields(options)
         # Is told of an attempt whose call does not return to the worker, and of the cause.
         self.on_loss: Callable[[Job[Any], BaseException], None] | None = None
         self._signature: Signature | None = None
@@ -171,6 +174,11 @@ class Submission:
             await self._connection.call_async(self._declare_for_outbox)
             await self._connection.insert_async(transaction, self.queue, self._outbox_message(send))
             return self._outbox_handle()
+
+    def work(self) -> list[object]:
+        """Describe what the caller has asked for, without what middleware adds."""
+        key = self._options.get("key") or ""
+        return [self.queue, self.task.name, key, work_headers(self._headers), self._arguments]
 
     def flow_fields(self) -> dict[str, object]:
         """Return the job as a part of a flow's request, after the app's middleware."""

@@ -75,7 +75,7 @@ class _Transport(Transport):
             case [*_, "messages", "status"]:
                 return self._job_status(model.job(fields.get("id") or fields["transactionId"]))
             case ["flows"]:
-                return {"duplicate": model.start_flow(fields)}
+                return {"id": fields["id"], "duplicate": model.start_flow(fields)}
             case ["flows", flow_id]:
                 return self._flow_status(model.flow(flow_id))
             case ["flows", flow_id, "cancel"]:
