@@ -26,12 +26,20 @@ test("a span describes its job, and has an error type only for a failure", async
     slowSpan = trace.getActiveSpan();
     return once(new EventTarget(), "never", job);
   });
+  let cancelledSpan;
+  const unwanted = app.task("unwanted", async (_, job) => {
+    cancelledSpan = trace.getActiveSpan();
+    await (await submitting).cancel();
+    job.progress("its response tells of the cancellation");
+    await once(new EventTarget(), "never", job);
+  });
+  const submitting = unwanted.submit();
 
   const worker = app.worker();
   t.after(() => worker.stop());
   void worker.run();
   const sender = await trace.getTracer("test").startActiveSpan("request", async (span) => {
-    await Promise.all([(await task.submit()).wait(), (await slow.submit()).wait()]);
+    await Promise.all([(await task.submit()).wait(), (await slow.submit()).wait(), (await submitting).wait()]);
     return span.spanContext();
   });
 
@@ -51,7 +59,7 @@ test("a span describes its job, and has an error type only for a failure", async
   });
   assert.equal(span.links[0].context.spanId, sender.spanId);
 
-  const spans = [...attempts.map((attempt) => attempt.span), slowSpan];
+  const spans = [...attempts.map((attempt) => attempt.span), slowSpan, cancelledSpan];
   const { UNSET, ERROR } = SpanStatusCode;
   assert.deepEqual(
     spans.map((span) => [span.status.code, span.attributes["error.type"]]),
@@ -61,6 +69,7 @@ test("a span describes its job, and has an error type only for a failure", async
       [ERROR, "_OTHER"],
       [ERROR, "RangeError"],
       [ERROR, "HandlerTimeoutError"],
+      [UNSET, undefined],
     ],
   );
 });

@@ -84,7 +84,7 @@ test("sends work if OpenTelemetry is missing, or a bundler has made it an empty 
   for (const isEmpty of [false, true]) {
     const folder = mkdtempSync(join(tmpdir(), "waggle-"));
     t.after(() => rmSync(folder, { recursive: true }));
-    for (const file of ["package.json", "dist/tasks/tracing.js", "dist/worker/outcomes.js"]) {
+    for (const file of ["package.json", "dist/tasks/tracing.js", "dist/tasks/stack.js", "dist/worker/outcomes.js"]) {
       cpSync(new URL(`../${file}`, import.meta.url), join(folder, file));
     }
     if (isEmpty) {

@@ -50,8 +50,9 @@ async function runTraced(
   try {
     await api.context.with(api.trace.setSpan(parent, span), run);
   } catch (error) {
-    if (!(error instanceof Snooze)) {
-      const hasTimedOut = job.signal.reason instanceof HandlerTimeoutError;
+    // A cancellation, a lost lease and a stop abort the signal too, and are no failures.
+    const hasTimedOut = job.signal.reason instanceof HandlerTimeoutError;
+    if (!(error instanceof Snooze) && (hasTimedOut || !job.signal.aborted)) {
       span.setAttribute("error.type", errorTypeOf(hasTimedOut ? job.signal.reason : error));
       span.recordException(error instanceof Error ? error : describe(error));
       span.setStatus({ code: api.SpanStatusCode.ERROR, message: describe(error) });
