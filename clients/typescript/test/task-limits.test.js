@@ -74,6 +74,19 @@ test("a submit in a transaction waits for the first declaration within the time 
   assert.equal(tooLate.aborted, false);
 });
 
+// This test makes the first wait of the process, before which a plain worker's handlers are not watched.
+test("a plain worker warns of a wait that fills it, at the process's first wait and later", async (t) => {
+  const { client, logger, run, warnings } = setUp(t);
+  for (const count of [1, 2]) {
+    const queue = client.queue(uniqueName());
+    const handle = await queue.submit(1, { group: "g" });
+
+    const wait = () => handle.wait({ timeoutMs: 1 }).catch(() => {});
+    run(new Worker(client, queue.name, wait, { group: "g", concurrency: 1, logger }));
+    await until(() => warnings().length === count);
+  }
+});
+
 describe("with brokers", { concurrency: 4 }, () => {
   for (const kind of ["plain", "flow"]) {
     test(`a handler that fills the worker and waits for a ${kind} result gets a warning at once`, async (t) => {
@@ -109,16 +122,6 @@ describe("with brokers", { concurrency: 4 }, () => {
     await waitBriefly();
     release.open();
     assert.deepEqual(warnings(), []);
-  });
-
-  test("a plain worker warns too", async (t) => {
-    const { client, logger, run, warnings } = setUp(t);
-    const queue = client.queue(uniqueName());
-    const handle = await queue.submit(1, { group: "g" });
-
-    const wait = () => handle.wait({ timeoutMs: 1 }).catch(() => {});
-    run(new Worker(client, queue.name, wait, { group: "g", concurrency: 1, logger }));
-    await until(() => warnings().length === 1);
   });
 
   for (const [ending, timeoutMs, reason] of [

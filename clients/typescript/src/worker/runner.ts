@@ -14,7 +14,6 @@ import type { Pace } from "./pace.js";
 import { type DropLog, jobResults } from "./reports.js";
 import { fieldsOf, outcomeOfFailure } from "./rules.js";
 import type { Run } from "./run.js";
-import { watchWaits } from "./waits.js";
 
 /** How long the worker starts handlers before it lets the event loop send acks and renewals. */
 export const TIME_SLICE_MS = 10;
@@ -39,8 +38,6 @@ export interface Shared {
   readonly stopping: AbortSignal;
   /** Tells the scheduler that something has changed. */
   readonly advance: () => void;
-  /** Tells the scheduler that a handler begins to wait for a job or flow. */
-  readonly onWait: () => void;
 }
 
 /** Calls the handler for the messages of runs, and turns the results into acks. */
@@ -58,7 +55,7 @@ export class Runner<T> {
   #isAborted = false;
 
   constructor(handler: ActiveHandler<T>, shared: Shared) {
-    this.#handler = (job) => watchWaits(shared.onWait, () => handler(job));
+    this.#handler = handler;
     this.#shared = shared;
   }
 

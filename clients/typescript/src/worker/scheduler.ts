@@ -15,6 +15,7 @@ import { type Run, runsOf } from "./run.js";
 import { Runner } from "./runner.js";
 import type { Slots, Source } from "./slots.js";
 import { Standby } from "./standby.js";
+import { WaitWatch } from "./waits.js";
 
 const MAX_BATCH = 500;
 
@@ -72,6 +73,7 @@ export class Scheduler implements Source {
   readonly #ackRequests = new AbortController();
   readonly #popRequests = new AbortController();
   readonly #stopTimeouts: ResponseTimeout[] = [];
+  readonly #waits: WaitWatch;
   readonly #warnings = new Recent();
 
   /** The runs that have not started, oldest first. */
@@ -111,7 +113,10 @@ export class Scheduler implements Source {
     this.#acks = new AckQueue(settings);
     this.#budget = new Budget(settings.maxBytes, settings.concurrency);
     this.#needsProbe = settings.delivery !== "partition";
-    this.#runner = new Runner(handler, {
+    this.#waits = new WaitWatch(() => this.#warnIfFull(), settings.rulesOf !== undefined);
+
+    const watchedHandler: ActiveHandler<never> = (job) => this.#waits.run(() => handler(job));
+    this.#runner = new Runner(watchedHandler, {
       settings,
       acks: this.#acks,
       dropLog: api.dropLog,
@@ -119,7 +124,6 @@ export class Scheduler implements Source {
       pace: this.#slots.pace,
       stopping: stop.signal,
       advance: () => this.#slots.advance(),
-      onWait: () => this.#warnIfFull(),
     });
   }
 
@@ -149,6 +153,7 @@ export class Scheduler implements Source {
     for (const timeout of [this.#grace, ...this.#stopTimeouts]) {
       timeout?.clear();
     }
+    this.#waits.close();
     await this.#standby.close();
 
     if (this.#refusal !== undefined) {
