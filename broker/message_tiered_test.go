@@ -26,7 +26,8 @@ type coldJobs struct {
 func newColdJobs(t *testing.T, mode Delivery, change ...func(*Config)) *coldJobs {
 	t.Helper()
 	j := &coldJobs{jobs: newJobs(t, mode, 1, change...), store: memstore.New()}
-	j.add(append(change, func(c *Config) { c.Objects = tiered.NewReader(t, j.store) })...)
+	reader := j.add(append(change, func(c *Config) { c.Objects = tiered.NewReader(t, j.store) })...)
+	reader.timing.dispatch.FirstPageWait = hangLimit
 	return j
 }
 
@@ -155,19 +156,34 @@ func TestColdJobsAtTheDeliveryLimitWaitForTheirLetter(t *testing.T) {
 }
 
 func TestColdJobsGetTheirFairShare(t *testing.T) {
-	j := newColdJobs(t, PerMessage)
-	j.brokers[1].delivery.Downloads().SetPatience(longWait)
-	j.configure(ConfigureGroupRequest{Fair: new(true)})
-	for _, partition := range []string{"a", "b", "c"} {
-		j.sendTo(partition, "-")
-		j.sendTo(partition, "-")
-		j.sendTo(partition, "--")
-	}
-	j.move("b")
-	j.move("c")
+	t.Parallel()
+	for _, slow := range []string{"b", "c"} {
+		t.Run("partition "+slow+" arrives last", func(t *testing.T) {
+			j := newColdJobs(t, PerMessage)
+			j.brokers[1].delivery.Downloads().SetPatience(longWait)
+			j.configure(ConfigureGroupRequest{Fair: new(true)})
+			for _, partition := range []string{"a", "b", "c"} {
+				j.sendTo(partition, "-")
+				j.sendTo(partition, "-")
+				j.sendTo(partition, "--")
+			}
+			objects := map[string]string{"b": j.move("b"), "c": j.move("c")}
+			j.delayDownload(objects[slow])
 
-	j.take(1, 6, 0, 1, 4, 5, 8, 9)
-	j.take(1, 6, 2, 3, 6, 7, 10, 11)
+			j.take(1, 6, 0, 1, 4, 5, 8, 9)
+			j.take(1, 6, 2, 3, 6, 7, 10, 11)
+		})
+	}
+}
+
+// delayDownload gives other downloads, and a claim that does not wait, the time to overtake that of an object.
+func (j *coldJobs) delayDownload(object string) {
+	j.store.SetHook(func(_ context.Context, _, name string) error {
+		if name == object {
+			testkit.Pace(50 * time.Millisecond)
+		}
+		return nil
+	})
 }
 
 func TestColdJobsFillABatchThatBeginsWithACachedOne(t *testing.T) {

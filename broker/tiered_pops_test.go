@@ -45,6 +45,7 @@ func newColdPops(t *testing.T, options map[string]any) *coldPops {
 	c.reader.timing.pop.LeasedRead = hangLimit
 	c.reader.timing.dispatch.DownloadWait = hangLimit
 	c.reader.timing.dispatch.MinStall = longWait
+	c.reader.timing.dispatch.FirstPageWait = hangLimit
 	return c
 }
 

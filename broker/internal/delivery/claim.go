@@ -67,6 +67,8 @@ type Claim struct {
 	Deadline time.Time
 	// WaitsOnce ends the claim as Incomplete if a download is slow, so that the caller can try other queues.
 	WaitsOnce bool
+	// FeedIsPartial says that the feed is still being filled, so that a fair group cannot share its turns yet.
+	FeedIsPartial bool
 
 	wait *download.Wait
 }
@@ -101,6 +103,8 @@ type Claimed struct {
 	AtLimit bool
 	// Incomplete says that the search stopped early, so an empty result proves nothing.
 	Incomplete bool
+	// AwaitsFeed says that the claim is Incomplete because of Claim.FeedIsPartial.
+	AwaitsFeed bool
 	// Drained says that the round has left nothing in the feed, and no open message that can be delivered.
 	Drained bool
 	// Skipping says that the round has moved past filtered or removed messages.

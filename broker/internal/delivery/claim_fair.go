@@ -11,6 +11,13 @@ func (c *claimer) takeFairly() error {
 	feed.resume(c.rules)
 	c.enrollReady()
 
+	// The few partitions that are known would take the shares of all the others.
+	if c.claim.FeedIsPartial && feed.order.Len() > 0 {
+		c.result.Incomplete = true
+		c.result.AwaitsFeed = true
+		return nil
+	}
+
 	// The positions are read in growing batches, in case most partitions turn out to be empty.
 	spent := map[int64]bool{}
 	for least := 1; !c.done() && !c.awaitsCursors; least = min(4*least, partitionsPerQuery) {

@@ -51,6 +51,8 @@ type messageSet struct {
 	retryAt time.Time
 	// deferred says that the set waits in firstClaims. It never does once it has made a claim or been told of work.
 	deferred, hasClaimed, hasWork bool
+	// awaitsPage holds back the claims that name no partition, until a fair group's set has read its first page.
+	awaitsPage bool
 
 	// due fires when a lease, a retry delay or a wait for the rate limit ends, and peerDue when one ends that only the
 	// poll has seen.
@@ -229,6 +231,10 @@ func (d *Dispatcher) dispatchMessages(s *ReadySet) []*Claim {
 
 	m := s.messages
 	d.takeNews(s)
+	if m.awaitsPage && !s.isFresh() {
+		m.awaitsPage = false
+		m.changed[anyPartition] = struct{}{}
+	}
 	if s.gone || d.full() || time.Now().Before(m.retryAt) || len(m.changed) == 0 {
 		return nil
 	}
@@ -239,6 +245,9 @@ func (d *Dispatcher) dispatchMessages(s *ReadySet) []*Claim {
 	d.firstClaims.deferIfBusy(s)
 	var jobs []*Claim
 	for name := range m.changed {
+		if name == anyPartition && m.awaitsPage {
+			continue
+		}
 		if calls := s.waitingFor(name); calls != nil {
 			p := d.catalog.CachedPartition(catalog.PartitionKey{QueueID: s.key.queue, Name: name})
 			jobs = d.appendMessageJobs(jobs, s, calls, p)
@@ -293,6 +302,7 @@ func (d *Dispatcher) messageJob(s *ReadySet, c *Call, pinned *catalog.Partition)
 		LeaseTime: time.Duration(min(c.req.LeaseSeconds, math.MaxInt32)) * time.Second,
 		Batch:     c.req.Batch, PerKey: max(c.req.PerKey, 1), MaxBytes: maxPopBytes, AutoAck: c.req.AutoAck,
 		Abandoned: &c.gone, Arrived: c.arrived, Deadline: c.downloadDeadline(d.timing), WaitsOnce: len(c.places) > 1,
+		FeedIsPartial: s.isFresh() && s.group.Registered,
 	}
 	c.req.Receive.shape(&claim)
 	if c.maxBytes > 0 {
@@ -365,6 +375,9 @@ func (d *Dispatcher) messageClaimEnded(j *Claim, err error) (unwanted bool) {
 		state := s.messages.lists[c.listName()]
 		state.emptyAt = max(state.emptyAt, j.messages.seq)
 		s.messages.lists[c.listName()] = state
+	}
+	if claimed.AwaitsFeed {
+		s.messages.awaitsPage = true
 	}
 	d.reservedClaimEnded(j)
 	if c.leaving {
