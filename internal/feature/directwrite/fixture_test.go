@@ -43,11 +43,19 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
+	inMemory := memstore.New()
+	f := newFixtureOn(t, inMemory)
+	f.store = inMemory
+	return f
+}
+
+// newFixtureOn leaves the field store nil.
+func newFixtureOn(t *testing.T, bucket objectstore.Store) *fixture {
 	t.Parallel()
 	url := pgtest.New(t, pgtest.Finalized()).URL
-	f := &fixture{t: t, conn: testkit.ConnectTo(t, url), store: memstore.New()}
+	f := &fixture{t: t, conn: testkit.ConnectTo(t, url)}
 	f.plane = featuretest.Open(t, url, featuretest.Keyring(t), func(c *broker.Config) {
-		c.Objects = objectread.New(objectread.Config{Store: f.store, MemoryBytes: memory})
+		c.Objects = objectread.New(objectread.Config{Store: bucket, MemoryBytes: memory})
 		t.Cleanup(c.Objects.Close)
 		f.Uploader = New(feature.Env{DB: c.DB, Logger: c.Logger}, c.Objects)
 		c.Uploads = f.Uploader

@@ -166,7 +166,8 @@ func (r *Reader) receiveWithRetries(pages []*page) (remaining []*page, err error
 		if interruption != nil {
 			return pages, interruption
 		}
-		isFinal := err == nil || attempt == maxAttempts || errors.Is(err, objectstore.ErrNotFound)
+		_, wasRetried := errors.AsType[objectstore.RetriedError](err)
+		isFinal := err == nil || attempt == maxAttempts || wasRetried || errors.Is(err, objectstore.ErrNotFound)
 		if isFinal || backoff.Wait(r.ctx) != nil {
 			return pages, err
 		}

@@ -15,8 +15,16 @@ var ErrNotFound = errors.New("the object does not exist")
 var ErrArchived = errors.New("the object is archived; restore it, copy it to a storage class with immediate access, " +
 	"and remove the rule that `waggle doctor` names")
 
+// RetriedError is the last failure of a request that the store has already repeated. Another attempt should wait.
+type RetriedError struct{ Err error }
+
+func (e RetriedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the failure.
+func (e RetriedError) Unwrap() error { return e.Err }
+
 // Store is one prefix of a bucket, or a directory. Names are relative to it, and separated by slashes. It is safe for
-// concurrent use. Callers set deadlines and retry.
+// concurrent use. Callers set deadlines. A store may repeat a request for a moment, and callers retry after that.
 type Store interface {
 	// Location names the bucket and prefix, without endpoint or credentials: "s3://bucket/prefix".
 	Location() string

@@ -117,6 +117,9 @@ func (f *Fake) list(w http.ResponseWriter, query url.Values) {
 		if !strings.HasPrefix(name, query.Get("prefix")) || name < query.Get("continuation-token") {
 			continue
 		}
+		if name <= query.Get("start-after") {
+			continue
+		}
 		if len(page.Contents) == listPage {
 			page.IsTruncated = true
 			page.NextContinuationToken = name

@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -134,6 +135,18 @@ func Refusal(status int, code string) Fault {
 func Only(operation Operation, fault Fault) Fault {
 	return func(w http.ResponseWriter, r *http.Request, store http.Handler) {
 		if operationOf(r) != operation {
+			store.ServeHTTP(w, r)
+			return
+		}
+		fault(w, r, store)
+	}
+}
+
+// Every applies a fault to one of each n requests, beginning with the first.
+func Every(n int64, fault Fault) Fault {
+	var requests atomic.Int64
+	return func(w http.ResponseWriter, r *http.Request, store http.Handler) {
+		if (requests.Add(1)-1)%n != 0 {
 			store.ServeHTTP(w, r)
 			return
 		}

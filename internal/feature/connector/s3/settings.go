@@ -26,7 +26,7 @@ func (b *bucket) readSetting(ctx context.Context, name, permission string, docum
 	defer cancel()
 
 	began := time.Now()
-	err := b.role.do(ctx, func() error { return b.getSetting(ctx, name, document) })
+	err := b.send(ctx, func() error { return b.getSetting(ctx, name, document) })
 	switch response := minio.ToErrorResponse(err); {
 	case err == nil, response.Code == "NoSuchLifecycleConfiguration", response.Code == "NoSuchLifecycle":
 		return nil

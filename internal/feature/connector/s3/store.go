@@ -53,8 +53,8 @@ func (s *store) Location() string {
 func (s *store) Put(ctx context.Context, name string, body []byte) error {
 	began := time.Now()
 	object := connector.Object{Name: s.prefix + name, ContentType: segmentsType, Body: body}
-	if err := s.bucket.role.do(ctx, func() error { return s.bucket.upload(ctx, object) }); err != nil {
-		return s.bucket.failure(storePut, err, began)
+	if err := s.bucket.send(ctx, func() error { return s.bucket.upload(ctx, object) }); err != nil {
+		return s.bucket.sendFailure(storePut, err, began)
 	}
 	return nil
 }
@@ -68,7 +68,7 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) (io.
 	var body io.ReadCloser
 	var info minio.ObjectInfo
 	var header http.Header
-	err := s.bucket.role.do(ctx, func() (err error) {
+	err := s.bucket.send(ctx, func() (err error) {
 		body, info, header, err = s.bucket.client.GetObject(ctx, s.bucket.config.Bucket, s.prefix+name, options)
 		return err
 	})
@@ -80,7 +80,7 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) (io.
 	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return http.NoBody, nil
 	case err != nil:
-		return nil, s.bucket.failure(storeGet, err, began)
+		return nil, s.bucket.sendFailure(storeGet, err, began)
 	}
 
 	size, err := sizeOfRange(header.Get("Content-Range"), info.Size, offset, length)
@@ -101,7 +101,7 @@ func (s *store) List(ctx context.Context, folder string, visit func(objectstore.
 			if listed.Err != nil {
 				return listed.Err
 			}
-			options.StartAfter = listed.Key // an attempt with new credentials continues here
+			options.StartAfter = listed.Key // the next attempt continues here
 			name, isBelow := strings.CutPrefix(listed.Key, options.Prefix)
 			if !isBelow || strings.HasSuffix(listed.Key, "/") {
 				continue // some stores list their folders
@@ -115,8 +115,16 @@ func (s *store) List(ctx context.Context, folder string, visit func(objectstore.
 		return nil
 	}
 
-	if err := s.bucket.role.do(ctx, list); err != nil {
-		return s.bucket.failure(storeList, err, began)
+	// A listing takes many requests, so it gets new attempts whenever it has advanced.
+	for {
+		from := options.StartAfter
+		err := s.bucket.send(ctx, list)
+		if err == nil {
+			break
+		}
+		if !isRetryable(err) || options.StartAfter <= from {
+			return s.bucket.sendFailure(storeList, err, began)
+		}
 	}
 	if visitErr != nil {
 		return visitErr
@@ -127,11 +135,11 @@ func (s *store) List(ctx context.Context, folder string, visit func(objectstore.
 // Delete implements objectstore.Store.
 func (s *store) Delete(ctx context.Context, name string) error {
 	began := time.Now()
-	err := s.bucket.role.do(ctx, func() error {
+	err := s.bucket.send(ctx, func() error {
 		return s.bucket.client.RemoveObject(ctx, s.bucket.config.Bucket, s.prefix+name, minio.RemoveObjectOptions{})
 	})
 	if err != nil && minio.ToErrorResponse(err).Code != minio.NoSuchKey { // Google Cloud Storage reports that
-		return s.bucket.failure(storeDelete, err, began)
+		return s.bucket.sendFailure(storeDelete, err, began)
 	}
 	return nil
 }
