@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -97,9 +98,9 @@ func (svc *Service) upload(ctx context.Context, groups []*Batch) {
 		size += g.bytes + g.count()*uploadOverhead
 	}
 	parts := partsOf(groups)
-	q := parts[0].queue
+	q := oldestQueue(parts)
 	encode := func() [][]byte { return svc.encodeParts(parts, duplicates) }
-	object := svc.uploader.Upload(pg.InHistory(ctx, q.History), q.ID, int64(size), encode)
+	object := svc.uploader.Upload(pg.InHistory(ctx, q.History), q.ID, q.Version, int64(size), encode)
 	if object == nil {
 		return
 	}
@@ -113,6 +114,12 @@ func (svc *Service) upload(ctx context.Context, groups []*Batch) {
 		}
 	}
 	afterAll(groups, object.Finish)
+}
+
+// oldestQueue returns the lowest version of the queue that a part is encoded for. If that is current, all are.
+func oldestQueue(parts []*part) *catalog.Queue {
+	byVersion := func(a, b *part) int { return cmp.Compare(a.queue.Version, b.queue.Version) }
+	return slices.MinFunc(parts, byVersion).queue
 }
 
 // commitCollected gives each lane its share of an object at once, with the batches of a partition next to each other.

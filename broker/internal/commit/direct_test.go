@@ -31,3 +31,10 @@ func TestAFlushTakesOneWholeUploadOfEachPartition(t *testing.T) {
 		require.Equal(t, want, f.groups)
 	}
 }
+
+func TestAnUploadIsCheckedAgainstTheOldestOptionsOfItsParts(t *testing.T) {
+	t.Parallel()
+	before, after := &catalog.Queue{Version: 1}, &catalog.Queue{Version: 2}
+	parts := []*part{{queue: after}, {queue: before}, {queue: after}}
+	require.Same(t, before, oldestQueue(parts))
+}

@@ -2,6 +2,7 @@ package directwrite
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"waggle/internal/feature/tiering"
@@ -11,7 +12,7 @@ import (
 )
 
 // Upload implements objectref.Uploader.
-func (u *Uploader) Upload(ctx context.Context, queue, size int64, encode func() [][]byte) *objectref.Upload {
+func (u *Uploader) Upload(ctx context.Context, queue, version, size int64, encode func() [][]byte) *objectref.Upload {
 	period := u.currentPeriod()
 	if period.Err() != nil {
 		return nil
@@ -32,9 +33,9 @@ func (u *Uploader) Upload(ctx context.Context, queue, size int64, encode func() 
 	if len(data) == 0 {
 		return nil
 	}
-	object, err := u.put(ctx, queue, data)
+	object, err := u.put(ctx, queue, version, data)
 	if err != nil {
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && !errors.Is(err, store.ErrQueueChanged) {
 			u.fail(err)
 		}
 		return nil
@@ -62,7 +63,7 @@ func (u *Uploader) reserve(ctx context.Context, size int64) (release func(), res
 	return release, reserved
 }
 
-func (u *Uploader) put(ctx context.Context, queue int64, data []byte) (store.Object, error) {
+func (u *Uploader) put(ctx context.Context, queue, version int64, data []byte) (store.Object, error) {
 	ctx, cancel := context.WithTimeout(ctx, u.timing.upload)
 	defer cancel()
 
@@ -70,7 +71,7 @@ func (u *Uploader) put(ctx context.Context, queue int64, data []byte) (store.Obj
 	if err != nil {
 		return store.Object{}, err
 	}
-	object, err := destination.Register(ctx, queue, int64(len(data)))
+	object, err := destination.Register(ctx, queue, version, int64(len(data)))
 	if err != nil {
 		return object, err
 	}

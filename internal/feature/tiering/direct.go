@@ -44,13 +44,14 @@ func Confirm(ctx context.Context, db *pg.DB, bucket objectstore.Store) (*Destina
 // Age returns the time since the store was recognized.
 func (d *Destination) Age() time.Duration { return time.Since(d.readAt) }
 
-// Register inserts the row of a new object, so that it is deleted in the end even if its broker dies.
-func (d *Destination) Register(ctx context.Context, queue, size int64) (store.Object, error) {
+// Register inserts the row of a new object, so that it is deleted in the end even if its broker dies. It
+// returns store.ErrQueueChanged unless the queue's options have the version that the object was encoded for.
+func (d *Destination) Register(ctx context.Context, queue, version, size int64) (store.Object, error) {
 	name := objectName(d.state.Owned[0], queue, d.state.Now.Add(d.Age()))
 	object := store.Object{Name: name, Queue: queue, Size: size}
 
 	var err error
-	object.ID, err = store.InsertObject(ctx, d.db, object, d.bucket.Location())
+	object.ID, err = store.InsertObject(ctx, d.db, object, version, d.bucket.Location())
 	if err != nil {
 		return object, fmt.Errorf("register an object: %w", err)
 	}

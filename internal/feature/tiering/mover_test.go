@@ -3,6 +3,7 @@ package tiering_test
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -296,4 +297,21 @@ func TestOnlyTheRecordedStoreIsUsed(t *testing.T) {
 	f.sweepAround(week)
 	require.NoError(t, tiering.ForgetLocation(f.ctx, f.db))
 	require.NoError(t, tiering.CheckLocation(f.ctx, f.db, other))
+}
+
+func TestNothingIsUploadedOnceTheQueueHasLeftTheStore(t *testing.T) {
+	f := newTiered(t)
+	f.push("q", "p", 1000)
+	before := f.bucket.Requests("put")
+
+	// The mover has read the options when it looks for the store's marker.
+	var change sync.Once
+	f.bucket.SetHook(func(context.Context, string, string) error {
+		change.Do(func() { f.configure("q", options{"storage": "database"}) })
+		return nil
+	})
+	f.move()
+	require.Equal(t, before, f.bucket.Requests("put"))
+	require.Zero(t, f.references())
+	require.Zero(t, f.metric("waggle_object_upload_failures_total"))
 }

@@ -38,6 +38,9 @@ func (m *Mover) tier(ctx context.Context, state *store.State, q queue) (outcome,
 		}
 		object := store.Object{Name: objectName(state.Owned[0], q.ID, state.Now), Queue: q.ID, Size: p.size}
 		references, err := m.upload(ctx, bucket, object, p.bodies)
+		if errors.Is(err, store.ErrQueueChanged) {
+			return outcome{more: true}, nil // the next round reads the options again
+		}
 		if err != nil {
 			return outcome{}, err
 		}
@@ -100,7 +103,7 @@ func (m *Mover) upload(ctx context.Context, bucket *confirmedStore, object store
 		return nil, nil
 	}
 	if err := put(ctx, m.fenced, bucket, object, data); err != nil {
-		m.uploadFailed = true
+		m.uploadFailed = !errors.Is(err, store.ErrQueueChanged)
 		return nil, err
 	}
 	m.uploads.Inc()
@@ -135,7 +138,7 @@ func refer(object string, segments []store.Segment) []store.Segment {
 
 // put registers an object and then uploads it, so that an abandoned upload is deleted like any unused object.
 func put(ctx context.Context, w store.Writer, bucket *confirmedStore, object store.Object, data []byte) error {
-	if _, err := store.InsertObject(ctx, w, object, bucket.Location()); err != nil {
+	if _, err := store.InsertObject(ctx, w, object, store.AnyVersion, bucket.Location()); err != nil {
 		return fmt.Errorf("register an object: %w", err)
 	}
 	return putReadable(ctx, bucket, object.Name, data)

@@ -8,7 +8,9 @@ type Uploader interface {
 	Ready() bool
 	// Upload reserves size bytes, and writes the bodies that encode then returns to one object of a queue. It calls
 	// encode at most once, before it returns. A nil result means that the bodies belong in the database.
-	Upload(ctx context.Context, queue, size int64, encode func() [][]byte) *Upload
+	//
+	// version is that of the options which encode uses. Nothing is written unless the database still has it.
+	Upload(ctx context.Context, queue, version, size int64, encode func() [][]byte) *Upload
 }
 
 // Upload is an object that the store has confirmed, and that no segment names yet.

@@ -11,6 +11,12 @@ import (
 	"waggle/pg"
 )
 
+// AnyVersion is for an object whose bodies were encoded by an earlier commit.
+const AnyVersion = 0
+
+// ErrQueueChanged means that an object was made on outdated options, and must not be uploaded.
+var ErrQueueChanged = errors.New("the queue's options have changed")
+
 var errLocationChanged = errors.New("the recorded object store has changed")
 
 // Object is a row of the table object.
@@ -25,15 +31,25 @@ type Object struct {
 	Size int64
 }
 
-// InsertObject must precede the object's upload to a location. It returns the ID of the row.
-func InsertObject(ctx context.Context, w Writer, o Object, location string) (id int64, err error) {
-	err = write(ctx, w, func(ctx context.Context, tx pg.Tx) error {
-		return tx.QueryRow(ctx, sql("insert_object"), o.Name, o.Queue, o.Size, location).Scan(&id)
+// InsertObject must precede the object's upload to a location. It returns the ID of the row, or ErrQueueChanged unless
+// the object's queue uses the store and its options have the version.
+func InsertObject(ctx context.Context, w Writer, o Object, version int64, location string) (int64, error) {
+	var isCurrent bool
+	var id *int64
+	err := write(ctx, w, func(ctx context.Context, tx pg.Tx) error {
+		return tx.QueryRow(ctx, sql("insert_object"), o.Name, o.Queue, o.Size, location, version).Scan(&isCurrent, &id)
 	})
-	if errors.Is(err, pgx.ErrNoRows) {
+
+	switch {
+	case err != nil:
+		return 0, err
+	case !isCurrent:
+		return 0, ErrQueueChanged
+	case id == nil:
 		return 0, errLocationChanged
+	default:
+		return *id, nil
 	}
-	return id, err
 }
 
 // UsedObjects returns a page of the objects that segments name, in ID order.
