@@ -1,9 +1,11 @@
 package node
 
 import (
+	"context"
 	"fmt"
 
 	"waggle/broker/seal"
+	spoolstore "waggle/internal/feature/spool/store"
 	"waggle/internal/lib/textfile"
 )
 
@@ -42,5 +44,16 @@ func (n *Node) makeKeyring() error {
 		return fmt.Errorf("create keyring: %w", err)
 	}
 	n.keys = keys
+	return nil
+}
+
+// announceKey tells the brokers without a key that queues may become encrypted, so that they spool nothing in clear.
+func (n *Node) announceKey(ctx context.Context) error {
+	if len(n.config.encryptionKeys) == 0 {
+		return nil
+	}
+	if err := spoolstore.AnnounceKey(ctx, n.db, n.startID); err != nil {
+		return fmt.Errorf("announce the encryption key: %w", err)
+	}
 	return nil
 }

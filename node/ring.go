@@ -129,6 +129,9 @@ func (n *Node) followRing(ctx context.Context, heard pg.Beat) error {
 func (n *Node) register(ctx context.Context) error {
 	for range registerTries {
 		err := n.db.Admit(ctx, n.registration())
+		if err == nil {
+			return n.announceKey(ctx)
+		}
 		if !errors.Is(err, pg.ErrRingMoved) {
 			return err
 		}

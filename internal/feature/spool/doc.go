@@ -11,6 +11,8 @@
 //
 // While a queue has messages waiting for replay, new pushes to it wait or are spooled behind them (push.go).
 //
+// A broker with a key encrypts every frame. One without a key spools only what cannot need encryption (keyless.go).
+//
 // HTTP sources write to sections (section.go): spools of the same format that are replayed independently, through the
 // source's own deduplication. A record of the installation (installation.go) lets a broker spool before it has reached
 // the database.

@@ -42,7 +42,7 @@ func (s *Spool) Push(ctx context.Context, tenant uuid.UUID, producerSub string, 
 	defer position.leave()
 
 	if s.paused() || s.backlog.Load() && s.throttle(ctx, tenant, items) {
-		return s.buffer(position, tenant, producerSub, items)
+		return s.buffer(ctx, position, tenant, producerSub, items)
 	}
 	results := s.Broker.Push(ctx, tenant, producerSub, items)
 	var failed []broker.PushItem
@@ -54,7 +54,7 @@ func (s *Spool) Push(ctx context.Context, tenant uuid.UUID, producerSub string, 
 	}
 	if len(failed) > 0 {
 		s.noteOutage(results[indexes[0]].Cause.Reason)
-		for k, result := range s.buffer(position, tenant, producerSub, failed) {
+		for k, result := range s.buffer(ctx, position, tenant, producerSub, failed) {
 			results[indexes[k]] = result
 		}
 	}
@@ -111,13 +111,13 @@ func targetOf(tenant uuid.UUID, item *broker.PushItem) target {
 
 // buffer writes the items to disk. As in the broker, the items of a partition fail together, and the first with a transaction ID wins.
 func (s *Spool) buffer(
-	position *arrival, tenant uuid.UUID, producerSub string, items []broker.PushItem,
+	ctx context.Context, position *arrival, tenant uuid.UUID, producerSub string, items []broker.PushItem,
 ) []broker.PushResult {
 	type identity struct {
 		target
 		key, transactionID string
 	}
-	refused, first := s.precheck(tenant, items), map[identity]uuid.UUID{}
+	refused, first := s.precheck(ctx, tenant, items), map[identity]uuid.UUID{}
 	results, messages := make([]broker.PushResult, len(items)), make([]broker.Accepted, 0, len(items))
 	random := bufio.NewReaderSize(rand.Reader, min(16*len(items), 4096))
 	for i := range items {
@@ -153,8 +153,8 @@ func (s *Spool) buffer(
 	return results
 }
 
-// precheck returns the targets that replay is known to refuse.
-func (s *Spool) precheck(tenant uuid.UUID, items []broker.PushItem) map[target]error {
+// precheck returns the targets that replay is known to refuse, and those that must not be written in clear.
+func (s *Spool) precheck(ctx context.Context, tenant uuid.UUID, items []broker.PushItem) map[target]error {
 	refused := map[target]error{}
 	for i := range items {
 		if i > 0 && len(items[i].Metadata) == 0 && targetOf(tenant, &items[i]) == targetOf(tenant, &items[i-1]) {
@@ -162,6 +162,14 @@ func (s *Spool) precheck(tenant uuid.UUID, items []broker.PushItem) map[target]e
 		}
 		if err := s.Precheck(tenant, &items[i]); err != nil {
 			refused[targetOf(tenant, &items[i])] = err
+		}
+	}
+
+	byQueue := s.refusals(ctx, tenant, acceptedQueues(tenant, items, refused))
+	for i := range items {
+		target := targetOf(tenant, &items[i])
+		if err := byQueue[target.queue]; err != nil && refused[target] == nil {
+			refused[target] = err
 		}
 	}
 	return refused

@@ -121,8 +121,9 @@ func (s *Spool) withSections() []*Spool {
 // Offer stores the messages of one request by calling store, or writes all of them to a section and reports that they
 // were spooled. It spools them if store fails temporarily, even with an unknown outcome, and while their source has
 // earlier spooled messages. There must be at least one message, and all must have the same tenant and source.
+// queue is where the source stores them, or empty for a table.
 func (s *Spool) Offer(
-	ctx context.Context, section string, messages []broker.Accepted, store func(context.Context) error,
+	ctx context.Context, section, queue string, messages []broker.Accepted, store func(context.Context) error,
 ) (spooled bool, err error) {
 	target := s.currentSections()[section]
 	if target == nil {
@@ -134,6 +135,12 @@ func (s *Spool) Offer(
 		err := store(limited)
 		cancel()
 		if err == nil || !isTemporary(broker.CauseOf(err)) {
+			return false, err
+		}
+	}
+
+	if queue != "" {
+		if err := s.refusals(ctx, messages[0].Tenant, []string{queue})[queue]; err != nil {
 			return false, err
 		}
 	}

@@ -46,7 +46,7 @@ func (r *recorder) await(t *testing.T, want ...string) {
 // offer makes the attempt to store the message end with result.
 func (f *fixture) offer(s *Spool, section, source, payload string, result error) (spooled bool, err error) {
 	message := broker.Accepted{PushItem: item(source, payload), Tenant: broker.DefaultTenant}
-	return s.Offer(f.Context(), section, []broker.Accepted{message}, func(context.Context) error { return result })
+	return s.Offer(f.Context(), section, "", []broker.Accepted{message}, func(context.Context) error { return result })
 }
 
 func (f *fixture) requireSpooled(s *Spool, section, source, payload string, result error) {

@@ -57,6 +57,8 @@ type Spool struct {
 	// sink and started do not change after Start. The root keeps them for the sections that are added later.
 	sink    Sink
 	started bool
+	// clearText is nil in a section.
+	clearText *clearText
 	// arrivals holds the pushes in progress.
 	arrivals arrivals
 	// pass belongs to the replay goroutine.
@@ -92,6 +94,7 @@ func Open(ctx context.Context, config Config) (*Spool, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.clearText = newClearText(&s.config)
 
 	if err := s.openSections(ctx); err != nil {
 		s.close()
@@ -163,6 +166,14 @@ func (s *Spool) Start() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.running.Go(func() { s.run(ctx) })
+	if s != s.root {
+		return
+	}
+
+	s.clearText.check(ctx)
+	if !s.config.Keys.CanSeal() {
+		s.running.Go(func() { s.clearText.watch(ctx) })
+	}
 }
 
 // Close stops the spool and leaves the remaining files to the next broker. It does not close the wrapped broker.

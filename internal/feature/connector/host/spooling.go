@@ -85,7 +85,13 @@ func (h Spooling) storeOrSpool(ctx context.Context, s *source, arrivals []arriva
 		}
 	}
 
-	spooled, err := h.Spool.Offer(ctx, sectionOf(s.name, s.config), messages, func(ctx context.Context) (err error) {
+	queue := s.config.Queue
+	if s.config.Consumption == "pull" {
+		queue = ""
+	}
+
+	section := sectionOf(s.name, s.config)
+	spooled, err := h.Spool.Offer(ctx, section, queue, messages, func(ctx context.Context) (err error) {
 		if h.env.Broker == nil {
 			return errStarting
 		}

@@ -162,3 +162,17 @@ sources:
 	require.Empty(t, awaitReplayed(t, h).Kept)
 	testkit.AwaitSQL(t, conn, "exists (select from waggle.hooks)")
 }
+
+func TestASourceSpoolsNothingInClearForANewlyEncryptedQueue(t *testing.T) {
+	t.Parallel()
+	plane := featuretest.New(t)
+	h := newSpooling(t, plane, t.TempDir(), "sources: {s: {type: http, queue: q}}")
+	require.Equal(t, broker.Queued, accept(t, h, "s", "before", "1"))
+	h.Spool.SetMaintenance(true)
+
+	peer := featuretest.Open(t, plane.URL, featuretest.Keyring(t))
+	peer.Configure(t, "q", map[string]any{"encryptionEnabled": true})
+	_, err := acceptWith(t, h, "s", http.Header{"Idempotency-Key": {"after"}}, []byte(`"a secret"`))
+	require.Error(t, err)
+	require.Zero(t, h.Spool.Status().PendingMessages)
+}
