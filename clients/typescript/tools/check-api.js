@@ -133,7 +133,8 @@ class Walker {
     const object = path + OBJECT;
 
     for (const member of this.#checker.getPropertiesOfType(type).filter((member) => this.#isPublic(member))) {
-      const name = `${path}.${member.name}`;
+      // The name of a member with a unique symbol ends in a number that differs between compilations.
+      const name = `${path}.${member.name.replace(/@\d+$/, "")}`;
       const optional = Boolean(member.flags & SymbolFlags.Optional);
       add(names, named(object, path));
       add(names, named(name, object, supplied && !optional));
