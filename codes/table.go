@@ -178,8 +178,8 @@ var table = []Code{
 	},
 	{
 		ID: "WG0056", Text: `the schema is partially applied`,
-		Meaning: `The migration history has gaps, or lists migrations whose tables are missing. The schema is left unchanged (exit code 3).`,
-		Remedy:  `The migration history was edited or only some tables were restored. Restore the whole database.`,
+		Meaning: `The migration history is missing, has gaps, lacks its key, or lists migrations whose tables are missing. The schema is left unchanged (exit code 3).`,
+		Remedy:  `A restore is running or has stopped, or the history was edited. Wait for the restore, or restore the whole database.`,
 		Look:    `select scope, version, name, applied_at, build from waggle.schema_step order by 1, 2`,
 	},
 	{

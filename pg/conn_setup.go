@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	leftovers "waggle/internal/storage/leftover/store"
 	"waggle/pg/internal/pgsettings"
 	"waggle/pg/internal/sequences"
 	"waggle/pg/schema"
@@ -79,10 +81,43 @@ func (d *DB) prepareWrites(ctx context.Context, conn *pgx.Conn) error {
 	if d.config.Passive {
 		return nil
 	}
+	if err := d.checkRestore(ctx, conn); err != nil {
+		return err
+	}
 	if err := d.checkSequences(ctx, conn); err != nil {
 		return err
 	}
 	return d.enterEpoch(ctx, conn)
+}
+
+// checkRestore refuses a database in which a restore has replaced only some tables of the log. One that brokers have
+// used since then passes, because refusing it would undo nothing.
+func (d *DB) checkRestore(ctx context.Context, conn *pgx.Conn) error {
+	reached := serverOf(conn)
+	if !reached.mark.Installed() || d.epochs.Entered(reached.epochIdentity()) {
+		return nil
+	}
+
+	tables, err := leftovers.FindUndropped(ctx, conn)
+	if err == nil && len(tables) == 0 {
+		return nil
+	}
+	used := false
+	if err == nil {
+		used, err = leftovers.InUse(ctx, conn)
+	}
+	if used || mayNotWrite(err) {
+		return nil
+	}
+
+	if err == nil {
+		err = &schema.UnfitError{
+			Reason: "a restore has failed to replace the tables " + strings.Join(tables, ", ") +
+				", whose rows belong to another log",
+			Remedy: "drop the views that depend on them, and restore again as docs/operate/backup.md describes",
+		}
+	}
+	return fmt.Errorf("%w: %w", errUnprepared, err)
 }
 
 // checkSequences keeps a connection from drawing IDs that are in use. Like enterEpoch, it passes one that may not

@@ -57,6 +57,10 @@ func (d *DB) recognise(ctx context.Context, conn *pgx.Conn) error {
 	if err := d.confirmCluster(ctx, conn, reached); err != nil {
 		return err
 	}
+	version, err := d.versionAfterMove(ctx, conn, reached)
+	if err != nil {
+		return err
+	}
 
 	d.moving.Lock()
 	defer d.moving.Unlock()
@@ -68,11 +72,38 @@ func (d *DB) recognise(ctx context.Context, conn *pgx.Conn) error {
 	if d.newest.mark.Installed() && !reached.continues(d.newest) {
 		reached.history++
 		d.leaveHistory()
+		if version != 0 {
+			d.version.Store(int64(version))
+		}
 	}
 	conn.PgConn().CustomData()["server"] = reached
 	d.newest = reached
 	d.history.Store(int64(reached.history))
 	return nil
+}
+
+// versionAfterMove returns the schema version of a new history, and otherwise zero. A restore can take migrations back
+// and leave their tables, which nothing may use until the next heartbeat.
+func (d *DB) versionAfterMove(ctx context.Context, conn *pgx.Conn, reached server) (int, error) {
+	known := d.newestServer()
+	if !known.mark.Installed() || !reached.mark.Installed() || reached.continues(known) {
+		return 0, nil
+	}
+
+	version, err := schema.Current(ctx, conn)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", errUnprepared, err)
+	}
+	return version, nil
+}
+
+// noteVersion records a schema version, unless the history has ended that was current before it was read.
+func (d *DB) noteVersion(before History, version int) {
+	d.moving.Lock()
+	defer d.moving.Unlock()
+	if d.IsCurrent(before) {
+		d.version.Store(int64(version))
+	}
 }
 
 // confirmCluster keeps a history of another cluster from beginning, before anything is written to it.

@@ -28,9 +28,10 @@ func formatStep(format int16) int {
 
 // SchemaVersion returns the last applied migration.
 func (d *DB) SchemaVersion(ctx context.Context) (int, error) {
+	history := d.History()
 	version, err := schema.Current(ctx, d.pool)
 	if err == nil {
-		d.version.Store(int64(version))
+		d.noteVersion(history, version)
 	}
 	return version, err
 }

@@ -136,6 +136,7 @@ func (d *DB) Heartbeat(ctx context.Context, startID uuid.UUID, build schema.Buil
 	var state schema.State
 	_, fingerprint, ring := keys.row()
 	var versions []int
+	history := d.History()
 	err = d.pool.QueryRow(ctx, statement("registry_heartbeat"), startID, draining, build.RecordKnows, switches.Names,
 		fingerprint, ring).
 		Scan(&beat.Registered, &versions, &state.SystemFloor, &state.RecordFloor, &state.QueuesAbove, &beat.Switches,
@@ -144,7 +145,7 @@ func (d *DB) Heartbeat(ctx context.Context, startID uuid.UUID, build schema.Buil
 		return Beat{}, fmt.Errorf("registry heartbeat: %w", err)
 	}
 	state.Current = schema.Unbroken(versions)
-	d.version.Store(int64(state.Current))
+	d.noteVersion(history, state.Current)
 	beat.PopsPaused = beat.Switches.Has(switches.PopsPaused)
 	return beat, schema.Check(build, state)
 }

@@ -218,6 +218,9 @@ func due(steps []Step, at place) []Step {
 
 func (a *applier) apply(ctx context.Context, step Step) error {
 	began := time.Now()
+	if err := a.emptyLeftovers(ctx, step); err != nil {
+		return err
+	}
 	for _, group := range grouped(step.Statements) {
 		if err := a.executeGroup(ctx, step.File, group); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/domain/brief"
+	"waggle/internal/storage/migration"
 	"waggle/pg/internal/sequences"
 )
 
@@ -480,7 +481,7 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 		}
 	}
 	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sqlText("gate_lower"), max(m.floorAt(target), 1))
+		_, err := tx.Exec(ctx, sqlText("gate_lower"), m.floorAfterDown(at.floor, target))
 		return err
 	})
 	if err != nil {
@@ -514,6 +515,15 @@ func (m *Migration) floorAt(target int) (floor int) {
 		}
 	}
 	return floor
+}
+
+// floorAfterDown keeps a floor that the first use of tasks or direct writes has raised, while their additive migration
+// stays applied.
+func (m *Migration) floorAfterDown(floor, target int) int {
+	if floor == migration.Tasks && target >= migration.Tasks {
+		return floor
+	}
+	return max(m.floorAt(target), 1)
 }
 
 func (m *Migration) checkTarget(target int) error {

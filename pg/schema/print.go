@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	leftovers "waggle/internal/storage/leftover/store"
 	"waggle/internal/storage/pgconnect"
 )
 
@@ -48,6 +49,16 @@ set statement_timeout = 0;
 	}
 	if at.hold != nil {
 		b.statement("delete from waggle.setting where name = 'schema_hold'")
+	}
+	for _, step := range steps {
+		tables, err := leftovers.FindNewer(ctx, m.conn, step.Version)
+		if err != nil {
+			return "", fmt.Errorf("find leftover tables of step %s: %w", step.File, err)
+		}
+		if len(tables) > 0 {
+			b.WriteString("\n-- A restore or rollback has left these tables behind.\n")
+			b.statement(emptyingStatement(step, tables))
+		}
 	}
 	b.upgrade(steps, m.options.Build)
 	return name.Commands(name.SQL(b.String())), nil

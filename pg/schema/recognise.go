@@ -17,6 +17,8 @@ const (
 
 const strangerRemedy = "use another database, or rename that schema, or choose another with --schema"
 
+const restoreRemedy = "wait for a restore that is running, or repeat it as docs/operate/backup.md describes"
+
 // StrangerError says that the schema waggle of a database is not what this program made, or only a part of it. Its text says
 // what to do.
 type StrangerError struct {
@@ -29,8 +31,8 @@ func (e *StrangerError) Error() string { return e.Code + " " + e.Reason }
 // Recognise refuses a schema that another program owns, and one whose trail has gaps. The error is a *StrangerError.
 func Recognise(ctx context.Context, q Querier, steps []Step) error {
 	var relations []string
-	var ours bool
-	if err := q.QueryRow(ctx, sqlText("recognise")).Scan(&relations, &ours); err != nil {
+	var ours, hasKey bool
+	if err := q.QueryRow(ctx, sqlText("recognise")).Scan(&relations, &ours, &hasKey); err != nil {
 		return fmt.Errorf("inspect schema: %w", err)
 	}
 	if len(relations) == 0 {
@@ -44,6 +46,9 @@ func Recognise(ctx context.Context, q Querier, steps []Step) error {
 
 	trail := slices.Contains(relations, "schema_step")
 	switch {
+	case !trail && areOurTables(relations):
+		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is partially applied: "+
+			"it contains %s and no schema_step table; %s", some(relations), restoreRemedy)}
 	case !trail:
 		return &StrangerError{CodeStranger, fmt.Sprintf("schema %s belongs to another application: "+
 			"it contains %s and no schema_step table; %s", name, some(relations), strangerRemedy)}
@@ -70,7 +75,18 @@ func Recognise(ctx context.Context, q Querier, steps []Step) error {
 		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is partially applied: steps up to %d are recorded but their tables are missing; "+
 			"restore the whole database, or drop the schema to start over", current)}
 	}
+	if !hasKey { // a restore adds the keys after it has loaded all rows
+		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is partially applied: %s has no primary key; %s",
+			name.Table("schema_step"), restoreRemedy)}
+	}
 	return nil
+}
+
+// areOurTables does not count a single table, whose name may be a common one.
+func areOurTables(relations []string) bool {
+	tables := TableNames()
+	isForeign := func(relation string) bool { return !slices.Contains(tables, relation) }
+	return len(relations) > 1 && !slices.ContainsFunc(relations, isForeign)
 }
 
 // some names a few of many.
