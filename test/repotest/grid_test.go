@@ -88,7 +88,7 @@ type database struct {
 func databases() (list []database) {
 	before := schema.Release{}
 	for _, r := range schema.Releases {
-		booted := before.Knows + additiveAfter(before.Knows)
+		booted := min(before.Knows+additiveAfter(before.Knows), r.Knows)
 		if before.Knows == 0 {
 			booted = r.Knows
 		}
