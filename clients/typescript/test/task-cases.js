@@ -201,4 +201,26 @@ export function testFlows(setUp) {
     assert.equal(await resultOf(app.flow(parent.job()).submit()), false);
     assert.deepEqual(duplicates, [false, false, true, true]);
   });
+
+  test("a later attempt starts the flows that no earlier one has submitted", async (t) => {
+    const { app, start } = setUp(t);
+    const ship = app.task("ship", ({ order }) => order);
+    const pending = [1, 2, 3, 4, 5];
+    const shipped = [];
+    const parent = app.task("parent", { backoffMs: () => 0 }, async (_, job) => {
+      while (pending.length > 0) {
+        const flow = await app.flow(ship.job({ order: pending[0] })).submit();
+        assert.ok(pending[0] !== 3 || job.attempt > 1);
+        shipped.push(flow);
+        pending.shift();
+      }
+    });
+    start();
+
+    await resultOf(parent.submit());
+    for (const [i, flow] of shipped.entries()) {
+      assert.equal(await resultOf(flow), i + 1);
+      assert.equal(flow.duplicate, i === 2);
+    }
+  });
 }

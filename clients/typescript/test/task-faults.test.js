@@ -1,11 +1,12 @@
 // Tasks with failing mock brokers, and the rules that take too long to see with a real one.
 import assert from "node:assert/strict";
-import { createHash, randomUUID } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { Client, DeadLetter } from "waggle";
 import { App } from "waggle/tasks";
+import { TaskTester } from "waggle/testing";
 import { formatName } from "../dist/handle/name.js";
-import { inAttempt, nextFlowId } from "../dist/tasks/flow-id.js";
+import { currentFlowIds, inAttempt } from "../dist/tasks/flow-id.js";
 import { UnknownTasks } from "../dist/tasks/unknown.js";
 import { gate, pushReply, serve } from "./core-support.js";
 import { until } from "./worker-support.js";
@@ -164,7 +165,20 @@ test("the ID of a handler's flow follows from its job's identity", () => {
 
   for (const [transactionId, identity] of Object.entries(identities)) {
     const job = { queue: "q", id: "message", transactionId, headers: { "waggle-replay-of": uuid } };
-    const ids = inAttempt(job, () => ["x", "y", "x"].map((name) => nextFlowId({}, name)));
-    assert.equal(ids[2], createHash("sha256").update(`q\n${identity}\nx\n1`).digest("hex"));
+    const derived = inAttempt(job, () => ["x", "y", "x"].map((name) => currentFlowIds().next(name, [name])));
+    assert.deepEqual(derived[2].origin, { parent: `q\n${identity}`, earlier: 1, equal: 1 });
   }
+});
+
+test("the ID of a handler's flow is that of the other SDKs and of earlier releases", async () => {
+  const app = new App("shop");
+  const resize = app.task("resize", () => {});
+  const tester = new TaskTester(app);
+  const options = { key: "k", headers: { a: "1", "waggle-replay-of": "x", tracestate: "y=1" } };
+  const flow = app.flow(resize.job({ n: [2, 1], m: { y: "<é>", x: 1 } }, options));
+
+  const job = { queue: "shop.low", transactionId: "schedule:a", headers: {} };
+  const handle = await inAttempt(job, () => flow.submit({ name: "album" }));
+  assert.equal(handle.id, "6267e8051fe1ba63c3457a3e514c060a51da61f448002c4e22ccc1e3094b5d9d");
+  await tester.drain();
 });

@@ -187,3 +187,15 @@ describe("with brokers", { concurrency: 4 }, () => {
     assert.equal((await realClient().schedules.get(`${name}.digest`)).cron, "0 6 * * *");
   });
 });
+
+test("a worker stores the options of a schedule", async (t) => {
+  const { app, start } = setUp(t);
+  const digest = app.task("digest", { cron: "0 6 1 1 *", catchUp: "all", overlap: false }, () => {});
+  assert.throws(() => app.task("other", { overlap: false }, () => {}), /overlap applies to a schedule/);
+  assert.throws(() => app.task("other", { cron: "@daily", catchUp: "each" }, () => {}), /catchUp must be/);
+  start();
+  await resultOf(digest.submit());
+
+  const { catchUp, key } = await realClient().schedules.get(`${app.name}.digest`);
+  assert.deepEqual({ catchUp, key }, { catchUp: "all", key: `schedule:${app.name}.digest` });
+});

@@ -10,7 +10,7 @@ import type { Outcomes } from "./outcomes.js";
 import { describeWithStack } from "./stack.js";
 import type { Task } from "./task.js";
 
-const OPTIONS = ["args", "retries", "backoffMs", "timeoutMs", "priority", "cron", "timezone"];
+const OPTIONS = ["args", "retries", "backoffMs", "timeoutMs", "priority", "cron", "timezone", "catchUp", "overlap"];
 const DEFAULT_TIMEOUT_MS = 600_000;
 const MAX_RETRIES = 2 ** 31 - 1;
 
@@ -34,6 +34,14 @@ export interface TaskOptions<Input = unknown, Args = unknown> extends RemoteTask
   cron?: string | undefined;
   /** The IANA time zone of `cron`. The default is UTC. */
   timezone?: string | undefined;
+  /**
+   * Which ticks run after workers or brokers were down. With "last", a tick is skipped while the job of the previous
+   * one has not started. "all" runs every tick, and "none" is "last" without the tick that brokers have missed. The
+   * default is the stored policy, or "last" for a new schedule.
+   */
+  catchUp?: "last" | "all" | "none" | undefined;
+  /** With false, each job of `cron` waits until the previous one has ended, including its retries. Default true. */
+  overlap?: boolean | undefined;
 }
 
 /** The job that a task's handler works on. */
@@ -56,6 +64,9 @@ export interface TaskSchedule {
   cron: string;
   timezone: string | undefined;
   priority: Priority;
+  /** Brokers of 0.6.0 refuse this and `noOverlap`, so neither is sent by default. */
+  catchUp: string | undefined;
+  noOverlap: true | undefined;
 }
 
 /** A task's checked options. */
@@ -77,7 +88,7 @@ export function define(name: string, options: TaskOptions, logger: Logger): Defi
   checkShortName("a task's name", name);
   checkOptions(options, OPTIONS);
 
-  const { retries, backoffMs = defaultBackoffMs, timeoutMs = DEFAULT_TIMEOUT_MS, cron, timezone } = options;
+  const { retries, backoffMs = defaultBackoffMs, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const priority = checkPriority(options.priority ?? "normal");
   if (retries !== undefined && !(Number.isInteger(retries) && retries >= 0 && retries <= MAX_RETRIES)) {
     throw new InvalidRequestError(`retries must be an integer from 0 to ${MAX_RETRIES}`);
@@ -85,16 +96,13 @@ export function define(name: string, options: TaskOptions, logger: Logger): Defi
   if (typeof backoffMs !== "function") {
     throw new InvalidRequestError("backoffMs must be a function of the attempt, such as () => 1000");
   }
-  if (timezone !== undefined && cron === undefined) {
-    throw new InvalidRequestError("timezone applies to a schedule; give cron too");
-  }
 
   const taskLogger = safeLogger(logger, { task: name });
   return {
     name,
     args: new ArgsCodec(name, options.args, taskLogger),
     priority,
-    schedule: cron === undefined ? undefined : { task: name, cron: checkName("cron", cron), timezone, priority },
+    schedule: scheduleOf(name, priority, options),
     rules: {
       handlerTimeoutMs: checkPositive("timeoutMs", timeoutMs, MAX_DURATION_MS),
       backoffMs,
@@ -103,4 +111,23 @@ export function define(name: string, options: TaskOptions, logger: Logger): Defi
       logger: taskLogger,
     },
   };
+}
+
+function scheduleOf(task: string, priority: Priority, options: TaskOptions): TaskSchedule | undefined {
+  const { cron, timezone, catchUp, overlap = true } = options;
+  if (cron === undefined) {
+    const given = (["timezone", "catchUp", "overlap"] as const).find((name) => options[name] !== undefined);
+    if (given !== undefined) {
+      throw new InvalidRequestError(`${given} applies to a schedule; give cron too`);
+    }
+    return undefined;
+  }
+
+  if (![undefined, "last", "all", "none"].includes(catchUp)) {
+    throw new InvalidRequestError('catchUp must be "last", "all" or "none"');
+  }
+  if (typeof overlap !== "boolean") {
+    throw new InvalidRequestError("overlap must be true or false");
+  }
+  return { task, cron: checkName("cron", cron), timezone, priority, catchUp, noOverlap: overlap ? undefined : true };
 }

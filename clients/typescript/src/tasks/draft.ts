@@ -4,6 +4,7 @@ import type { EncodedArgs } from "./args.js";
 import type { EncodedJob } from "./connection.js";
 import type { AppCore } from "./core.js";
 import type { Definition } from "./definition.js";
+import { workHeaders } from "./flow-id.js";
 import { type OutgoingJob, wrapSend } from "./middleware.js";
 import { FLOW_HEADER, TASK_HEADER } from "./names.js";
 import type { TaskJobOptions } from "./task.js";
@@ -31,6 +32,12 @@ export class Draft {
   /** Validates the arguments. */
   check(): void | Promise<void> {
     return this.task.args.check(this.#args);
+  }
+
+  /** Describes what the caller has asked for, without what middleware adds. */
+  work(): unknown[] {
+    const { queue, key = "", headers = {}, payload } = this.#job;
+    return [queue, this.task.name, key, workHeaders(headers), parseJson(payload.text)];
   }
 
   /** Passes the job through the app's middleware to `deliver`. */

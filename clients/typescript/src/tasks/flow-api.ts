@@ -5,7 +5,7 @@ import { stringifyJson } from "../json.js";
 import type { Transport, TransportRequest } from "../transport.js";
 import { sleep } from "../wait.js";
 import type { EncodedJob } from "./connection.js";
-import { checkFlowId } from "./flow-id.js";
+import { checkFlowId, type FlowOrigin } from "./flow-id.js";
 import {
   type FlowState,
   type FlowStatus,
@@ -32,6 +32,12 @@ export interface EncodedFlow {
   readonly stages: readonly EncodedStage[];
 }
 
+/** The response to a submit. */
+export interface Submitted {
+  readonly id: string;
+  readonly duplicate: boolean;
+}
+
 interface Page {
   rows: WireFlowJob[];
   truncated: boolean;
@@ -53,13 +59,13 @@ export class FlowApi {
     this.#path = `/api/v1/flows/${id}`;
   }
 
-  /** Submits the flow, and reports whether it existed. */
-  async submit(flow: EncodedFlow, signal: Signal): Promise<boolean> {
-    const request = { method: "POST", path: "/api/v1/flows", body: stringifyJson({ id: this.id, ...flow }), signal };
-    const isValid = (reply: { id: string; duplicate: boolean }): boolean => reply.id === this.id;
+  /** Submits the flow. With an origin, the broker can respond with the ID of an earlier flow that is equal. */
+  submit(flow: EncodedFlow, origin: FlowOrigin | undefined, signal: Signal): Promise<Submitted> {
+    const body = stringifyJson({ id: this.id, ...flow });
+    const request = { method: "POST", path: "/api/v1/flows", query: origin, body, signal };
+    const isValid = (reply: Submitted): boolean => reply.id === this.id || (origin !== undefined && reply.duplicate);
 
-    const { duplicate } = await callRoute(this.transport, request, isValid);
-    return duplicate;
+    return callRoute(this.transport, request, isValid);
   }
 
   /** Returns the status once it is final, or after `waitMs`, which may be 0. */

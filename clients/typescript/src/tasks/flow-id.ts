@@ -1,4 +1,5 @@
-// The IDs of flows. Those that a handler submits are the same in each attempt, so that a retry starts no second flow.
+// The IDs of flows. That of a handler's flow comes from its job and its content, so a retry repeats it only for the
+// same work. Jobs outlive releases, so this derivation must not change; see docs/reference/task-routes.md.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
 import { originalId } from "../batch.js";
@@ -8,45 +9,77 @@ import type { Job } from "../worker/job.js";
 const FLOW_ID = /^[A-Za-z0-9][\w.:-]{0,127}$/;
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
-/** The running attempt's job, how many flows of each name it has submitted, and the IDs of failed submits. */
-const attempts = new AsyncLocalStorage<{ job: Job; flows: Map<string, number>; unconfirmed?: Map<object, string> }>();
+/** The query with which a broker finds a flow if release 0.6.0 has submitted it for the same job. */
+export type FlowOrigin = { parent: string; earlier: number; equal: number };
+
+/** The ID of a handler's flow. */
+export interface DerivedId {
+  readonly id: string;
+  /** The digest of the flow's content. */
+  readonly content: string;
+  readonly origin: FlowOrigin;
+}
+
+/** Counts the flows of one attempt. */
+export class FlowIds {
+  readonly #job: Job;
+  readonly #byName = new Map<string, number>();
+  readonly #byContent = new Map<string, number>();
+  /** The IDs of failed submits, by content. */
+  readonly #unconfirmed = new Map<string, DerivedId[]>();
+
+  constructor(job: Job) {
+    this.#job = job;
+  }
+
+  /** Returns the ID for a flow with this name, whose work the JSON value describes. */
+  next(name: string, description: unknown): DerivedId {
+    const content = digest(sortedJson(description));
+    const kept = this.#unconfirmed.get(content)?.shift();
+    if (kept !== undefined) {
+      return kept;
+    }
+
+    const parent = this.#parent();
+    const earlier = count(this.#byName, name);
+    const equal = count(this.#byContent, content);
+    return { id: digest([parent, "flow", content, equal].join("\n")), content, origin: { parent, earlier, equal } };
+  }
+
+  /** Makes the next submit of an equal flow repeat a failed one, which may have started it. */
+  keep(failed: DerivedId): void {
+    const kept = this.#unconfirmed.get(failed.content) ?? [];
+    this.#unconfirmed.set(failed.content, [...kept, failed]);
+  }
+
+  #parent(): string {
+    // A replay keeps only the transaction ID, but one that a sender chose may be used again for another job.
+    const first = originalId(this.#job);
+    const identity = UUID.test(first) || first.startsWith("schedule:") ? first : this.#job.id;
+    return `${this.#job.queue}\n${identity}`;
+  }
+}
+
+const attempts = new AsyncLocalStorage<{ job: Job; flowIds?: FlowIds }>();
 
 /** Runs one attempt of a job. */
 export function inAttempt<T>(job: Job, run: () => T): T {
-  return attempts.run({ job, flows: new Map() }, run);
+  return attempts.run({ job }, run);
 }
 
-/** Returns the ID of the running handler's next flow with this name, or undefined outside a handler. */
-export function nextFlowId(flow: object, name: string): string | undefined {
-  const attempt = attempts.getStore();
-  if (attempt === undefined) {
-    return undefined;
-  }
-
-  const { job, flows, unconfirmed } = attempt;
-  const kept = unconfirmed?.get(flow);
-  if (kept !== undefined) {
-    unconfirmed?.delete(flow);
-    return kept;
-  }
-
-  const earlier = flows.get(name) ?? 0;
-  flows.set(name, earlier + 1);
-
-  // A replay keeps only the transaction ID, but one that a sender chose may be used again for another job.
-  const first = originalId(job);
-  const identity = UUID.test(first) || first.startsWith("schedule:") ? first : job.id;
-  const lines = [job.queue, identity, name, earlier].join("\n");
-  return createHash("sha256").update(lines).digest("hex");
-}
-
-/** Makes the handler's next submit of the flow repeat a failed one, which may have started it. */
-export function keepFlowId(flow: object, id: string): void {
+/** Returns the flow IDs of the running handler, or undefined outside a handler. */
+export function currentFlowIds(): FlowIds | undefined {
   const attempt = attempts.getStore();
   if (attempt !== undefined) {
-    attempt.unconfirmed ??= new Map();
-    attempt.unconfirmed.set(flow, id);
+    attempt.flowIds ??= new FlowIds(attempt.job);
   }
+  return attempt?.flowIds;
+}
+
+/** Leaves out the headers that can differ between attempts if a handler passes its own on. */
+export function workHeaders(headers: Readonly<Record<string, string>>): Record<string, string> {
+  const varies = (name: string): boolean => name.startsWith("waggle-") || ["traceparent", "tracestate"].includes(name);
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !varies(name)));
 }
 
 /** Refuses what cannot be the ID of a flow. */
@@ -57,4 +90,28 @@ export function checkFlowId(id: string): string {
     );
   }
   return id;
+}
+
+/** Counts one more use of the key, and returns the number of earlier ones. */
+function count(counts: Map<string, number>, key: string): number {
+  const earlier = counts.get(key) ?? 0;
+  counts.set(key, earlier + 1);
+  return earlier;
+}
+
+/** Encodes a parsed JSON value with the members of each object in the order of their names. */
+function sortedJson(value: unknown): string {
+  if (Array.isArray(value)) {
+    return `[${value.map(sortedJson).join(",")}]`;
+  }
+  if (typeof value !== "object" || value === null) {
+    return typeof value === "bigint" ? String(value) : JSON.stringify(value);
+  }
+
+  const members = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${sortedJson(member)}`).join(",")}}`;
+}
+
+function digest(text: string): string {
+  return createHash("sha256").update(text).digest("hex");
 }

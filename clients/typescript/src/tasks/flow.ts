@@ -7,7 +7,7 @@ import type { AppCore } from "./core.js";
 import type { Draft } from "./draft.js";
 import { type EncodedStage, FlowApi } from "./flow-api.js";
 import { FlowHandle } from "./flow-handle.js";
-import { keepFlowId, nextFlowId } from "./flow-id.js";
+import { currentFlowIds, type FlowOrigin } from "./flow-id.js";
 
 const MAX_JOBS = 10_000;
 const MAX_STAGES = 100;
@@ -17,7 +17,10 @@ const MAX_NAME_BYTES = 256;
 export interface FlowOptions extends CallOptions {
   /** Describes the flow to operators. Up to 256 bytes. The default is none. */
   name?: string | undefined;
-  /** Nothing starts while a flow has this ID. The default is random, or in a handler one that its retries repeat. */
+  /**
+   * Nothing starts while a flow has this ID. The default is random. In a handler, it is one that a later attempt of the
+   * job repeats for an equal flow; set it if the flow can differ between attempts and must start only once.
+   */
   id?: string | undefined;
   /** With "continue", the next stage starts despite failed jobs, and can read them. The default is "stop". */
   onFailure?: "stop" | "continue" | undefined;
@@ -84,18 +87,32 @@ export class Flow<Result = unknown, Item = unknown> {
   /** Stores all stages with one request, and starts the first. If any job is refused, nothing starts. */
   async submit(options: FlowOptions = {}): Promise<FlowHandle<Result, Item>> {
     checkFlowOptions(options);
-    const derivedId = options.id === undefined ? nextFlowId(this, options.name ?? "") : undefined;
+    const { submits } = this.#app.connection;
+    const flowIds = currentFlowIds();
+    if (options.id !== undefined || flowIds === undefined) {
+      return submits.run(() => this.#send(options, options.id));
+    }
+
+    const derived = flowIds.next(options.name ?? "", this.#work(options));
     try {
-      return await this.#app.connection.submits.run(() => this.#send(options, options.id ?? derivedId));
+      return await submits.run(() => this.#send(options, derived.id, derived.origin));
     } catch (error) {
-      if (derivedId !== undefined) {
-        keepFlowId(this, derivedId);
-      }
+      flowIds.keep(derived);
       throw error;
     }
   }
 
-  async #send(options: FlowOptions, repeatableId: string | undefined): Promise<FlowHandle<Result, Item>> {
+  /** Describes what the caller has asked for. */
+  #work({ name = "", onFailure }: FlowOptions): unknown[] {
+    const stages = this.#stages.map((stage) => [stage.single, stage.drafts.map((draft) => draft.work())]);
+    return [name, onFailure === "continue", stages];
+  }
+
+  async #send(
+    options: FlowOptions,
+    repeatableId: string | undefined,
+    origin?: FlowOrigin,
+  ): Promise<FlowHandle<Result, Item>> {
     const { transport, sender } = this.#app.connection;
     const { name = "", onFailure = "stop", signal } = options;
     const api = new FlowApi(transport, repeatableId ?? randomUUID());
@@ -117,14 +134,14 @@ export class Flow<Result = unknown, Item = unknown> {
       stages.push(await encodeStage(stage));
     }
 
-    const existed = await sender.send({
+    const { id, duplicate } = await sender.send({
       declarations: [...apps].map((app) => app.connection.declaration),
       signal,
-      request: (ended) => api.submit({ name, onFailure, stages }, ended),
+      request: (ended) => api.submit({ name, onFailure, stages }, origin, ended),
     });
 
     // Only a retry of this very request can find a flow with a random ID.
-    return new FlowHandle(api, existed && repeatableId !== undefined);
+    return new FlowHandle(new FlowApi(transport, id), duplicate && repeatableId !== undefined);
   }
 }
 
