@@ -32,9 +32,12 @@ const (
 
 var (
 	appFields          = fieldSet{of: "an app", names: []string{"app", "schedules"}}
-	taskScheduleFields = fieldSet{of: "a schedule", names: []string{"task", "cron", "timezone", "priority"}}
-	taskCancelFields   = fieldSet{of: "a cancellation", names: []string{"job"}}
-	uniqueJobFields    = fieldSet{
+	taskScheduleFields = fieldSet{
+		of:    "a schedule",
+		names: []string{"task", "cron", "timezone", "priority", "catchUp", "noOverlap"},
+	}
+	taskCancelFields = fieldSet{of: "a cancellation", names: []string{"job"}}
+	uniqueJobFields  = fieldSet{
 		of:    "a unique job",
 		names: []string{"queue", "key", "headers", "payload", "unique", "transactionId", "delayMs", "debounceMs"},
 	}
@@ -157,6 +160,7 @@ func (s *Server) declareApp(ctx context.Context, x *exchange, body []byte) (any,
 		schedules = append(schedules, client.TaskSchedule{
 			Task: fields.name("task"), Cron: fields.name("cron"),
 			Timezone: fields.text("timezone", ""), Priority: fields.text("priority", ""),
+			CatchUp: fields.text("catchUp", ""), NoOverlap: fields.flag("noOverlap"),
 		})
 		if fields.err != nil {
 			return nil, job.Invalid("schedules[%d]: %v", i, fields.err)

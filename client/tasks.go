@@ -23,6 +23,11 @@ type TaskSchedule struct {
 	Timezone string `json:"timezone,omitempty"`
 	// Priority defaults to "normal".
 	Priority string `json:"priority,omitempty"`
+	// CatchUp is "last", "all" or "none". Only "all" sends a job while that of the previous tick has not started. The
+	// default is the stored policy, or "last" for a new schedule. It needs brokers of 0.7.0 or later.
+	CatchUp string `json:"catchUp,omitempty"`
+	// NoOverlap makes each job wait until the previous one has ended. It needs brokers of 0.7.0 or later.
+	NoOverlap bool `json:"noOverlap,omitempty"`
 }
 
 // DeclareApp creates an app's queues and schedules, and returns what it lacked the grants to update. Most programs use

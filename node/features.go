@@ -75,8 +75,8 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	limits, env := n.config.Features, n.featureEnv()
 	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
 	f.gate = n.newGate()
-	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
 	f.jobs = job.New(env, f.timers)
+	f.schedules = cron.New(env, f.timers, f.jobs, cmp.Or(limits.Schedules, 10_000))
 	f.tasks = task.New(env, f.jobs, f.timers, f.schedules)
 	f.flows = flow.New(env, f.jobs, f.timers)
 	f.compaction = compaction.New(env)

@@ -55,6 +55,15 @@ func Cron(expression string) Option { return func(d *definition) { d.cron = expr
 // Timezone sets the time zone of Cron, such as "Europe/Berlin". The default is UTC.
 func Timezone(name string) Option { return func(d *definition) { d.timezone = name } }
 
+// CatchUp sets which ticks of Cron run after workers or brokers were down. With "last", a tick is skipped while the job
+// of the previous one has not started. "all" runs every tick, and "none" is "last" without the tick that brokers have
+// missed. The default is the stored policy, or "last" for a new schedule.
+func CatchUp(policy string) Option { return func(d *definition) { d.catchUp = policy } }
+
+// NoOverlap makes each job of Cron wait until the previous one has ended, including its retries. By default, a job
+// starts at its tick.
+func NoOverlap() Option { return func(d *definition) { d.noOverlap = true } }
+
 // SendOption configures a job. Flows and the outbox refuse WithDelay, WithUnique and WithDebounce.
 type SendOption func(*sendOptions)
 

@@ -60,6 +60,7 @@ func (a *App) schedules() (schedules []client.TaskSchedule) {
 		if d := a.tasks[name]; d.cron != "" {
 			schedules = append(schedules, client.TaskSchedule{
 				Task: name, Cron: d.cron, Timezone: d.timezone, Priority: string(d.priority),
+				CatchUp: d.catchUp, NoOverlap: d.noOverlap,
 			})
 		}
 	}

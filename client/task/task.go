@@ -32,6 +32,8 @@ type definition struct {
 	name           string
 	priority       Priority
 	cron, timezone string
+	catchUp        string
+	noOverlap      bool
 	rules          jobrules.Rules
 	// run is nil for a remote task.
 	run func(context.Context, *Delivery) error
@@ -88,6 +90,10 @@ func (d *definition) check() error {
 		return errors.New("the timeout must be positive")
 	case d.timezone != "" && d.cron == "":
 		return errors.New("a time zone applies to a schedule; add task.Cron")
+	case (d.catchUp != "" || d.noOverlap) && d.cron == "":
+		return errors.New("CatchUp and NoOverlap apply to a schedule; add task.Cron")
+	case d.catchUp != "" && d.catchUp != "last" && d.catchUp != "all" && d.catchUp != "none":
+		return errors.New(`CatchUp must be "last", "all" or "none"`)
 	}
 	return d.priority.check()
 }

@@ -171,7 +171,7 @@ func (f *fixture) outage() {
 }
 
 func (f *fixture) race() {
-	schedules := cron.New(f.env, timer.New(f.env, 10), 10)
+	schedules := cron.New(f.env, timer.New(f.env, 10), nil, 10)
 	message := broker.PushItem{Queue: "q", Payload: []byte("1")}
 	daily := cron.Definition{Name: "s", Cron: "@daily", Timezone: "UTC", CatchUp: "last", Message: message}
 	group := broker.ConfigureGroupRequest{Tenant: f.tenant, Queue: "q", Group: "g", Delivery: new(broker.PerKey)}

@@ -1,7 +1,8 @@
 // Package cron pushes messages on a schedule.
 //
 // The leader turns each due tick into a timer and advances the schedule in one transaction, under the schedule's row lock (tick.go).
-// Timers fire once, so each tick gives one message.
+// Timers fire once, so each tick gives one message. The schedule of a task skips ticks while its last job has not
+// started (task_ticks.go).
 package cron
 
 import (
@@ -20,6 +21,7 @@ import (
 	"waggle/internal/domain/grant"
 	"waggle/internal/feature"
 	"waggle/internal/feature/cron/store"
+	"waggle/internal/feature/job"
 	"waggle/internal/feature/timer"
 	"waggle/pg"
 )
@@ -61,13 +63,15 @@ type Service struct {
 	env     feature.Env
 	gate    *feature.Gate
 	timers  *timer.Service
+	jobs    *job.Service
 	ticks   prometheus.Counter
+	skipped prometheus.Counter
 	dropped prometheus.Counter
 	started time.Time
 }
 
 // New returns a service that allows each tenant maxSchedules schedules.
-func New(env feature.Env, timers *timer.Service, maxSchedules int64) *Service {
+func New(env feature.Env, timers *timer.Service, jobs *job.Service, maxSchedules int64) *Service {
 	count := func(ctx context.Context, tenant uuid.UUID) (int64, error) { return store.Count(ctx, env.DB, tenant) }
 	return &Service{
 		Loop: feature.NewLoop("schedules", pollEvery, env.Logger), env: env, timers: timers, started: time.Now(), gate: feature.NewGate(env, maxSchedules, count),
@@ -75,6 +79,11 @@ func New(env feature.Env, timers *timer.Service, maxSchedules int64) *Service {
 		dropped: promauto.With(env.Registerer).NewCounter(prometheus.CounterOpts{
 			Name: "waggle_schedule_ticks_dropped_total",
 			Help: "Failed schedule ticks that were removed in favor of newer ones.",
+		}),
+		jobs: jobs,
+		skipped: promauto.With(env.Registerer).NewCounter(prometheus.CounterOpts{
+			Name: "waggle_schedule_ticks_skipped_total",
+			Help: "Ticks of tasks that were skipped because the previous job had not started.",
 		}),
 	}
 }
@@ -172,7 +181,7 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, d
 		case schedule.NextAt == nil, schedule.NextAt.After(from): // another release may have computed the stored tick
 			schedule.NextAt = orNil(e.resume(from, schedule.LastAt))
 		}
-		store.Advance(tx, schedule)
+		store.Advance(s.env.DB, tx, schedule)
 		audited, err = audit.Insert(ctx, tx.Tx(), s.change(old, schedule, d.Message))
 		return err
 	})
@@ -199,8 +208,13 @@ func (s *Service) Get(ctx context.Context, tenant uuid.UUID, name string) (sched
 		return nil, message, err
 	}
 
-	message, err = s.timers.Unpack(timerOf(schedule, time.Time{}))
+	message, err = s.Message(schedule)
 	return schedule, message, err
+}
+
+// Message decodes what a stored schedule sends. It checks no grant.
+func (s *Service) Message(schedule *Schedule) (broker.PushItem, error) {
+	return s.timers.Unpack(timerOf(schedule, time.Time{}))
 }
 
 // List returns up to limit schedules by name, without content.
@@ -237,7 +251,7 @@ func (s *Service) RunNow(ctx context.Context, tenant uuid.UUID, producerSub, nam
 	if err := grant.Require(ctx, grant.ToManage(message.Queue)); err != nil {
 		return nil, err
 	}
-	message.TransactionID = "schedule:" + name + ":run:" + uuid.NewString()
+	message.TransactionID = timer.TickPrefix + name + ":run:" + uuid.NewString()
 
 	// The commit goes on if the client leaves, and the audit trail needs its result.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runTimeout)

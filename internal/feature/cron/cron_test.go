@@ -25,7 +25,7 @@ type fixture struct {
 func newFixture(t *testing.T) fixture {
 	database := pgtest.New(t, pgtest.Finalized())
 	env := featuretest.Open(t, database.URL, nil).Env
-	return fixture{New(env, timer.New(env, 100), 2), t, database}
+	return fixture{New(env, timer.New(env, 100), nil, 2), t, database}
 }
 
 // rare defines a schedule that does not become due during a test.

@@ -61,7 +61,7 @@ func TestCatchUp(t *testing.T) {
 		ticks  int
 	}{{"none", 20 * time.Second, 21}, {"none", time.Minute, 0}, {"last", time.Minute, 1}, {"all", time.Minute, 61}, {"all", 90000 * time.Hour, 1000}} {
 		schedule := &Schedule{Name: "s", Cron: "@every 1s", CatchUp: test.policy, NextAt: new(now.Add(-test.late))}
-		timers := new(Service).advance(schedule, now)
+		timers := new(Service).advance(schedule, now, maxCatchUp)
 		require.Len(t, timers, test.ticks)
 		require.Equal(t, now.Add(time.Second), *schedule.NextAt)
 		if test.ticks > 0 {

@@ -139,7 +139,7 @@ func (f fixture) withKey() fixture {
 	require.NoError(f.t, err)
 
 	env := featuretest.Open(f.t, f.database.URL, ring).Env
-	return fixture{New(env, timer.New(env, 100), 2), f.t, f.database}
+	return fixture{New(env, timer.New(env, 100), nil, 2), f.t, f.database}
 }
 
 // fireUntil runs the broker's timer loop until an SQL condition holds.

@@ -167,12 +167,12 @@ func TestAStoredTimeThatIsNoTickDoesNotFire(t *testing.T) {
 	oddWednesday := friday.AddDate(0, 0, 12)
 	schedule := &Schedule{Name: "s", Cron: "0 0 */2 * 3", CatchUp: "all", NextAt: &friday}
 
-	require.Empty(t, new(Service).advance(schedule, friday))
+	require.Empty(t, new(Service).advance(schedule, friday, maxCatchUp))
 	require.Equal(t, oddWednesday, *schedule.NextAt)
 	require.Nil(t, schedule.LastAt)
 
 	schedule.NextAt, schedule.CatchUp = &friday, "none"
-	timers := new(Service).advance(schedule, oddWednesday)
+	timers := new(Service).advance(schedule, oddWednesday, maxCatchUp)
 	require.Len(t, timers, 1, "the real tick is on time")
 	require.Equal(t, oddWednesday, timers[0].DeliverAt)
 }

@@ -26,7 +26,7 @@ func (s *Service) Rewind(ctx context.Context, corrects bool) error {
 			last = nil
 			for _, schedule := range page {
 				if rewind(schedule, tx.Clock.Server, corrects) {
-					store.Advance(tx, schedule)
+					store.Advance(s.env.DB, tx, schedule)
 				}
 				last = schedule
 			}

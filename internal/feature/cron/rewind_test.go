@@ -1,10 +1,14 @@
 package cron
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+
+	"waggle/pg"
 )
 
 func TestRewind(t *testing.T) {
@@ -35,4 +39,37 @@ func TestRewind(t *testing.T) {
 		rewind(schedule, now, c.corrects)
 		require.Equal(t, c.want, schedule.NextAt.Format("02 15:04:05"), c.name)
 	}
+}
+
+func TestAPlannedTimeThatFiresAgainHasANewTransactionID(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	schedule := f.put(uuid.New(), rare("s"))
+	planned := schedule.NextAt.Add(-1000 * time.Hour).UTC()
+	fire := func() string {
+		f.database.Administer(t, `delete from waggle.timer`)
+		f.database.Administer(t, `update waggle.schedule set next_at = '`+planned.Format(time.RFC3339)+`'`)
+		require.Equal(t, 1, f.tick())
+		id, err := pg.ReadValue[string](t.Context(), f.env.DB, `select transaction_id from waggle.timer`)
+		require.NoError(t, err)
+		return id
+	}
+
+	first := fire()
+	require.Equal(t, "schedule:s:"+planned.Format(time.RFC3339), first)
+
+	// An earlier release has fired the next tick while the clock was ahead, and the correction resets last_at.
+	f.database.Administer(t, `update waggle.schedule
+		set fired_until = null, last_at = next_at, next_at = next_at + interval '1000 hours'`)
+	require.NoError(t, f.Rewind(t.Context(), true))
+	corrected, _, err := f.Get(t.Context(), schedule.Tenant, "s")
+	require.NoError(t, err)
+	require.Nil(t, corrected.LastAt)
+
+	second, third := fire(), fire()
+	require.NotEqual(t, first, second)
+	require.NotContains(t, []string{first, second}, third)
+	readable, err := time.Parse(time.RFC3339, strings.TrimPrefix(second, "schedule:s:"))
+	require.NoError(t, err)
+	require.Equal(t, planned, readable.Truncate(time.Second))
 }

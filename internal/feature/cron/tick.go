@@ -2,6 +2,7 @@ package cron
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/google/uuid"
@@ -37,37 +38,85 @@ func (s *Service) step(ctx context.Context, p *poller) (time.Duration, error) {
 	if err != nil || wait > 0 {
 		return wait, err
 	}
-	var due []*Schedule
-	var timers []*timer.Timer
-	var dropped int64
-	err = s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) (err error) {
-		if due, err = store.Due(ctx, tx.Tx(), tick, tx.Clock.Server); err != nil {
-			return err
-		}
-		timers = nil
-		advanced := 0
-		for ; advanced < len(due) && len(timers) < maxCatchUp/2; advanced++ {
-			timers = append(timers, s.advance(due[advanced], tx.Clock.Server)...)
-			store.Advance(tx, due[advanced])
-		}
-		if err := timer.Insert(ctx, tx.Tx(), timers); err != nil {
-			return err
-		}
 
-		dropped, err = prune(ctx, tx.Tx(), due[:advanced])
-		return err
-	})
-	if err != nil || len(due) == 0 {
+	// Jobs are inspected between two transactions, so that no schedule stays locked meanwhile.
+	batch, err := s.fireDue(ctx, tick, nil)
+	if err == nil && len(batch.unchecked) > 0 {
+		batch, err = s.fireDue(ctx, tick, s.findUnstarted(ctx, batch.unchecked))
+	}
+	if err != nil || len(batch.advanced) == 0 {
 		return lockedRetry, err
 	}
-	s.ticks.Add(float64(len(timers)))
-	s.dropped.Add(float64(dropped))
-	s.timers.Loop.Wake()
 	return 0, nil
 }
 
-// advance moves a due schedule past now and returns the timers of its ticks.
-func (s *Service) advance(schedule *Schedule, now time.Time) (timers []*timer.Timer) {
+// tickBatch is what one transaction has done with the due schedules.
+type tickBatch struct {
+	advanced []*Schedule
+	// unchecked are still due, because the state of their last job is not known.
+	unchecked []*Schedule
+	timers    []*timer.Timer
+	skipped   int
+	dropped   int64
+}
+
+// fireDue advances a batch of the schedules that are due from a time on, and stores the timers of their ticks.
+func (s *Service) fireDue(ctx context.Context, from time.Time, unstarted unstartedJobs) (tickBatch, error) {
+	var batch tickBatch
+	err := s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) error {
+		due, err := store.Due(ctx, tx.Tx(), from, tx.Clock.Server)
+		if err != nil {
+			return err
+		}
+		if err := store.LoadFired(ctx, s.env.DB, tx.Tx(), due); err != nil {
+			return err
+		}
+
+		batch = s.advanceAll(due, tx.Clock.Server, unstarted)
+		for _, schedule := range batch.advanced {
+			store.Advance(s.env.DB, tx, schedule)
+		}
+		if err := timer.Insert(ctx, tx.Tx(), batch.timers); err != nil {
+			return err
+		}
+
+		batch.dropped, err = prune(ctx, tx.Tx(), batch.advanced)
+		return err
+	})
+	if err != nil || len(batch.advanced) == 0 {
+		return batch, err
+	}
+
+	s.ticks.Add(float64(len(batch.timers)))
+	s.skipped.Add(float64(batch.skipped))
+	s.dropped.Add(float64(batch.dropped))
+	s.timers.Loop.Wake()
+	return batch, nil
+}
+
+// advanceAll stops early once the batch has many timers.
+func (s *Service) advanceAll(due []*Schedule, now time.Time, unstarted unstartedJobs) (batch tickBatch) {
+	for _, schedule := range due {
+		if len(batch.timers) >= maxCatchUp/2 {
+			break
+		}
+
+		limit, known := s.tickLimit(schedule, unstarted)
+		if !known {
+			batch.unchecked = append(batch.unchecked, schedule)
+			continue
+		}
+		if limit == 0 {
+			batch.skipped++
+		}
+		batch.timers = append(batch.timers, s.advance(schedule, now, limit)...)
+		batch.advanced = append(batch.advanced, schedule)
+	}
+	return batch
+}
+
+// advance moves a due schedule past now and returns the timers of its newest ticks, up to the limit.
+func (s *Service) advance(schedule *Schedule, now time.Time, limit int) (timers []*timer.Timer) {
 	e, err := parse(schedule.Cron, schedule.Timezone)
 	if err != nil {
 		s.env.Logger.Error("schedule paused", zap.String("code", "WG0803"), zap.String("schedule", schedule.Name), zap.Error(err))
@@ -76,19 +125,41 @@ func (s *Service) advance(schedule *Schedule, now time.Time) (timers []*timer.Ti
 	}
 
 	first := e.correct(*schedule.NextAt)
-	n := maxCatchUp
 	if late := now.Sub(first); late > min(missedAfter, max(missedAtStart, time.Since(s.started))) {
-		n = catchUpTicks[schedule.CatchUp]
+		limit = min(limit, catchUpTicks[schedule.CatchUp])
 	}
-	for _, tick := range e.latest(first, now, n) {
-		timers, schedule.LastAt = append(timers, timerOf(schedule, tick)), &tick
+	for _, tick := range e.latest(first, now, limit) {
+		fired := timerOf(schedule, tick)
+		if schedule.HasFired(tick) {
+			fired.TransactionID = repeatedID(schedule, tick)
+		}
+		timers = append(timers, fired)
+	}
+
+	if len(timers) > 0 {
+		last := timers[len(timers)-1]
+		schedule.LastAt = &last.DeliverAt
+		schedule.Fired.LastMessage = new(uuid.UUID(last.MessageID))
 	}
 	schedule.NextAt = orNil(e.next(now))
 	return timers
 }
 
+// tickKey returns the key of a tick's timer, which is also the transaction ID of its first message.
+func tickKey(s *Schedule, tick time.Time) string {
+	return timer.TickPrefix + s.Name + ":" + tick.UTC().Format(time.RFC3339)
+}
+
+// repeatedID returns the transaction ID for a planned time that fires again because the clock was set back. Consumers
+// take that ID as an idempotency key, so it must be a new one. Random microseconds keep its time readable.
+func repeatedID(s *Schedule, tick time.Time) string {
+	const layout = "2006-01-02T15:04:05.000000Z"
+	fraction := time.Microsecond + rand.N(time.Second-time.Microsecond)
+	return timer.TickPrefix + s.Name + ":" + tick.Add(fraction).UTC().Format(layout)
+}
+
 func timerOf(s *Schedule, tick time.Time) *timer.Timer {
-	id := "schedule:" + s.Name + ":" + tick.UTC().Format(time.RFC3339)
+	id := tickKey(s, tick)
 	return &timer.Timer{
 		ID: timer.ID{Tenant: s.Tenant, Queue: s.Queue, Key: id}, Partition: s.Partition, TransactionID: id, MessageID: uuid.Must(uuid.NewV7()),
 		ProducerSub: s.ProducerSub, Content: s.Content, Size: s.Size, Sealed: s.Sealed, DeliverAt: tick,

@@ -1,24 +1,18 @@
 package task
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
-	"slices"
 
 	"waggle/broker"
-	"waggle/broker/segment"
 	"waggle/client"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/feature"
-	"waggle/internal/feature/cron"
-	cronstore "waggle/internal/feature/cron/store"
-	"waggle/internal/feature/job"
 	"waggle/pg"
 )
 
@@ -82,36 +76,6 @@ func visibleQueues(ctx context.Context, app string) (queues []string, _ error) {
 		return nil, &grant.MissingError{Grant: grant.ToProduce(taskinfo.Queue(app, "*")).String()}
 	}
 	return queues, nil
-}
-
-func definitionsOf(app string, schedules []client.TaskSchedule) ([]cron.Definition, error) {
-	if err := taskinfo.CheckName("app", app); err != nil {
-		return nil, job.Invalid("%v", err)
-	}
-
-	definitions := make([]cron.Definition, len(schedules))
-	for i, schedule := range schedules {
-		priority := cmp.Or(schedule.Priority, "normal")
-		if !slices.Contains(taskinfo.Priorities, priority) {
-			return nil, job.Invalid("schedules[%d].priority must be high, normal or low", i)
-		}
-		if err := taskinfo.CheckName("task", schedule.Task); err != nil {
-			return nil, job.Invalid("schedules[%d].%v", i, err)
-		}
-
-		definitions[i] = cron.Definition{
-			Name: app + "." + schedule.Task, Cron: schedule.Cron, Timezone: cmp.Or(schedule.Timezone, "UTC"),
-			CatchUp: "last", KeepPause: true,
-			Message: broker.PushItem{
-				Queue: taskinfo.Queue(app, priority), Partition: broker.DefaultPartition, Payload: []byte("{}"),
-				Metadata: segment.Metadata{}.WithHeader([]byte(taskinfo.TaskHeader), []byte(schedule.Task)),
-			},
-		}
-		if err := definitions[i].Check(); err != nil {
-			return nil, job.Invalid("schedules[%d], of task %s: %v", i, schedule.Task, err)
-		}
-	}
-	return definitions, nil
 }
 
 // queueState is what a declaration finds.
@@ -216,31 +180,6 @@ func missingDefaults(storedOptions []byte) (map[string]any, error) {
 		delete(missing, "completedRetentionSeconds")
 	}
 	return missing, nil
-}
-
-func (d *declaration) declareSchedule(ctx context.Context, wanted *cron.Definition) error {
-	queue := wanted.Message.Queue
-	if err := grant.Require(ctx, grant.ToSee(queue)); err != nil {
-		return err
-	}
-	stored, err := cronstore.Get(ctx, d.env.DB, d.Tenant, wanted.Name)
-	if err != nil {
-		return err
-	}
-
-	if stored != nil {
-		if stored.Cron == wanted.Cron && stored.Timezone == wanted.Timezone && stored.Queue == queue {
-			return nil
-		}
-		if !manages(ctx, queue) {
-			d.warn("schedule %s differs from its task; start a worker once with the grant manage:%s",
-				wanted.Name, queue)
-			return nil
-		}
-		wanted.CatchUp = stored.CatchUp
-	}
-	_, err = d.schedules.Put(ctx, d.Tenant, d.Subject, *wanted)
-	return err
 }
 
 func (d *declaration) warn(format string, args ...any) {

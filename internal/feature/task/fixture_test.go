@@ -40,7 +40,8 @@ func newFixture(t *testing.T) *fixture {
 func openFixture(t *testing.T, url string) *fixture {
 	plane := featuretest.Open(t, url, nil)
 	timers := timer.New(plane.Env, 100)
-	service := New(plane.Env, job.New(plane.Env, timers), timers, cron.New(plane.Env, timers, 100))
+	jobs := job.New(plane.Env, timers)
+	service := New(plane.Env, jobs, timers, cron.New(plane.Env, timers, jobs, 100))
 	return &fixture{Service: service, Plane: plane, t: t}
 }
 

@@ -3,6 +3,8 @@ package timer
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -12,6 +14,7 @@ import (
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/internal/domain/switches"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/feature/relay"
 	"waggle/internal/feature/timer/store"
 	"waggle/internal/storage/migration"
@@ -96,7 +99,7 @@ func (s *Service) fire(ctx context.Context, due []*Timer, skew time.Duration) (r
 	}
 	for round, rows := range inRounds(rows) {
 		mover.KeepDuplicates = !firesPushes(round)
-		mover.RecordPlaces = firesPushes(round)
+		mover.RecordPlaces = firesPushes(round) || slices.ContainsFunc(rows, isTickOfTask)
 		if err = mover.Move(ctx, s.full.hold(nil, rows)); err != nil {
 			break
 		}
@@ -120,6 +123,14 @@ func take(batch *pgx.Batch, rows []row) func() ([]int, error) {
 
 // firesPushes reports whether a round of inRounds holds delayed pushes.
 func firesPushes(round int) bool { return round%2 == 1 }
+
+// TickPrefix begins the keys of the timers that schedules create.
+const TickPrefix = "schedule:"
+
+// isTickOfTask reports whether the row's schedule will ask for the state of its job.
+func isTickOfTask(r row) bool {
+	return strings.HasPrefix(r.Source.Key, TickPrefix) && taskinfo.TaskOf(r.Message.Metadata.Headers()) != ""
+}
 
 // inRounds separates explicit timers from delayed pushes, because an append deduplicates all its messages or none.
 // Firing the rounds in turn keeps the order of each partition. There are at most two unless a partition

@@ -34,6 +34,8 @@ type Schedule struct {
 	// FailedTicks and LastError are those of the schedule's Failure. They are not stored in its row.
 	FailedTicks int64  `db:"-"`
 	LastError   string `db:"-"`
+	// Fired is set by LoadFired.
+	Fired Fired `db:"-"`
 }
 
 // Settings returns what the audit trail may show, which is not the message.
@@ -53,11 +55,6 @@ func Put(ctx context.Context, tx pg.Tx, s *Schedule) (from time.Time, created bo
 		s.ProducerSub, s.Content, s.Size, s.Sealed).
 		Scan(&s.NextAt, &s.LastAt, &from, &created)
 	return from, created, err
-}
-
-// Advance stores NextAt and LastAt with the commit.
-func Advance(tx *pg.BundleTx, s *Schedule) {
-	tx.Queue(sql("advance"), s.Tenant, s.Name, s.NextAt, s.LastAt)
 }
 
 // Get returns nil if there is no such schedule.

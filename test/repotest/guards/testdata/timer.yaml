@@ -48,7 +48,7 @@
   test: TestTenantsAreIsolated
 
 - name: advancing moves another tenant's schedule
-  file: internal/feature/cron/store/advance.sql
+  file: internal/feature/cron/store/record_fired.sql
   old: tenant = $1
   new: "$1::uuid is not null"
   package: internal/feature/cron
