@@ -40,11 +40,29 @@ func (s *Server) submitFlow(ctx context.Context, x *exchange, body []byte) (any,
 		return nil, job.Invalid("%v", err)
 	}
 
-	duplicate, err := s.parts.Flows.Submit(ctx, x.tenant, x.producerSub, plan)
-	return struct {
+	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	origin := client.FlowOrigin{
+		Parent:  parameters.text("parent"),
+		Earlier: parameters.number("earlier", 0),
+		Equal:   parameters.number("equal", 0),
+	}
+	if parameters.err != nil {
+		return nil, job.Invalid("%v", parameters.err)
+	}
+
+	var response struct {
 		ID        string `json:"id"`
 		Duplicate bool   `json:"duplicate"`
-	}{plan.ID, duplicate}, err
+	}
+	flows := s.parts.Flows
+	if origin.Parent != "" {
+		response.ID, response.Duplicate, err = flows.SubmitFromHandler(ctx, x.tenant, x.producerSub, plan, origin)
+		return response, err
+	}
+
+	response.ID = plan.ID
+	response.Duplicate, err = flows.Submit(ctx, x.tenant, x.producerSub, plan)
+	return response, err
 }
 
 func readFlowPlan(body []byte) (flow.Plan, error) {

@@ -25,6 +25,28 @@ type FlowPlan struct {
 	OnFailure string `json:"onFailure,omitempty"`
 	// Stages are at most 100, with 10,000 jobs together.
 	Stages []PlannedStage `json:"stages"`
+	// Origin is set by package task for the flow of a handler. The default is none.
+	Origin FlowOrigin `json:"-"`
+}
+
+// FlowOrigin lets a broker recognize a flow that an SDK of 0.6.0 has submitted in an earlier attempt of the same job.
+// SubmitFlow then returns the ID of that flow. Brokers before 0.7.0 ignore it.
+type FlowOrigin struct {
+	// Parent is the job's queue and its identity, with a line feed between them.
+	Parent string
+	// Earlier counts the flows with this name that the attempt has submitted.
+	Earlier int
+	// Equal counts those of them that have the same content.
+	Equal int
+}
+
+func (r FlowOrigin) query() string {
+	if r.Parent == "" {
+		return ""
+	}
+
+	values := url.Values{"parent": {r.Parent}, "earlier": {strconv.Itoa(r.Earlier)}, "equal": {strconv.Itoa(r.Equal)}}
+	return "?" + values.Encode()
 }
 
 // PlannedStage is jobs that start together.
@@ -152,7 +174,8 @@ func (c *Client) SubmitFlow(ctx context.Context, plan FlowPlan) (id string, dupl
 		ID        string `json:"id"`
 		Duplicate bool   `json:"duplicate"`
 	}
-	err := c.sendTask(ctx, call{method: http.MethodPost, path: flowsPath, key: plan.ID}, plan, &response)
+	k := call{method: http.MethodPost, path: flowsPath + plan.Origin.query(), key: plan.ID}
+	err := c.sendTask(ctx, k, plan, &response)
 	return response.ID, response.Duplicate, err
 }
 

@@ -56,30 +56,45 @@ func ContinueOnFailure() FlowOption { return func(o *flowOptions) { o.onFailure 
 
 // Submit starts the flow. If any job is invalid, nothing starts and the error matches client.ErrInvalid.
 //
-// With a handler's context, the default ID comes from the job, the flow's name and the number of earlier submits with
-// that name, so the job's retry starts no second flow. If the order of its submits can vary, name each flow.
-func (f *Flow[R]) Submit(ctx context.Context, options ...FlowOption) (_ *FlowHandle[R], err error) {
+// With a handler's context, the default ID comes from the job and from the flow's tasks, arguments and options. A later
+// attempt of the job that submits an equal flow gets the first one, and any other flow starts. If the flow can differ
+// between attempts, for example by a timestamp or the order of its jobs, and must start only once, pass FlowID.
+func (f *Flow[R]) Submit(ctx context.Context, options ...FlowOption) (*FlowHandle[R], error) {
 	var o flowOptions
 	for _, option := range options {
 		option(&o)
-	}
-	if job := Current(ctx); job != nil && o.id == "" {
-		o.id = job.nextFlowID(f, o.name)
-		defer func() {
-			if err != nil {
-				job.keepFlowID(f, o.id)
-			}
-		}()
 	}
 	if err := f.check(o); err != nil {
 		return nil, err
 	}
 
+	plan := client.FlowPlan{ID: o.id, Name: o.name, OnFailure: o.onFailure}
+	job := Current(ctx)
+	if job == nil || o.id != "" {
+		return f.send(ctx, plan)
+	}
+
+	content, err := contentOf(f.stages, o)
+	if err != nil {
+		return nil, fmt.Errorf("submit flow: %w", err)
+	}
+	derived := job.flowIDs.next(job.parent(), o.name, content)
+	plan.ID = derived.id
+	plan.Origin = derived.origin
+
+	handle, err := f.send(ctx, plan)
+	if err != nil {
+		job.flowIDs.keep(derived)
+	}
+	return handle, err
+}
+
+// send adds the stages to the plan, and submits it.
+func (f *Flow[R]) send(ctx context.Context, plan client.FlowPlan) (*FlowHandle[R], error) {
 	conn, err := f.app.connect()
 	if err != nil {
 		return nil, err
 	}
-	plan := client.FlowPlan{ID: o.id, Name: o.name, OnFailure: o.onFailure}
 	for _, stage := range f.stages {
 		jobs, err := planJobs(ctx, conn, stage.jobs)
 		if err != nil {

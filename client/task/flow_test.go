@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
 	"waggle/client/task"
+	"waggle/client/worker"
 )
 
 func TestAStageReadsAllPagesOfThePreviousOneInOrder(t *testing.T) {
@@ -92,6 +94,31 @@ func TestAHandlersRetrySubmitsNoSecondFlow(t *testing.T) {
 
 		for range 2 {
 			require.Equal(t, []bool{true, false}, resultOf(t, must(parent.Submit(t.Context(), task.None{}))))
+		}
+	})
+}
+
+func TestALaterAttemptStartsTheFlowsThatNoEarlierOneHasSubmitted(t *testing.T) {
+	t.Parallel()
+	inBoth(t, task.Config{}, func(t *testing.T, app *task.App, start func()) {
+		doubler := task.Define(app, "double", double)
+		submitted := make(chan *task.FlowHandle[int], 3)
+		poller := task.Define(app, "poll", func(ctx context.Context, _ task.None) (task.None, error) {
+			attempt := task.Current(ctx).Attempt
+			submitted <- must(task.NewFlow(app, doubler.Job(number{attempt})).Submit(ctx))
+			switch attempt {
+			case 1:
+				return task.None{}, worker.Snooze(time.Millisecond)
+			case 2:
+				return task.None{}, errors.New("try again")
+			}
+			return task.None{}, nil
+		}, atOnce)
+		start()
+
+		resultOf(t, must(poller.Submit(t.Context(), task.None{})))
+		for _, want := range []int{2, 4, 6} {
+			require.Equal(t, want, resultOf(t, <-submitted))
 		}
 	})
 }

@@ -1,8 +1,7 @@
 package task
 
 import (
-	"crypto/sha256"
-	"fmt"
+	"encoding/json"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -51,10 +50,16 @@ func TestTheIDOfAHandlersFlowIsThatOfTheOtherSDKs(t *testing.T) {
 	} {
 		job := &Delivery{ID: "message", Queue: "shop.low", Headers: map[string]string{"waggle-replay-of": row.replayOf}}
 		job.message.TransactionID = row.transactionID
-
-		sum := sha256.Sum256([]byte("shop.low\n" + row.identity + "\nalbum\n0"))
-		require.Equal(t, fmt.Sprintf("%x", sum), job.nextFlowID(nil, "album"))
+		require.Equal(t, "shop.low\n"+row.identity, job.parent())
 	}
+
+	resize := Remote[json.RawMessage, None](&App{name: "shop", tasks: map[string]*definition{}}, "resize")
+	stage := resize.Job(json.RawMessage(`{"n":[2,1],"m":{"y":"<é>","x":1}}`),
+		WithKey("k"), WithHeader("a", "1"), WithHeader("waggle-replay-of", "x"), WithHeader("tracestate", "y=1"))
+	content, err := contentOf([]stagePlan{stage.plan()}, flowOptions{name: "album"})
+	require.NoError(t, err)
+	derived := new(flowIDs).next("shop.low\nschedule:a", "album", content)
+	require.Equal(t, "6267e8051fe1ba63c3457a3e514c060a51da61f448002c4e22ccc1e3094b5d9d", derived.id)
 }
 
 func TestNilSlicesAndMapsAreSentAsEmptyOnes(t *testing.T) {

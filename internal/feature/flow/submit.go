@@ -79,9 +79,13 @@ func (s *Service) Submit(ctx context.Context, tenant uuid.UUID, subject string, 
 	if err := s.admit(ctx, &u.flow); err != nil {
 		return false, err
 	}
+	return s.insertOnce(ctx, u)
+}
 
+// insertOnce inserts the flow, unless its ID is taken.
+func (s *Service) insertOnce(ctx context.Context, u *submission) (duplicate bool, _ error) {
 	for {
-		if _, err := s.findFor(ctx, tenant, plan.ID, grant.ToProduce); !errors.Is(err, ErrNotFound) {
+		if _, err := s.findFor(ctx, u.flow.Tenant, u.flow.ID, grant.ToProduce); !errors.Is(err, ErrNotFound) {
 			return err == nil, err
 		}
 		if err := s.insert(ctx, u); !lostRace(err) {
