@@ -234,6 +234,9 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	if k.wrote != nil {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { k.wrote.Add(1) }})
 	}
+	if strings.HasPrefix(s.base, "https:") {
+		ctx = s.distance.Measure(ctx)
+	}
 	req, err := http.NewRequestWithContext(ctx, k.method, s.base+k.path, body)
 	if err != nil {
 		return nil, fmt.Errorf("build request: %w", shorten(err))

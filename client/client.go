@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"waggle/client/internal/liveness"
+	"waggle/client/internal/winddown"
 	"waggle/internal/lib/secreturl"
 )
 
@@ -86,6 +87,7 @@ type server struct {
 	// doubted says that somebody asks it whether it lives.
 	doubted   atomic.Bool
 	pollLimit liveness.Limit
+	distance  winddown.Distance
 }
 
 // New checks the configuration; it does not connect.

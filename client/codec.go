@@ -11,6 +11,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	jsonv1 "github.com/go-json-experiment/json/v1"
 
+	"waggle/client/internal/jsonerr"
 	"waggle/internal/lib/jsonscan"
 )
 
@@ -41,6 +42,7 @@ var (
 
 // JSONCodec is the default codec. It follows the rules of encoding/json, but does not escape HTML. It writes a
 // json.Number as a string, because workers of release 0.3.0 read no other form; use a big.Int to send a large integer.
+// The text of its errors has no values or map keys. They wrap the original error.
 type JSONCodec[T any] struct{}
 
 // WritesJSON implements JSONWriter.
@@ -58,7 +60,10 @@ func (JSONCodec[T]) Encode(value T) ([]byte, error) {
 }
 
 // marshal is separate so that only its own copy of the value moves to the heap.
-func marshal[T any](value T) ([]byte, error) { return json.Marshal(&value, encoding) }
+func marshal[T any](value T) ([]byte, error) {
+	encoded, err := json.Marshal(&value, encoding)
+	return encoded, jsonerr.Encoding(err)
+}
 
 // Decode implements Codec.
 func (JSONCodec[T]) Decode(data []byte, value *T) error {
@@ -72,9 +77,9 @@ func (JSONCodec[T]) Decode(data []byte, value *T) error {
 	err := json.Unmarshal(data, value, decoding)
 	semantic, ok := errors.AsType[*json.SemanticError](err)
 	if ok && semantic.GoType == reflect.TypeFor[stdjson.Number]() {
-		return json.Unmarshal(data, value, decodingNumbers)
+		err = json.Unmarshal(data, value, decodingNumbers)
 	}
-	return err
+	return jsonerr.Decoding(err)
 }
 
 func decodeNumber(decoder *jsontext.Decoder, number *stdjson.Number) error {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/client/internal/waithook"
 	"waggle/internal/lib/retry"
 )
 
@@ -61,6 +62,8 @@ func (h *JobHandle) Wait(ctx context.Context) (*JobStatus, error) {
 // WaitWithProgress is Wait that reads the job's progress every 500 ms. If that has changed, it calls onProgress on the
 // caller's goroutine.
 func (h *JobHandle) WaitWithProgress(ctx context.Context, onProgress func(json.RawMessage)) (*JobStatus, error) {
+	waithook.Note(ctx)
+
 	timeout := defaultWait
 	if onProgress != nil {
 		timeout = progressPoll

@@ -18,9 +18,12 @@ import (
 )
 
 const (
-	// endPause separates the requests that end a poll. endTimeout leaves time for another if one meets a frozen broker.
-	endPause   = 50 * time.Millisecond
-	endTimeout = 300 * time.Millisecond
+	// endPause separates the requests that end a poll.
+	endPause = 50 * time.Millisecond
+	// endOverlap is when a second request joins a silent one, which may have met a frozen broker.
+	endOverlap = 300 * time.Millisecond
+	// endTimeout covers a TLS handshake with a distant broker.
+	endTimeout = 2 * time.Second
 )
 
 // waitingPolls is shared, so that a process probes a broker once however many clients it has.
@@ -51,6 +54,7 @@ func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error
 		return c.tryWithToken(ctx, s, k)
 	}
 
+	winddown.PollsAt(ctx, &s.distance)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	poll := &longPoll{id: rand.Text(), timeout: c.pollTimeout(s)}
@@ -106,11 +110,18 @@ func (c *Client) pollTimeout(s *server) time.Duration {
 
 // endPoll asks for the end of a poll until ctx ends with it.
 func (c *Client) endPoll(ctx context.Context, s *server, poll *longPoll) {
-	end := call{method: http.MethodPost, path: longpoll.EndPath(poll.id), timeout: endTimeout}
+	var requests sync.WaitGroup
+	defer requests.Wait()
+
 	for ctx.Err() == nil {
 		if token := poll.token.Load(); token != nil {
-			end.token = *token
-			_, _ = c.try(ctx, s, end) // only the poll's response shows success
+			end := call{method: http.MethodPost, path: longpoll.EndPath(poll.id), timeout: endTimeout, token: *token}
+			running, finish := context.WithCancel(ctx)
+			requests.Go(func() {
+				defer finish()
+				_, _ = c.try(ctx, s, end) // only the poll's response shows success
+			})
+			_ = retry.Sleep(running, endOverlap)
 		}
 		_ = retry.Sleep(ctx, endPause)
 	}

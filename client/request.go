@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+
+	"waggle/client/internal/jsonerr"
 )
 
 // sendJSON encodes the request, if there is one, and decodes the response.
@@ -14,7 +16,7 @@ func (c *Client) sendJSON(ctx context.Context, k call, request, response any) er
 		encoder := json.NewEncoder(&body)
 		encoder.SetEscapeHTML(false)
 		if err := encoder.Encode(request); err != nil {
-			return fmt.Errorf("encode request to %s: %w", k.path, err)
+			return fmt.Errorf("encode request to %s: %w", k.path, jsonerr.Encoding(err))
 		}
 		k.body = body.Bytes()
 	}

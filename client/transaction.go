@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+
+	"waggle/client/internal/jsonerr"
 )
 
 // Transaction holds operations that commit together or not at all. Its pushes are never spooled.
@@ -98,7 +100,7 @@ func (t *Transaction) encode() ([]byte, error) {
 		Timers []TimerOp `json:"timers"`
 	}{t.KV, t.Timers})
 	if err != nil {
-		return nil, fmt.Errorf("encode transaction: %w", err)
+		return nil, fmt.Errorf("encode transaction: %w", jsonerr.Encoding(err))
 	}
 	return append(append(body, "],"...), riders[1:]...), nil
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/client/internal/jsonerr"
 	queueworker "waggle/client/worker"
 	"waggle/internal/lib/retry"
 	"waggle/internal/storage/sqlfs"
@@ -173,7 +174,9 @@ func (w *worker[T]) process(ctx context.Context, conn *sql.Conn, m *Message[T]) 
 	if m.Attempt >= cmp.Or(w.MaxAttempts, 10) {
 		return errors.New("the claim expired on the last attempt")
 	}
-	if err := errors.Join(json.Unmarshal([]byte(m.payload), &m.Value), json.Unmarshal([]byte(m.headers), &m.Headers)); err != nil {
+	payloadErr := jsonerr.Decoding(json.Unmarshal([]byte(m.payload), &m.Value))
+	headersErr := jsonerr.Decoding(json.Unmarshal([]byte(m.headers), &m.Headers))
+	if err := errors.Join(payloadErr, headersErr); err != nil {
 		return errors.Join(ErrPermanent, err)
 	}
 	tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted}) // renewals change the row meanwhile

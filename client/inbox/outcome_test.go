@@ -58,3 +58,18 @@ func TestAHandlerThatAStopCancelsUsesNoAttempt(t *testing.T) {
 	require.NoError(t, conn.QueryRow(t.Context(), `select state || ' ' || attempt from inbox`).Scan(&row))
 	require.Equal(t, "pending 0", row)
 }
+
+func TestTheErrorOfAPayloadThatDoesNotDecodeDoesNotQuoteIt(t *testing.T) {
+	t.Parallel()
+	conn := newInbox(t)
+	fill(t, conn, "1")
+	testkit.RunSQL(t, conn, `update inbox set payload = '4711.5'`)
+	defer startWorker(t, conn, inbox.Config{}, func(context.Context, *sql.Tx) error { return nil })()
+
+	var stored string
+	require.Eventually(t, func() bool {
+		return conn.QueryRow(t.Context(), `select last_error from inbox where state = 'dead'`).Scan(&stored) == nil
+	}, testkit.Timeout, 10*time.Millisecond)
+	require.Contains(t, stored, "into Go type int")
+	require.NotContains(t, stored, "4711")
+}

@@ -39,7 +39,8 @@ type App struct {
 	// connection is nil until the app has a client.
 	connection atomic.Pointer[connection]
 	// inTest is set while package waggletest has replaced the connection.
-	inTest atomic.Bool
+	inTest   atomic.Bool
+	warnings recentWarnings
 
 	mu    sync.Mutex // guards tasks
 	tasks map[string]*definition

@@ -5,42 +5,50 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"waggle/client"
+	"waggle/client/internal/taskjson"
 )
 
 var errNoObject = errors.New("they must be a JSON object, such as a struct or a map")
 
-// encoding is that of client.JSONCodec, but writes nil slices and maps as empty ones, which other languages expect.
-var encoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false),
-	json.FormatNilSliceAsNull(false), json.FormatNilMapAsNull(false))
-
 // validator is an optional interface of a task's arguments.
 type validator interface{ Validate() error }
 
-func encodeArgs[A any](args A) ([]byte, error) {
-	encoded, err := json.Marshal(&args, encoding)
+func encodeArgs[A any](task *definition, args A) ([]byte, error) {
+	encoded, err := taskjson.Encode(&args)
+	if err != nil {
+		return nil, err
+	}
+	if !isObject(encoded) {
+		return nil, errNoObject
+	}
+
+	receiver := taskjson.SameType
+	if task.run == nil {
+		receiver = taskjson.OtherProgram
+	}
+	omitted, err := taskjson.CheckArrival(&args, encoded, receiver)
 	if err != nil {
 		return nil, err
 	}
 
-	if !isObject(encoded) {
-		return nil, errNoObject
-	}
+	task.warnOfFields(omittedFieldWarning, omitted)
 	return encoded, validate(&args)
 }
 
-func decodeArgs[A any](m *client.Message) (args A, err error) {
+func decodeArgs[A any](task *definition, m *client.Message) (args A, err error) {
 	isBinary := m.Wire != nil && m.Wire.Encoding != ""
 	if isBinary || !isObject(m.Data) {
 		return args, errNoObject
 	}
-	if err := decode(m.Data, &args); err != nil {
+
+	args, unknown, err := taskjson.Decode[A](m.Data)
+	if err != nil {
 		return args, err
 	}
+	task.warnOfFields(unknownFieldWarning, unknown)
 
 	err = validate(&args)
 	return args, err
@@ -58,28 +66,17 @@ func validate[A any](args *A) error {
 	return nil
 }
 
-// decode names the field that does not fit, but not its value: errors are stored in clear, even on an encrypted queue.
-func decode[T any](encoded []byte, value *T) error {
-	err := client.JSONCodec[T]{}.Decode(encoded, value)
-	if err == nil {
-		return nil
-	}
-
-	semantic, ok := errors.AsType[*json.SemanticError](err)
-	switch {
-	case !ok:
-		return errors.New("invalid JSON")
-	case semantic.JSONPointer == "":
-		return fmt.Errorf("the value is not a valid %v", semantic.GoType)
-	}
-	return fmt.Errorf("field %.200q is not a valid %v", semantic.JSONPointer[1:], semantic.GoType)
-}
-
-func setResult[R any](job *Delivery, result R) error {
-	encoded, err := json.Marshal(&result, encoding)
+func setResult[R any](task *definition, job *Delivery, result R) error {
+	encoded, err := taskjson.Encode(&result)
 	if err != nil {
 		return fmt.Errorf("%w: encode the result: %w", client.ErrInvalid, err)
 	}
+	omitted, err := taskjson.CheckArrival(&result, encoded, taskjson.Either)
+	if err != nil {
+		return fmt.Errorf("%w: encode the result: %w", client.ErrInvalid, err)
+	}
+
+	task.warnOfFields(omittedFieldWarning, omitted)
 	return job.message.SetResult(jsontext.Value(encoded))
 }
 
@@ -88,7 +85,9 @@ func decodeResult[R any](encoded []byte) (result R, err error) {
 	if _, isNone := any(&result).(*None); isNone || len(encoded) == 0 {
 		return result, nil
 	}
-	if err := decode(encoded, &result); err != nil {
+
+	result, _, err = taskjson.Decode[R](encoded)
+	if err != nil {
 		return result, fmt.Errorf("the result does not fit its Go type: %w", err)
 	}
 	return result, nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/client/internal/waithook"
 	"waggle/internal/lib/retry"
 )
 
@@ -58,6 +59,8 @@ func (h *FlowHandle[R]) Cancel(ctx context.Context) (client.FlowState, error) {
 // Wait returns the flow's status once it has completed, failed or been cancelled. It outlasts outages. If the context
 // ends first, the error matches the context's, and the flow is not affected.
 func (h *FlowHandle[R]) Wait(ctx context.Context) (*client.Flow, error) {
+	waithook.Note(ctx)
+
 	for {
 		began := time.Now()
 		flow, err := outlast(ctx, func() (*client.Flow, error) { return h.client.AwaitFlow(ctx, h.id, flowPoll) })

@@ -64,7 +64,7 @@ func TestTheIDOfAHandlersFlowIsThatOfTheOtherSDKs(t *testing.T) {
 
 func TestNilSlicesAndMapsAreSentAsEmptyOnes(t *testing.T) {
 	t.Parallel()
-	encoded, err := encodeArgs(map[string]any{"list": []int(nil), "map": map[string]int(nil)})
+	encoded, err := encodeArgs(&definition{}, map[string]any{"list": []int(nil), "map": map[string]int(nil)})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"list":[],"map":{}}`, string(encoded))
 }

@@ -119,7 +119,7 @@ func (d *dispatcher) dispatch(ctx context.Context, queue string, m *worker.Messa
 		client: d.client, message: *m, flowHeader: m.Headers[taskinfo.FlowHeader],
 	}
 	ctx, span := startSpan(ctx, d.tracer, job)
-	defer func() { endSpan(span, err) }()
+	defer func() { endSpan(ctx, span, err) }()
 	defer catchPanic(&err)
 
 	return through(context.WithValue(ctx, deliveryKey{}, job), d.middleware, job, task.run)

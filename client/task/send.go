@@ -59,7 +59,7 @@ func (t *Task[A, R]) newDraft(args A, options []SendOption) *draft {
 		return d
 	}
 
-	d.args, d.err = encodeArgs(args)
+	d.args, d.err = encodeArgs(t.definition, args)
 	if d.err != nil {
 		d.err = fmt.Errorf("%w: the arguments do not fit task %q: %w", client.ErrInvalid, t.Name(), d.err)
 	}

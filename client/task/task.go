@@ -19,9 +19,10 @@ type None = struct{}
 
 // Task is a named function with arguments A and result R. It is safe for concurrent use.
 //
-// Both follow the rules of encoding/json, and A must encode as an object. A worker ignores unknown fields, and leaves
-// missing ones zero. If A has the method Validate() error, senders and workers call it: invalid arguments are refused
-// or dead-lettered.
+// Both follow the rules of encoding/json, and A must encode as an object. Arguments that would arrive with another
+// value are refused, and such a result dead-letters its job. A worker warns of unknown fields, and leaves missing ones
+// zero. If A has the method Validate() error, senders and workers call it: invalid arguments are refused or
+// dead-lettered.
 type Task[A, R any] struct {
 	definition *definition
 }
@@ -52,7 +53,7 @@ func Define[A, R any](
 	}
 
 	d := newDefinition(app, name, options)
-	d.run = func(ctx context.Context, job *Delivery) error { return callHandler(ctx, job, handler) }
+	d.run = func(ctx context.Context, job *Delivery) error { return callHandler(ctx, d, job, handler) }
 	d.rules.Describe = func(err error) string { return describe(err, frameOf(handler)) }
 	app.add(d)
 	return &Task[A, R]{definition: d}
@@ -100,11 +101,11 @@ func (d *definition) check() error {
 
 // callHandler decodes the arguments and stores the result. Middleware gets a panic as an error.
 func callHandler[A, R any](
-	ctx context.Context, job *Delivery, handler func(context.Context, A) (R, error),
+	ctx context.Context, task *definition, job *Delivery, handler func(context.Context, A) (R, error),
 ) (err error) {
 	defer catchPanic(&err)
 
-	args, err := decodeArgs[A](&job.message.Message)
+	args, err := decodeArgs[A](task, &job.message.Message)
 	if err != nil {
 		return worker.DeadLetter(fmt.Errorf("the arguments do not fit task %q: %w", job.Task, err))
 	}
@@ -116,7 +117,7 @@ func callHandler[A, R any](
 	if _, isNone := any(result).(None); isNone {
 		return nil
 	}
-	if err := setResult(job, result); err != nil {
+	if err := setResult(task, job, result); err != nil {
 		return worker.DeadLetter(err)
 	}
 	return nil

@@ -22,6 +22,8 @@ type scheduler struct {
 	// starting is set while a new goroutine is on its way to take a run.
 	starting bool
 	pace     pace
+	// fullWarnedAt is when warnIfFull last logged.
+	fullWarnedAt time.Time
 }
 
 // advance acts on a change of state. The caller holds mu.

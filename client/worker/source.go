@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/client/internal/waithook"
 	"waggle/internal/lib/retry"
 )
 
@@ -87,7 +88,7 @@ func (s *source) checkBroker(ctx context.Context) error {
 
 // serve runs the source until ctx ends and all its leases are settled. It calls stop if a broker refuses it.
 func (s *source) serve(ctx context.Context, stop context.CancelFunc) error {
-	work, abort := s.workContext(ctx)
+	work, abort := s.workContext(waithook.With(ctx, s.warnIfFull))
 	defer abort()
 
 	var senders sync.WaitGroup

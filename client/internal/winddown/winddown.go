@@ -8,6 +8,8 @@ package winddown
 
 import (
 	"context"
+	"crypto/tls"
+	"net/http/httptrace"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -20,7 +22,48 @@ const (
 	Poll = 500 * time.Millisecond
 	// Grace is how long after a stop a pop may stay silent. It covers a poll, and leaves time to exit within a second.
 	Grace = 800 * time.Millisecond
+
+	// A request on a new TLS connection takes up to newConnectionTrips round trips. A distant broker gets that long
+	// and endMargin instead of Grace, up to maxGrace.
+	newConnectionTrips = 4
+	endMargin          = 200 * time.Millisecond
+	maxGrace           = 3 * time.Second
 )
+
+// Distance is how far away a broker is, judged by its quickest TLS handshake. It is safe for concurrent use.
+type Distance struct {
+	handshake atomic.Int64
+}
+
+// Measure returns the context for a request that may open a TLS connection.
+func (d *Distance) Measure(ctx context.Context) context.Context {
+	var began atomic.Pointer[time.Time] // a request that is repeated can have two handshakes
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		TLSHandshakeStart: func() { began.Store(new(time.Now())) },
+		TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
+			if start := began.Load(); start != nil && err == nil {
+				d.note(time.Since(*start))
+			}
+		},
+	})
+}
+
+func (d *Distance) note(handshake time.Duration) {
+	quickest := time.Duration(d.handshake.Load())
+	if quickest == 0 || handshake < quickest {
+		d.handshake.Store(int64(handshake))
+	}
+}
+
+// extraGrace is what the end of a poll may need beyond Grace. The receiver may be nil.
+func (d *Distance) extraGrace() time.Duration {
+	if d == nil {
+		return 0
+	}
+
+	needed := newConnectionTrips*time.Duration(d.handshake.Load()) + endMargin
+	return max(min(needed, maxGrace)-Grace, 0)
+}
 
 type key struct{}
 
@@ -28,24 +71,34 @@ type key struct{}
 type pop struct {
 	stop       context.Context
 	delivering atomic.Bool
+	// distance is that of the broker at which the pop waits, or nil.
+	distance atomic.Pointer[Distance]
 	// leasedAt is the earliest time at which the lease began, or zero.
 	leasedAt time.Time
 }
 
 // Begin returns the context for one pop. It ends with work, or Grace after stop unless messages are arriving by then.
-// The caller calls end when the pop has returned.
+// A distant broker gets more time; see PollsAt. The caller calls end when the pop has returned.
 func Begin(work, stop context.Context) (_ context.Context, end func()) {
 	p := &pop{stop: stop}
 	ctx, cancel := context.WithCancel(context.WithValue(work, key{}, p))
 
 	detach := context.AfterFunc(stop, func() {
-		if retry.Sleep(ctx, Grace) == nil && !p.delivering.Load() {
+		_ = retry.Sleep(ctx, Grace) // the next one reports the context's end
+		if retry.Sleep(ctx, p.distance.Load().extraGrace()) == nil && !p.delivering.Load() {
 			cancel()
 		}
 	})
 	return ctx, func() {
 		detach()
 		cancel()
+	}
+}
+
+// PollsAt notes how far away the pop's broker is. It does nothing if the context is not from Begin.
+func PollsAt(ctx context.Context, distance *Distance) {
+	if p, ok := ctx.Value(key{}).(*pop); ok {
+		p.distance.Store(distance)
 	}
 }
 
