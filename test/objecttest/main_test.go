@@ -58,6 +58,8 @@ func TestScenarios(t *testing.T) {
 		"direct_kafka_transactions": directTransactionalProducer,
 		"direct_sqs":                directSQS,
 		"direct_encryption":         directEncryption,
+		"direct_outdated_options":   directOutdatedOptions,
+		"keyless_spool":             keylessSpool,
 		"direct_max_bytes":          directMaxBytes,
 		"direct_retention":          directRetention,
 		"direct_spool":              directSpool,
