@@ -11,6 +11,7 @@ import contextlib
 import re
 import ssl
 import time
+from collections import deque
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
@@ -35,6 +36,7 @@ DOWN_FOR = 5.0
 
 _MAX_IDLE_CONNECTIONS = 128
 _CONNECT_TIMEOUT = 3.0
+_CONNECT_SAMPLES = 4
 # Counted from when the connection was begun, so that one that hangs does not delay the exit of a worker.
 _CONNECT_WAIT_AT_CLOSE = 0.8
 _ESCAPING = "percent-encode special characters in a password: @ as %40, / as %2F, ? as %3F, # as %23, a comma as %2C"
@@ -85,6 +87,15 @@ class Progress:
     """Set when a response with the status 200 begins."""
     leased_at: float = 0.0
     """Set when a long poll returns, to the earliest time at which its lease can have begun."""
+    broker: "Broker | None" = None
+    """The broker of the latest attempt."""
+
+    def end_time(self) -> float:
+        """Return the seconds that the network alone may take to end the request, with a margin.
+
+        That needs a new connection and a round trip, which takes no longer than connecting.
+        """
+        return 0.0 if self.broker is None else 4 * self.broker.connect_time
 
 
 @dataclass
@@ -106,6 +117,10 @@ class Exchange:
     """Whether the response has begun."""
     connecting: bool = False
     abandoned: bool = False
+    connect_began: float | None = None
+    """When it began to open a connection, unless it has reused one."""
+    on_connected: Callable[[float], None] = lambda seconds: None
+    """Receives how long a new connection took, including its TLS handshake."""
 
     def abandon(self, task: asyncio.Task[Response]) -> None:
         """End the exchange's task. While it connects, `trace` does so later, because anyio could lose the socket."""
@@ -116,8 +131,13 @@ class Exchange:
     async def trace(self, event: str, _: object) -> None:
         """Receive httpcore's events."""
         self.connecting = event in ("connection.connect_tcp.started", "connection.start_tls.started")
+        if event == "connection.connect_tcp.started":
+            self.connect_began = time.monotonic()
         if event != "http11.send_request_headers.started":
             return
+
+        if self.connect_began is not None:
+            self.on_connected(time.monotonic() - self.connect_began)
         if self.abandoned:  # The caller has been told that nothing was sent.
             raise asyncio.CancelledError
         self.sent = True
@@ -142,6 +162,7 @@ class Broker:
         self._tls = tls
 
         self.down_until = 0.0
+        self._connect_times: deque[float] = deque(maxlen=_CONNECT_SAMPLES)
         self._closed = False
         self.reset()
 
@@ -153,6 +174,11 @@ class Broker:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._exchanges: dict[asyncio.Task[Response], Exchange] = {}
         self._check: asyncio.Task[bool] | None = None
+
+    @property
+    def connect_time(self) -> float:
+        """The seconds that a new connection takes: the least of the latest, because a busy process inflates some."""
+        return min(min(self._connect_times, default=0.0), _CONNECT_TIMEOUT)
 
     def pass_over(self) -> None:
         """Have requests prefer other brokers for a while."""
@@ -167,6 +193,10 @@ class Broker:
         """
         if self._closed:
             raise ClosedError("the client is closed")
+
+        exchange.on_connected = self._connect_times.append
+        if exchange.progress is not None:
+            exchange.progress.broker = self
 
         exchange.began = time.monotonic()
         deadline = exchange.began + limit

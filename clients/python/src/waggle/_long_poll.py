@@ -29,7 +29,7 @@ _CUT_OFF_TOLERANCE = 0.25
 # The pause between end requests grows with their number and duration, so that they do not saturate the process.
 _FIRST_END_PAUSE = 0.05
 _MAX_END_PAUSE = 0.2
-# Leaves time for another end request if one meets a frozen broker.
+# Leaves time for another end request if one meets a frozen broker. A distant broker gets longer.
 _END_TIMEOUT = 0.3
 
 
@@ -84,7 +84,7 @@ class LongPolls:
         exchange.headers["waggle-wait-timeout"] = str(round(wait * 1000))
 
         should_end = asyncio.Event()
-        ending = asyncio.create_task(self._end_after(should_end, exchange))
+        ending = asyncio.create_task(self._end_after(should_end, exchange, progress))
         stopping = asyncio.create_task(_relay(progress.stop, should_end))
         frozen = asyncio.create_task(until_frozen(self._broker, should_end.set, lambda: self._limit.shorten(0)))
         try:
@@ -102,7 +102,7 @@ class LongPolls:
         progress.leased_at = _leased_at(began, response.headers.get("waggle-waited", ""))
         return response
 
-    async def _end_after(self, should_end: asyncio.Event, pop: Exchange) -> None:
+    async def _end_after(self, should_end: asyncio.Event, pop: Exchange, progress: Progress) -> None:
         """Repeat the end request until the pop's response shows success.
 
         It has the pop's token. A broker ties the poll to that, and ends the poll before it expires.
@@ -114,7 +114,7 @@ class LongPolls:
         pause = _FIRST_END_PAUSE
         while not pop.responding:
             began = time.monotonic()
-            await self._broker.notify(path, headers, _END_TIMEOUT)
+            await self._broker.notify(path, headers, max(_END_TIMEOUT, progress.end_time()))
 
             took = time.monotonic() - began
             await asyncio.sleep(min(pause + took, _MAX_END_PAUSE))

@@ -26,7 +26,7 @@ _ACK_LINGER = 0.02
 # Paces the long polls if a proxy or a stopping broker responds without waiting.
 _MIN_EMPTY_POLL = 0.1
 # How long a stopping worker that holds nothing waits for a silent pop. It covers a short poll, and leaves time to
-# exit within a second.
+# exit within a second. A distant broker gets longer.
 _POP_GRACE = 0.75
 # How long a stop waits for its last requests after it has abandoned the handlers.
 _LAST_REQUESTS = 5.0
@@ -182,11 +182,17 @@ class Engine:
         if self._popping is None:
             self._finished.set()
         elif self._grace_timer is None:
-            self._grace_timer = self._loop.call_later(_POP_GRACE, self._abandon_silent_pop)
+            self._grace_timer = self._loop.call_later(_POP_GRACE, self._abandon_silent_pop, _POP_GRACE)
 
-    def _abandon_silent_pop(self) -> None:
+    def _abandon_silent_pop(self, waited: float) -> None:
         """End the run. A broker that later finds the connection closed takes the messages back."""
-        if self._popping is not None and not self._popping.progress.has_content:
+        if self._popping is None or self._popping.progress.has_content:
+            return
+
+        needed = self._popping.progress.end_time()
+        if needed > waited:
+            self._grace_timer = self._loop.call_later(needed - waited, self._abandon_silent_pop, needed)
+        else:
             self._finished.set()
 
     def _acks_due_at(self, *, with_pop: bool) -> float | None:
