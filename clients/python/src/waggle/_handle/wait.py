@@ -3,9 +3,12 @@
 import asyncio
 import math
 import time
+from collections.abc import Mapping
+from dataclasses import dataclass
 
 from .._duration import Duration, seconds
 from .._transport import Transport
+from .._waits import announce_wait
 from ..errors import WaggleError
 from . import api
 from .ref import JobRef
@@ -26,6 +29,22 @@ class WaitTimeoutError(WaggleError, TimeoutError):
     """The last status that a broker reported, if any."""
 
 
+@dataclass(frozen=True)
+class _AwaitedJob:
+    """See Awaited."""
+
+    ref: JobRef
+
+    def __str__(self) -> str:
+        return f"a job of the queue {self.ref.queue!r}"
+
+    def may_use(self, queue: str, group: str) -> bool:
+        return queue == self.ref.queue and group == self.ref.group
+
+    def includes(self, message_id: str, transaction_id: str, headers: Mapping[str, str]) -> bool:
+        return message_id == self.ref.id or transaction_id == self.ref.transaction_id
+
+
 class Wait:
     """One call of `wait`. The caller drives it, so that a blocking one can report progress in its own thread."""
 
@@ -40,6 +59,9 @@ class Wait:
         self._status: JobStatus | None = None
         self._failure: WaggleError | None = None
         self._shown_progress = repr(None)
+
+        if self._timeout > 0:
+            announce_wait(_AwaitedJob(ref))
 
     async def next_status(self, transport: Transport) -> JobStatus:
         """Return the next status that a broker reports. Raises WaitTimeoutError, or a failure that cannot pass."""

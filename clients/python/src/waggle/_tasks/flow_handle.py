@@ -14,9 +14,11 @@ from .._duration import Duration, milliseconds, parse_optional_time, parse_time,
 from .._handle.api import POLL_INTERVAL
 from .._handle.wait import GRACE, LONGEST_POLL, WaitTimeoutError
 from .._transport import Transport
+from .._waits import announce_wait
 from ..errors import InvalidRequestError, WaggleError
 from . import api
 from .connection import Connection
+from .options import FLOW_HEADER, GROUP
 from .outcomes import Outcome, Outcomes, failure, read_outcome
 
 R = TypeVar("R", covariant=True)
@@ -167,6 +169,22 @@ def check_flow_id(flow_id: str) -> str:
     return flow_id
 
 
+@dataclass(frozen=True)
+class _AwaitedFlow:
+    """See Awaited."""
+
+    id: str
+
+    def __str__(self) -> str:
+        return f"the flow {self.id}"
+
+    def may_use(self, queue: str, group: str) -> bool:
+        return group == GROUP
+
+    def includes(self, message_id: str, transaction_id: str, headers: Mapping[str, str]) -> bool:
+        return headers.get(FLOW_HEADER, "").startswith(f"{self.id}/")
+
+
 class _Wait:
     """One wait for a flow. It shares the limits on connections with the waits for jobs."""
 
@@ -175,6 +193,9 @@ class _Wait:
         self._timeout = math.inf if timeout is None else seconds(timeout, "timeout")
         self._deadline = time.monotonic() + self._timeout
         self._obstacle = "no broker has responded; check the URLs, or wait longer"
+
+        if self._timeout > 0:
+            announce_wait(_AwaitedFlow(flow_id))
 
     async def final_status(self, client: AsyncClient) -> FlowStatus:
         while True:

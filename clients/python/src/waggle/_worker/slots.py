@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any
 
 from .._reports import Reports
+from .._waits import Awaited
 from ..errors import ClosedError, LeaseLostError, WaggleError
 from . import handlers
 from .acks import Acks
@@ -83,6 +84,10 @@ class Slots:
     def can_start(self) -> bool:
         """Report whether a run waits, and the queue's own concurrency allows it."""
         return bool(self._ready) and self.running < self._options.concurrency
+
+    def is_running(self, awaited: Awaited) -> bool:
+        """Report whether a slot holds the awaited job, or a part of it."""
+        return any(awaited.includes(call.job.id, call.job.transaction_id, call.job.headers) for call in self._calls)
 
     def waiting_since(self) -> float:
         """Return when the first waiting run arrived."""
