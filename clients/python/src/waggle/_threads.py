@@ -5,12 +5,18 @@ then refuses all queries, and a handler that computes would stop the renewals. T
 greenlets, because its sockets and locks belong to the gevent hub of its thread.
 """
 
+import _queue
 import contextlib
 import importlib
+import importlib.util
+import os
+import queue
+import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from functools import partial
+from functools import cache, partial
+from types import SimpleNamespace
 from typing import Any, TypeAlias
 
 Action: TypeAlias = Callable[[], object]
@@ -25,6 +31,35 @@ def unpatched(module: str, name: str) -> Any:
     if gevent is None:
         return getattr(importlib.import_module(module), name)
     return gevent.monkey.get_original(module, name)
+
+
+def has_greenlets() -> bool:
+    """Report whether gevent has replaced `threading`."""
+    return _gevent() is not None
+
+
+def new_queue() -> "queue.SimpleQueue[Any]":
+    """Return a queue for what `threading` starts. gevent may have replaced only `queue`, as grequests has it do."""
+    if has_greenlets():
+        return queue.SimpleQueue()
+    return _queue.SimpleQueue()
+
+
+@cache
+def subprocess_module() -> Any:
+    """Return a `subprocess` that works in what `threading` starts. gevent's works only in the main thread."""
+    if has_greenlets() or subprocess.Popen.__module__ != "gevent.subprocess":
+        return subprocess
+
+    # The original Popen is no use, because gevent also removes what it needs from its module.
+    spec: Any = importlib.util.find_spec("subprocess")
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+
+    # gevent's `close` leaves the work to a hub, which such a thread does not run.
+    originals = {name: sys.modules["gevent.monkey"].get_original("os", name) for name in ("close", "waitpid")}
+    vars(module)["os"] = SimpleNamespace(**vars(os) | originals)
+    return module
 
 
 def start_thread(action: Action, name: str) -> threading.Thread | None:

@@ -1,7 +1,7 @@
 """A child process of the worker command. It runs one handler at a time, in its main thread.
 
-The parent sends a Loader, and the child responds with "ready". Each "job" then gets one "done", after any number of
-"progress" and "settlement". The parent may send "cancel" during a job, and "exit" between jobs.
+The parent sends a Loader, and the child responds with "ready" or "failed". Each "job" then gets one "done", after any
+number of "progress", "settlement" and "wait". The parent may send "cancel" during a job, and "exit" between jobs.
 
 The parent never writes to a second pipe, the lifeline. It closes when the parent ends, in whatever way.
 """
@@ -13,23 +13,27 @@ import dataclasses
 import fcntl
 import os
 import queue
+import resource
 import signal
 import sys
 import threading
 from functools import partial
 from multiprocessing.connection import Connection
+from pathlib import Path
 from typing import Any
 
 from .._json import loads
 from .._reports import Reports
+from .._threads import new_queue, unpatched
+from .._waits import Awaited
 from .._worker.job import Job
 from .._worker.outcome import HandBack, LoggedFailure
 from ..errors import WaggleError
-from . import execution
+from . import hosted
 from .app import App
 from .command import configure_logging
+from .handler_loop import HandlerLoop
 from .stack import describe
-from .task import Definition
 from .worker import apps_by_queue
 
 _STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
@@ -45,8 +49,14 @@ def main() -> None:
     _leave_signals_to_parent()
 
     channel = Connection(descriptor)
-    load = channel.recv()
-    apps = load()
+    try:
+        load = channel.recv()
+        apps = load()
+    except BaseException as error:
+        with contextlib.suppress(OSError):  # The parent has ended.
+            channel.send(("failed", describe(error)))
+        raise
+
     configure_logging()
     _Server(channel, apps_by_queue(apps)).serve()
 
@@ -64,7 +74,8 @@ def _end_with_parent(lifeline: int) -> None:
         os.read(lifeline, 1)
         os.killpg(os.getpid(), signal.SIGKILL)
 
-    threading.Thread(target=watch, name="waggle-lifeline", daemon=True).start()
+    # `threading` must not know this thread. gevent's `patch_all` would leave the lock of the app's import broken.
+    unpatched("_thread", "start_new_thread")(watch, ())
 
 
 def _leave_signals_to_parent() -> None:
@@ -79,34 +90,43 @@ def _leave_signals_to_parent() -> None:
     os.register_at_fork(after_in_child=restore)
 
 
+def _resident_bytes() -> int:
+    """Return the memory of this process: the current size on Linux, and elsewhere the peak."""
+    try:
+        pages = Path("/proc/self/statm").read_text().split()[1]
+        return int(pages) * resource.getpagesize()
+    except OSError:
+        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+        return peak if sys.platform == "darwin" else peak * 1024
+
+
 class _Server:
     """Runs the parent's jobs. It is also the Listener of their reports."""
 
     def __init__(self, channel: Connection, apps: dict[str, App]) -> None:
         self._channel = channel
         self._apps = apps
-        self._jobs: queue.SimpleQueue[Job[Any] | None] = queue.SimpleQueue()
+        self._pid = os.getpid()
+        self._jobs: queue.SimpleQueue[Job[Any] | None] = new_queue()
         # Guards writes to the channel: a handler may report progress from several threads.
         self._sending = threading.Lock()
-        # All async handlers share a loop, so that they can keep connections.
         self._loop = asyncio.new_event_loop()
-        # The latest job from the parent, and the asyncio task of a running handler.
+        self._handler_loop = HandlerLoop(self._loop, is_driven=False)
+        # The latest job from the parent.
         self._job: Job[Any]
-        self._running: dict[Job[Any], asyncio.Task[None]] = {}
 
     def serve(self) -> None:
         threading.Thread(target=self._read, name="waggle-parent", daemon=True).start()
         self._send("ready")
-        pid = os.getpid()
         with contextlib.closing(self._loop):
             while job := self._jobs.get():
                 verdict = contextvars.copy_context().run(self._run, job)
-                if os.getpid() != pid:  # The handler has forked. A second "done" would settle the next job.
+                if os.getpid() != self._pid:  # The handler has forked. A second "done" would settle the next job.
                     os._exit(0 if verdict is None else 1)
 
                 job._reports.listener = None
                 job._settlement.on_change = None
-                self._send("done", verdict, job._reports.result)
+                self._send("done", verdict, job._reports.result, _resident_bytes())
 
     def announce_progress(self, reports: Reports) -> None:
         self._report(reports, "progress", reports.take_progress())
@@ -117,6 +137,10 @@ class _Server:
     def _report_settlement(self, job: Job[Any]) -> None:
         """Keep the parent from taking a lease that a commit ends for a lost one, and killing the handler."""
         self._report(job._reports, "settlement", dataclasses.replace(job._settlement, on_change=None))
+
+    def _report_wait(self, job: Job[Any], waiter: str, awaited: Awaited) -> None:
+        if os.getpid() == self._pid:
+            self._report(job._reports, "wait", waiter, awaited)
 
     def _report(self, reports: Reports, *message: object) -> None:
         """Send nothing after the job's "done", because the parent would apply it to the next job."""
@@ -131,6 +155,7 @@ class _Server:
     def _read(self) -> None:
         try:
             while True:
+                self._channel.poll(None)  # Under gevent this is a greenlet, and `recv` would block all others.
                 match self._channel.recv():
                     case ("job", fields, is_object):
                         data = loads(fields["bytes"]) if is_object else fields["bytes"]
@@ -149,9 +174,7 @@ class _Server:
     def _cancel(self, job: Job[Any], reason: WaggleError) -> None:
         job.cancel_reason = reason
         job.cancelled.set()
-        running = self._running.get(job)
-        if running is not None:
-            self._loop.call_soon_threadsafe(running.cancel)
+        self._handler_loop.cancel(job)
 
     def _run(self, job: Job[Any]) -> Exception | None:
         task = self._apps[job.queue]._task_for(job.headers)
@@ -159,23 +182,9 @@ class _Server:
             return HandBack(60)
 
         try:
-            if task.is_async:
-                self._run_async(task, job)
-            else:
-                execution.run(task, job)
+            hosted.run(task, job, self._handler_loop, partial(self._report_wait, job))
         except Exception as verdict:
             return verdict
         except BaseException as error:
             return LoggedFailure(describe(error))
         return None
-
-    def _run_async(self, task: Definition, job: Job[Any]) -> None:
-        running = self._loop.create_task(execution.run_async(task, job))
-        self._running[job] = running
-        if job.cancelled.is_set():
-            running.cancel()
-
-        try:
-            self._loop.run_until_complete(running)
-        finally:
-            del self._running[job]

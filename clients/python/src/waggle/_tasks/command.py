@@ -9,7 +9,7 @@ from functools import partial
 
 from ..errors import InvalidRequestError, WaggleError
 from .app import App
-from .processes import Loader, ProcessRunner
+from .processes import ChildLimits, Loader, ProcessRunner
 from .worker import TaskWorker
 
 _MAX_PROCESSES = 1024
@@ -47,6 +47,18 @@ def new_parser(module: str) -> argparse.ArgumentParser:
         help=f"jobs at a time with --processes 0 (default: {_DEFAULT_CONCURRENCY})",
     )
     parser.add_argument(
+        "--max-jobs-per-child",
+        type=int,
+        metavar="N",
+        help="replace a child process after this many jobs (default: never)",
+    )
+    parser.add_argument(
+        "--max-memory-per-child",
+        type=int,
+        metavar="MIB",
+        help="replace a child process whose resident memory has reached this many MiB after a job (default: never)",
+    )
+    parser.add_argument(
         "--lease", type=int, metavar="SECONDS", default=30, help="how long a crashed worker's jobs wait (default: 30)"
     )
     parser.add_argument(
@@ -67,6 +79,8 @@ def run(parser: argparse.ArgumentParser, arguments: argparse.Namespace, load: Lo
         parser.error("a child process runs one job at a time; raise --processes, or add --processes 0")
     if arguments.processes and os.name != "posix":
         parser.error("child processes need a POSIX system; pass --processes 0")
+    _check_child_limit(parser, "--max-jobs-per-child", arguments.max_jobs_per_child, arguments.processes)
+    _check_child_limit(parser, "--max-memory-per-child", arguments.max_memory_per_child, arguments.processes)
 
     try:
         _work(arguments, load)
@@ -82,6 +96,15 @@ def configure_logging() -> None:
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s[%(process)d] %(message)s")
 
 
+def _check_child_limit(parser: argparse.ArgumentParser, flag: str, limit: int | None, processes: int) -> None:
+    if limit is None:
+        return
+    if limit < 1:
+        parser.error(f"{flag} must be at least 1; omit it for no limit")
+    if processes == 0:
+        parser.error(f"{flag} needs child processes; remove it, or raise --processes")
+
+
 def _work(arguments: argparse.Namespace, load: Loader) -> None:
     apps = load()
     configure_logging()
@@ -94,7 +117,9 @@ def _work(arguments: argparse.Namespace, load: Loader) -> None:
         worker.run()
         return
 
-    with worker._signals(), ProcessRunner(load, arguments.processes) as runner:
+    limits = ChildLimits(arguments.max_jobs_per_child, arguments.max_memory_per_child)
+    runner = ProcessRunner(load, arguments.processes, limits, worker._check_wait, worker.stop)
+    with worker._signals(), runner:
         worker._run_in(runner)
 
 

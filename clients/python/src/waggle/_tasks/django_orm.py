@@ -12,6 +12,8 @@ import weakref
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
+from .._threads import has_greenlets
+
 # asgiref keeps one thread for each of these ThreadSensitiveContexts, which no running job uses.
 _idle_contexts: list[object] = []
 # Weak references to the connections of all threads. Each access is one atomic operation of the set.
@@ -34,7 +36,8 @@ async def fresh_connections_async() -> AsyncIterator[None]:
 
     The job has that thread to itself, as an ASGI request has. Otherwise its end would close the cursors of other jobs.
     """
-    if not _uses_django():
+    # Under gevent, that thread is a greenlet beside the event loop, where Django refuses all queries.
+    if not _uses_django() or has_greenlets():
         yield
         return
 
@@ -82,9 +85,10 @@ def _refresh() -> None:
             connection.close_if_unusable_or_obsolete()
         except Exception as error:
             logging.getLogger("waggle").warning("closing Django's connection %r failed: %s", connection.alias, error)
+        _request_health_check(connection)
 
     _track_connections()
-    _request_health_checks()
+    _check_failed_connections()
 
 
 @functools.cache
@@ -98,13 +102,20 @@ def _remember(connection: Any, **_: object) -> None:
     _opened.add(weakref.ref(connection, _opened.discard))
 
 
-def _request_health_checks() -> None:
-    """Have Django test each open connection before its next query, and reconnect if it is broken.
+def _check_failed_connections() -> None:
+    """Reach the threads in which no job begins or ends, such as those of `asyncio.to_thread`.
 
-    This also reaches threads in which no job begins or ends, such as those of `asyncio.to_thread`.
+    This leaves connections without an error alone: a check would break one that its thread is just opening.
     """
     for reference in _opened.copy():
         connection = reference()
-        if connection is not None and connection.autocommit and not connection.in_atomic_block:
-            connection.health_check_enabled = True
-            connection.health_check_done = False
+        if connection is not None and connection.errors_occurred and connection.autocommit:
+            connection.errors_occurred = False
+            _request_health_check(connection)
+
+
+def _request_health_check(connection: Any) -> None:
+    """Have Django test an open connection before its next query, and reconnect if it is broken."""
+    if connection.autocommit:
+        connection.health_check_enabled = True
+        connection.health_check_done = False

@@ -2,6 +2,8 @@
 
 A child is a new interpreter and not a fork, because the parent has threads, and the application may have connections.
 It runs one job at a time, so that killing it affects no other job.
+
+Under gevent, the threads here are greenlets of the main thread, which alone can start and watch subprocesses.
 """
 
 import contextlib
@@ -19,12 +21,14 @@ from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias, cast
 
 from .._json import loads
-from .._threads import Action
+from .._threads import Action, Application, new_queue, subprocess_module
 from .._worker.handlers import Invocation
 from .._worker.job import Job
 from .._worker.options import retry_delay
 from .._worker.outcome import HandBack, LoggedFailure
+from ..errors import WaggleError
 from .app import App
+from .hosted import OnWait
 
 Loader: TypeAlias = Callable[[], Sequence[App]]
 """Imports the apps. It is pickled for the children."""
@@ -35,6 +39,11 @@ _START_TIMEOUT = 300.0
 _EXIT_TIMEOUT = 5.0
 _CHECK_INTERVAL = 0.1
 
+# How often in a row a child may fail to start while no other runs. If one has ever started, the cause may be an outage,
+# and the attempts take about 20 s.
+_FIRST_START_ATTEMPTS = 3
+_RESTART_ATTEMPTS = 10
+
 # The child parses `data` again, because pickle cannot nest as deeply as JSON.
 _LOCAL_FIELDS = ("data", "cancelled", "cancel_reason", "_settlement", "_reports")
 _SENT_FIELDS = [field.name for field in dataclasses.fields(Job) if field.name not in _LOCAL_FIELDS]
@@ -43,14 +52,31 @@ _BOOTSTRAP = "import sys; sys.path[:] = sys.argv[3:]; from waggle._tasks.child i
 _logger = logging.getLogger("waggle")
 
 
+@dataclasses.dataclass(frozen=True)
+class ChildLimits:
+    """When a child is replaced between two jobs. None means never."""
+
+    jobs: int | None = None
+    memory_mib: int | None = None
+
+
 class ProcessRunner:
     """A Runner with one thread for each child. A job waits for a child that is ready, and its timeout begins there."""
 
     is_async = False
 
-    def __init__(self, load: Loader, processes: int) -> None:
+    def __init__(self, load: Loader, processes: int, limits: ChildLimits, on_wait: OnWait, stop: Action) -> None:
+        """`stop` must stop the worker. It is called if no child can start, and the `with` block then raises why."""
         self._load = load
-        self._invocations: queue.SimpleQueue[Invocation] = queue.SimpleQueue()
+        self._limits = limits
+        self._on_wait = on_wait
+        self._stop = stop
+        self._application = Application()
+        # The children that have started and not ended. Each access is one atomic operation of the set.
+        self._ready: set[_Child] = set()
+        self._has_started = False
+        self._fatal: WaggleError | None = None
+        self._invocations: queue.SimpleQueue[Invocation] = new_queue()
         self._closed = threading.Event()
         self._threads = [
             threading.Thread(target=self._supervise, name=f"waggle-child-{number}", daemon=True)
@@ -68,31 +94,59 @@ class ProcessRunner:
         for thread in self._threads:
             thread.join(max(deadline - time.monotonic(), 0))
 
+        if self._fatal is not None:
+            raise self._fatal
+
     def start(self, invocation: Invocation) -> Action:
         """See Runner."""
-        self._invocations.put(invocation)
+        self._application.notify(self._invocations.put, invocation)
         return invocation.job.cancelled.set
 
     def close(self) -> None:
         """See Runner."""
-        self._closed.set()
+        self._application.notify(self._closed.set)
 
     def _supervise(self) -> None:
         """Keep one child running."""
         failures = 0
-        while not self._closed.is_set():
+        while not self._closed.is_set() and self._fatal is None:
             try:
-                with contextlib.closing(_Child()) as child:
+                with contextlib.closing(_Child(self._on_wait)) as child:
                     child.load(self._load, self._closed)
                     failures = 0
-                    self._feed(child)
-            except OSError as error:
+                    self._use(child)
+            except Exception as error:
                 if self._closed.is_set():
                     return
                 failures += 1
-                _logger.error("a child process did not start; retrying: %s", error)
-                self._hand_back_waiting()
-                self._closed.wait(retry_delay(failures, longest=5))
+                self._handle_failed_start(error, failures)
+
+        # The worker's stop waits for the jobs that it has passed on.
+        while not self._closed.wait(_CHECK_INTERVAL):
+            self._hand_back_waiting()
+
+    def _handle_failed_start(self, error: Exception, failures: int) -> None:
+        attempts = _RESTART_ATTEMPTS if self._has_started else _FIRST_START_ATTEMPTS
+        if failures >= attempts and not self._ready:
+            self._fatal = WaggleError(
+                f"no child process can start: {error}\n"
+                "The worker and each of its children import the app. Move what can be done only once, such as binding "
+                "a port, out of the import, or pass --processes 0."
+            )
+            self._stop()
+            return
+
+        _logger.error("a child process did not start; retrying: %s", error)
+        self._hand_back_waiting()
+        self._closed.wait(retry_delay(failures, longest=5))
+
+    def _use(self, child: "_Child") -> None:
+        self._has_started = True
+        self._ready.add(child)
+        try:
+            self._feed(child)
+        finally:
+            self._ready.remove(child)
 
     def _feed(self, child: "_Child") -> None:
         """Pass jobs to a child until it or the runner ends."""
@@ -105,7 +159,21 @@ class ProcessRunner:
                 self._call(child, self._invocations.get(timeout=_CHECK_INTERVAL))
             except queue.Empty:
                 continue
-        child.exit()
+
+            limit = self._reached_limit(child)
+            if limit is not None and child.is_alive():
+                _logger.info("the child process %d %s; replacing it", child.pid, limit)
+                break
+        child.exit(_EXIT_TIMEOUT)
+
+    def _reached_limit(self, child: "_Child") -> str | None:
+        if self._limits.jobs is not None and child.jobs >= self._limits.jobs:
+            return f"has run {child.jobs} jobs (--max-jobs-per-child)"
+
+        memory_mib = child.resident_bytes >> 20
+        if self._limits.memory_mib is not None and memory_mib >= self._limits.memory_mib:
+            return f"uses {memory_mib} MiB (--max-memory-per-child)"
+        return None
 
     def _call(self, child: "_Child", invocation: Invocation) -> None:
         if not child.is_alive():
@@ -128,30 +196,44 @@ class ProcessRunner:
 class _Child:
     """A child process. It leads its own session, so Ctrl-C does not reach it, and its subprocesses end with it."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_wait: OnWait = lambda *_: None) -> None:
+        # The jobs that it has finished, and its memory after the last.
+        self.jobs = 0
+        self.resident_bytes = 0
+
+        self._on_wait = on_wait
         self._is_killed = False
         self._channel, channel = multiprocessing.Pipe()
         lifeline, self._lifeline = multiprocessing.Pipe(duplex=False)
         with channel, lifeline:
+            # gevent creates sockets that do not block.
+            os.set_blocking(self._channel.fileno(), True)
+            os.set_blocking(channel.fileno(), True)
+
             descriptors = [channel.fileno(), lifeline.fileno()]
             flags = subprocess._args_from_interpreter_flags()  # type: ignore[attr-defined]  # as multiprocessing does
-            self._process = subprocess.Popen(
+            self._process: subprocess.Popen[bytes] = subprocess_module().Popen(
                 [sys.executable, *flags, "-u", "-c", _BOOTSTRAP, *map(str, descriptors), *sys.path],
                 stdin=subprocess.DEVNULL,
                 pass_fds=descriptors,
                 start_new_session=True,
             )
+        self.pid = self._process.pid
 
     def load(self, load: Loader, closed: threading.Event) -> None:
         """Wait until the child has imported the apps. Raises OSError."""
         deadline = time.monotonic() + _START_TIMEOUT
         try:
             self._channel.send(load)
-            while self._receive() is None:
+            while (response := self._receive()) is None:
                 if closed.is_set() or time.monotonic() >= deadline:
                     raise TimeoutError(f"importing the app took over {_START_TIMEOUT:g} s; do less at import time")
         except (EOFError, ConnectionError):
             raise ChildProcessError(f"{self._await_end()}; see its output") from None
+
+        if response[0] == "failed":
+            self._await_end()  # It prints the traceback.
+            raise ChildProcessError(f"importing the app raised {response[1]}")
 
     def run(self, job: Job[Any]) -> Exception | None:
         """Have the child run a job, and return the verdict."""
@@ -167,11 +249,11 @@ class _Child:
     def is_alive(self) -> bool:
         return self._process.poll() is None
 
-    def exit(self) -> None:
+    def exit(self, timeout: float) -> None:
         """Let an idle child run its exit handlers, which may flush traces."""
-        with contextlib.suppress(OSError, subprocess.TimeoutExpired):
+        with contextlib.suppress(OSError, subprocess_module().TimeoutExpired):
             self._channel.send(("exit",))
-            self._process.wait(_EXIT_TIMEOUT)
+            self._process.wait(timeout)
 
     def kill(self) -> str:
         """End the child and its subprocesses, and describe how it ended."""
@@ -197,8 +279,16 @@ class _Child:
                     job.progress(loads(text))
                 case ("settlement", settlement):
                     job._settlement = settlement
-                case ("done", verdict, result):
+                case ("wait", waiter, awaited):
+                    self._on_wait(waiter, awaited)
+                case ("done", verdict, result, resident_bytes):
                     job._reports.result = result
+                    self.jobs += 1
+                    self.resident_bytes = resident_bytes
+                    if kill_at is not None:
+                        # The handler may have left threads, asyncio tasks and subprocesses. They end before the ack.
+                        self.exit(max(kill_at - time.monotonic(), 0))
+                        self.kill()
                     return cast(Exception | None, verdict)
 
             if kill_at is None and job.cancelled.is_set():
@@ -216,6 +306,6 @@ class _Child:
 
     def _await_end(self) -> str:
         """Give a child that has closed its channel the time to exit with its own status."""
-        with contextlib.suppress(subprocess.TimeoutExpired):
+        with contextlib.suppress(subprocess_module().TimeoutExpired):
             self._process.wait(_KILL_AFTER)
         return self.kill()

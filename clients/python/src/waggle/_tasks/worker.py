@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import itertools
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .._client import Client
 from .._duration import Duration
-from .._threads import Action
+from .._loop import LoopThread
+from .._threads import Action, has_greenlets
 from .._transport import Transport
 from .._worker.api import is_permanent
 from .._worker.consumer import Consumer
@@ -18,7 +21,8 @@ from .._worker.handlers import Invocation, Runner, TaskRunner, ThreadRunner
 from .._worker.job import Job
 from .._worker.options import JobRules, Options, retry_delay
 from ..errors import ConflictError, InvalidRequestError, WaggleError
-from . import api, execution
+from . import api, hosted
+from .handler_loop import HandlerLoop
 from .options import GROUP
 from .unknown import UnknownJobs
 
@@ -39,28 +43,54 @@ class TaskWorker(Consumer[Client]):
     ) -> None:
         super().__init__(apps[0].client, concurrency, handle_signals)
         self._apps = apps
-        for queue, app in apps_by_queue(apps).items():
-            self._add(TaskQueue(app, queue, concurrency=concurrency, lease=lease, stop_timeout=stop_timeout))
+        self._apps_by_queue = apps_by_queue(apps)
+        self._handler_loop: HandlerLoop
+        for queue, app in self._apps_by_queue.items():
+            self._add(
+                TaskQueue(app, queue, self._handle, concurrency=concurrency, lease=lease, stop_timeout=stop_timeout)
+            )
 
     def run(self) -> None:
         """Declare the app with its schedules, and work until `stop` or a signal.
 
         Outages are logged and outlasted. It raises only for a refusal that cannot pass, such as a missing grant.
         """
-        asyncio.run(self.run_async())
+        if not has_greenlets():
+            asyncio.run(self.run_async())
+            return
+
+        # In this thread, the loop would count as running in the greenlets of plain handlers.
+        with contextlib.closing(LoopThread()) as thread, self._signals():
+            self._run_with(thread.call(partial(self._new_router, ThreadRunner())))
 
     async def run_async(self) -> None:
         """Do the same as `run`, with async handlers on the caller's event loop. A cancellation begins a stop."""
-        router = _Router(self._apps, ThreadRunner(), TaskRunner())
+        router = await self._new_router(ThreadRunner())
         with self._signals():
             task = self._client._submit(lambda client: self._declare_and_work(client._transport, router))
             await task.supervise(self.stop)
 
     def _run_in(self, runner: Runner) -> None:
         """Run all handlers with one runner. The caller handles the signals."""
-        router = _Router(self._apps, runner, runner)
+        self._run_with(_Router(self._apps, runner, runner))
+
+    def _run_with(self, router: Runner) -> None:
         task = self._client._submit(lambda client: self._declare_and_work(client._transport, router))
         task.supervise_blocking(self.stop)
+
+    async def _new_router(self, threads: ThreadRunner) -> Runner:
+        """Return a Runner that has all async handlers on the running loop."""
+        self._handler_loop = HandlerLoop(asyncio.get_running_loop(), is_driven=True)
+        return _Router(self._apps, _PlainRunner(threads, self._handler_loop), TaskRunner())
+
+    def _handle(self, job: Job[Any]) -> object:
+        task = self._apps_by_queue[job.queue]._task_for(job.headers)
+        assert task is not None  # The router has checked.
+        if task.is_async:
+            return hosted.run_async(task, job, self._check_wait)
+
+        hosted.run(task, job, self._handler_loop, self._check_wait)
+        return None
 
     async def _declare_and_work(self, transport: Transport, runner: Runner) -> None:
         for app in self._apps:
@@ -80,8 +110,11 @@ class TaskWorker(Consumer[Client]):
 class TaskQueue(Options):
     """The worker's options for one queue of an app, where each job follows the rules of its task."""
 
-    def __init__(self, app: App, queue: str, **options: Any) -> None:
-        super().__init__(queue, self._handle, group=GROUP, weight=app._queues[queue], **options)
+    def __init__(
+        self, app: App, queue: str, handler: Callable[[Job[Any]], object] = lambda _: None, **options: Any
+    ) -> None:
+        """The test harness needs only the rules, and passes no handler."""
+        super().__init__(queue, handler, group=GROUP, weight=app._queues[queue], **options)
         self._app = app
 
     def rules_for(self, headers: Mapping[str, str]) -> JobRules:
@@ -89,19 +122,30 @@ class TaskQueue(Options):
         task = self._app._task_for(headers)
         return JobRules() if task is None else task.rules
 
-    def _handle(self, job: Job[Any]) -> object:
-        task = self._app._task_for(job.headers)
-        assert task is not None  # The router has checked.
-        if task.is_async:
-            return execution.run_async(task, job)
-
-        execution.run(task, job)
-        return None
-
 
 def apps_by_queue(apps: Sequence[App]) -> dict[str, App]:
     """Return the app for each of their queues."""
     return {queue: app for app in apps for queue in app._queues}
+
+
+class _PlainRunner:
+    """A Runner of plain handlers, whose interruption also cancels a coroutine that the handler has returned."""
+
+    is_async = False
+
+    def __init__(self, threads: ThreadRunner, loop: HandlerLoop) -> None:
+        self._threads = threads
+        self._loop = loop
+
+    def start(self, invocation: Invocation) -> Action:
+        return partial(self._interrupt, invocation.job, self._threads.start(invocation))
+
+    def close(self) -> None:
+        self._threads.close()
+
+    def _interrupt(self, job: Job[Any], interrupt_thread: Action) -> None:
+        interrupt_thread()
+        self._loop.cancel(job)
 
 
 class _Router:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Protocol
 
-from .._threads import Action, Application
+from .._threads import Action, Application, new_queue
 from ..errors import InvalidRequestError
 from .job import Job
 
@@ -168,7 +168,7 @@ class ThreadRunner:
     def __init__(self) -> None:
         self._application = Application()
         self._context = contextvars.copy_context()
-        self._invocations: queue.SimpleQueue[Invocation | None] = queue.SimpleQueue()
+        self._invocations: queue.SimpleQueue[Invocation | None] = new_queue()
         self._threads = 0
         # One entry for each thread without work. The threads append, and `start` pops.
         self._idle: deque[None] = deque()
