@@ -1,28 +1,35 @@
+import contextlib
 import importlib
+import json
 import os
 import sys
 import uuid
 from datetime import datetime, timedelta, timezone
+from pathlib import Path
 
 import pytest
-from tasks_support import APPS, WAIT, python, until
+from scripted import refusing_url
+from tasks_support import APPS, WAIT, python, until, working
 
 if sys.version_info < (3, 12):
     pytest.skip("Django 6 needs Python 3.12", allow_module_level=True)
 
 import django
 from django.core.exceptions import ImproperlyConfigured
-from django.tasks import default_task_backend
-from django.tasks.exceptions import TaskResultDoesNotExist, TaskResultMismatch
+from django.tasks import default_task_backend, task_backends
+from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist, TaskResultMismatch
 
+from waggle import Client, ForbiddenError, UnavailableError
+from waggle._tasks.connection import Connection
 from waggle.django import WaggleBackend
 
 
 @pytest.fixture(scope="module")
-def tasks():
+def tasks(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(APPS)
         patch.setenv("STORE_APP", f"t{uuid.uuid4().hex}")
+        patch.setenv("STORE_SIGNALS", str(tmp_path_factory.mktemp("signals")))
         patch.setenv("WAGGLE_URL", os.environ["WAGGLE_TEST_BROKERS"])
         patch.setenv("DJANGO_SETTINGS_MODULE", "store.settings")
         with python("-m", "waggle.django", "--settings", "store.settings", "--processes", "1") as worker:
@@ -36,6 +43,17 @@ def tasks():
 def finished(result):
     until(lambda: result.refresh() or result.is_finished)
     return result
+
+
+def signals_of(result):
+    """Return the status and errors of each task_finished, and whether its times were in order."""
+    path = Path(os.environ["STORE_SIGNALS"]) / result.id
+    text = until(lambda: path.exists() and path.read_text())
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def classes_of(result):
+    return [error.exception_class.__name__ for error in result.errors]
 
 
 def test_a_result_is_restored_from_its_id(tasks):
@@ -79,8 +97,113 @@ def test_mistakes_raise_djangos_errors(tasks):
     for id in ("nonsense", "0" * 32 + "n-default", "0" * 32 + "n-absent"):
         with pytest.raises(TaskResultDoesNotExist):
             tasks.add.get_result(id)
-    for options in ({"RETRY": 1}, {"TIMEOUT": -1}):
+    for options in ({"RETRY": 1}, {"TIMEOUT": -1}, {"SEND_TIMEOUT": 0}):
         with pytest.raises(ImproperlyConfigured):
             WaggleBackend("default", {"OPTIONS": options})
     with pytest.raises(TypeError):
         tasks.add.enqueue(object(), 1)
+
+
+@pytest.mark.parametrize(
+    ("kind", "error"), [("large", "TooLargeError"), ("object", "TypeError"), ("nan", "ValueError")]
+)
+def test_a_result_that_cannot_be_stored_is_signalled_as_failed(tasks, kind, error):
+    result = finished(tasks.unstorable.enqueue(kind))
+    assert signals_of(result) == [["FAILED", classes_of(result), True]]
+    assert result.status == "FAILED"
+    assert error in [each.__name__ for each in result.errors[0].exception_class.__mro__]
+
+
+def test_an_attempt_that_is_killed_or_crashes_is_signalled_once(tasks):
+    expected = {
+        tasks.stuck: "HandlerTimeoutError",
+        tasks.stuck_async: "HandlerTimeoutError",
+        tasks.crash: "ChildProcessError",
+    }
+    with python("-m", "waggle.django", "--backend", "hasty", "--processes", "2") as worker:
+        results = [task.enqueue() for task in expected]
+        for result in results:
+            signals_of(finished(result))
+        worker.terminate()
+        worker.wait(WAIT)
+
+    for result, error in zip(results, expected.values(), strict=True):
+        assert (result.status, classes_of(result)) == ("FAILED", [error])
+        assert signals_of(result) == [["FAILED", [error], True]]
+
+
+def test_an_abandoned_thread_is_signalled_once(tasks, monkeypatch):
+    monkeypatch.setattr("waggle._worker.slots.ABANDON_AFTER", 0.01)
+    (app,) = task_backends["hasty"]._worker_apps(["default"])
+    ended = []
+
+    @app.handler_middleware
+    @contextlib.contextmanager
+    def note_end(job):
+        yield
+        ended.append(job)
+
+    with working(app):
+        result = finished(tasks.late.enqueue())
+        try:
+            signals_of(result)
+        finally:
+            tasks.release.set()
+        until(lambda: ended)
+    assert signals_of(result) == [["FAILED", ["HandlerTimeoutError"], True]]
+
+
+def test_keys_keep_their_types(tasks):
+    value = {1: {None: [{True: 1}], 1.5: 2}, "1": {"waggle:pairs": []}}
+    result = finished(tasks.echo.enqueue(value, named=value))
+    assert (result.args, result.kwargs) == ([value], {"named": value})
+    assert repr(result.return_value) == repr([[value], {"named": value}])
+
+
+def test_a_second_attempt_knows_of_the_first(tasks):
+    result = finished(tasks.second_attempt.enqueue())
+    times = [result.started_at.isoformat(), result.last_attempted_at.isoformat()]
+    in_context, while_running = result.return_value
+
+    assert result.started_at < result.last_attempted_at
+    assert in_context == while_running == [*times, None, 2, ["store.tasks.OutOfStock"]]
+    assert signals_of(result) == [["FAILED", ["OutOfStock"], True], ["SUCCESSFUL", ["OutOfStock"], True]]
+
+
+def test_a_stored_traceback_has_pythons_form(tasks):
+    lines = finished(tasks.order.enqueue()).errors[0].traceback.splitlines()
+    assert lines[0] == "Traceback (most recent call last):"
+    assert (lines[-2].split()[-1], lines[-1]) == ("order", "store.tasks.OutOfStock: no tea")
+
+
+def test_a_run_after_that_is_too_far_ahead_is_invalid(tasks, monkeypatch):
+    now = datetime.now(timezone.utc)
+    assert tasks.add.using(run_after=now + timedelta(days=90)).enqueue(1, 1).status == "READY"
+    for run_after in (now + timedelta(days=91), datetime.max.replace(tzinfo=timezone.utc)):
+        with pytest.raises(InvalidTask, match="run_after"):
+            tasks.add.using(run_after=run_after)
+
+    async def refuse(*_):
+        raise ForbiddenError("the delay exceeds the tenant's limit", code="timer_horizon_exceeded")
+
+    monkeypatch.setattr("waggle._producer.Producer.send", refuse)
+    with pytest.raises(InvalidTask, match="tenant's limit"):
+        tasks.add.using(run_after=now + timedelta(days=1)).enqueue(1, 1)
+
+
+@pytest.mark.parametrize("payload", [{"run_after": "hunter2"}, {"priority": "hunter2"}, {"kwargs": ["hunter2"]}])
+def test_a_malformed_payload_is_dead_lettered_without_being_quoted(tasks, payload):
+    app = default_task_backend._app("default")
+    queue = app.client.queue(f"{app.name}.normal")
+    handle = queue.submit(payload, group="tasks", headers={"waggle-task": "store.tasks.echo"})
+    (attempt,) = handle.wait(WAIT).attempts
+    assert "hunter2" not in attempt.error
+    assert f"invalid {next(iter(payload))}" in attempt.error
+
+
+def test_enqueue_has_a_time_limit(tasks, monkeypatch):
+    backend = WaggleBackend("default", {"OPTIONS": {"SEND_TIMEOUT": 0.05}})
+    with refusing_url() as url, Client(url) as client:
+        monkeypatch.setattr("waggle.django._backend._shared_connection", lambda _: Connection(client, "waggle"))
+        with pytest.raises(UnavailableError, match="send_timeout"):
+            backend.enqueue(tasks.add, (1, 1), {})

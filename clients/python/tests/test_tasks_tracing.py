@@ -5,7 +5,7 @@ from urllib.parse import urlsplit
 
 import pytest
 from scripted import refusing_url
-from tasks_support import WAIT, working
+from tasks_support import WAIT, python, until, working
 
 from waggle import Client, DeadLetter, RetryAfter, Snooze, UnavailableError
 from waggle.tasks import App, current_job
@@ -111,3 +111,20 @@ def test_a_failed_send_has_an_error_type_and_several_brokers_have_no_address(spa
 
     assert endings(spans("send")) == [("ERROR", "UnavailableError")]
     assert "server.address" not in spans("send")[0].attributes
+
+
+def test_the_parent_records_the_span_of_a_child_that_is_killed_or_crashes(name, urls, tmp_path):
+    output = tmp_path / "spans"
+    with (
+        Client(urls) as client,
+        python("-m", "waggle.tasks", "traced:app", "--processes", "2", TRACED_APP=name, TRACED_SPANS=str(output)),
+    ):
+        app = App(name, client)
+        for task in ("stuck", "crash"):
+            app.external_task(name=task)(lambda: None).submit()
+        until(lambda: output.exists() and output.read_text().count("\n") == 2)
+
+    assert sorted(output.read_text().splitlines()) == [
+        "process crash ERROR ChildProcessError",
+        "process stuck ERROR HandlerTimeoutError",
+    ]

@@ -68,6 +68,8 @@ class JobStatus:
     """The end of the delay, the lease or the retry delay."""
     last_error: str | None = None
     """The error of the last failure, until the job is final, or that of its timer."""
+    started_at: datetime | None = None
+    """When the attempt of a leased job began. Brokers before release 0.7.0 do not report it."""
 
     @property
     def final(self) -> bool:
@@ -89,6 +91,7 @@ def read_status(fields: Mapping[str, Any]) -> JobStatus:
         cancelling=fields.get("cancelling", False),
         due_at=parse_optional_time(fields.get("dueAt")),
         last_error=fields.get("lastError"),
+        started_at=parse_optional_time(fields.get("startedAt")),
     )
 
 

@@ -32,6 +32,8 @@ from .hosted import OnWait
 
 Loader: TypeAlias = Callable[[], Sequence[App]]
 """Imports the apps. It is pickled for the children."""
+OnLoss: TypeAlias = Callable[[Job[Any], BaseException, int], None]
+"""Receives a job whose child has ended without a verdict, the cause, and when the job began in `time_ns`."""
 
 # All in seconds: for a cancelled handler to return, for a child's imports, and for its exit handlers.
 _KILL_AFTER = 1.0
@@ -65,11 +67,14 @@ class ProcessRunner:
 
     is_async = False
 
-    def __init__(self, load: Loader, processes: int, limits: ChildLimits, on_wait: OnWait, stop: Action) -> None:
+    def __init__(
+        self, load: Loader, processes: int, limits: ChildLimits, on_wait: OnWait, on_loss: OnLoss, stop: Action
+    ) -> None:
         """`stop` must stop the worker. It is called if no child can start, and the `with` block then raises why."""
         self._load = load
         self._limits = limits
         self._on_wait = on_wait
+        self._on_loss = on_loss
         self._stop = stop
         self._application = Application()
         # The children that have started and not ended. Each access is one atomic operation of the set.
@@ -180,12 +185,16 @@ class ProcessRunner:
             self._invocations.put(invocation)
             return
 
+        began_ns = time.time_ns()
         try:
             invocation.begin()
             verdict = child.run(invocation.job)
         except Exception as error:
             verdict = error
         invocation.finish(verdict)
+
+        if child.loss is not None and not invocation.job._settlement.settled:
+            self._on_loss(invocation.job, child.loss, began_ns)
 
     def _hand_back_waiting(self) -> None:
         with contextlib.suppress(queue.Empty):
@@ -200,6 +209,8 @@ class _Child:
         # The jobs that it has finished, and its memory after the last.
         self.jobs = 0
         self.resident_bytes = 0
+        # How it has ended, if that was in the middle of a job.
+        self.loss: ChildProcessError | None = None
 
         self._on_wait = on_wait
         self._is_killed = False
@@ -244,6 +255,7 @@ class _Child:
         except (EOFError, OSError):
             problem = f"{self._await_end()}; look for a crash or a lack of memory"
             _logger.warning("job %r failed in attempt %d: %s", job.transaction_id, job.attempt, problem)
+            self.loss = ChildProcessError(problem)
             return LoggedFailure(f"ChildProcessError: {problem}")
 
     def is_alive(self) -> bool:
@@ -294,7 +306,9 @@ class _Child:
             if kill_at is None and job.cancelled.is_set():
                 kill_at = time.monotonic() + _KILL_AFTER
                 self._channel.send(("cancel", job.cancel_reason))
-        return LoggedFailure(self.kill())
+
+        self.loss = ChildProcessError(self.kill())
+        return LoggedFailure(str(self.loss))
 
     def _receive(self) -> Any:
         """Return the next message, or None after a short wait. Raises EOFError if the child has ended."""

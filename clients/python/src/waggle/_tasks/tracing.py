@@ -68,6 +68,15 @@ def trace_handler(connection: Connection, job: Job[Any]) -> contextlib.AbstractC
     return _consumer_span(connection, job)
 
 
+def trace_loss(connection: Connection, job: Job[Any], error: BaseException, began_ns: int) -> None:
+    """Record the consumer span of a handler whose process has ended."""
+    span = _start_consumer_span(connection, job, propagate.extract(job.headers, context.Context()), began_ns)
+    failure = failure_of(job, error)
+    if failure is not None:
+        _record_failure(span, failure)
+    span.end()
+
+
 @contextlib.contextmanager
 def _consumer_span(connection: Connection, job: Job[Any]) -> Iterator[None]:
     parent = propagate.extract(job.headers, context.Context())
@@ -88,7 +97,9 @@ def _consumer_span(connection: Connection, job: Job[Any]) -> Iterator[None]:
         span.end()
 
 
-def _start_consumer_span(connection: Connection, job: Job[Any], parent: "context.Context") -> "trace.Span":
+def _start_consumer_span(
+    connection: Connection, job: Job[Any], parent: "context.Context", began_ns: int | None = None
+) -> "trace.Span":
     attributes = _attributes(connection, "process", job.queue)
     attributes["messaging.consumer.group.name"] = job.group
     attributes["messaging.message.id"] = job.id
@@ -96,7 +107,8 @@ def _start_consumer_span(connection: Connection, job: Job[Any], parent: "context
 
     sender = trace.get_current_span(parent).get_span_context()
     links = [trace.Link(sender)] if sender.is_valid else []
-    return _tracer.start_span(f"process {job.headers[TASK_HEADER]}", parent, trace.SpanKind.CONSUMER, attributes, links)
+    name = f"process {job.headers[TASK_HEADER]}"
+    return _tracer.start_span(name, parent, trace.SpanKind.CONSUMER, attributes, links, began_ns)
 
 
 def _record_failure(span: "trace.Span", error: BaseException) -> None:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from .._client import Client
 from .._duration import Duration
 from .._loop import LoopThread
-from .._threads import Action, has_greenlets
+from .._threads import Action, Application, has_greenlets
 from .._transport import Transport
 from .._worker.api import is_permanent
 from .._worker.consumer import Consumer
@@ -21,7 +21,7 @@ from .._worker.handlers import Invocation, Runner, TaskRunner, ThreadRunner
 from .._worker.job import Job
 from .._worker.options import JobRules, Options, retry_delay
 from ..errors import ConflictError, InvalidRequestError, WaggleError
-from . import api, hosted
+from . import api, hosted, loss
 from .handler_loop import HandlerLoop
 from .options import GROUP
 from .unknown import UnknownJobs
@@ -92,6 +92,11 @@ class TaskWorker(Consumer[Client]):
         hosted.run(task, job, self._handler_loop, self._check_wait)
         return None
 
+    def _report_loss(self, job: Job[Any], error: BaseException, began_ns: int) -> None:
+        task = self._apps_by_queue[job.queue]._task_for(job.headers)
+        assert task is not None  # The router has checked.
+        loss.report_ended_child(task, job, error, began_ns)
+
     async def _declare_and_work(self, transport: Transport, runner: Runner) -> None:
         for app in self._apps:
             declaring = asyncio.create_task(_declare(transport, app))
@@ -116,11 +121,21 @@ class TaskQueue(Options):
         """The test harness needs only the rules, and passes no handler."""
         super().__init__(queue, handler, group=GROUP, weight=app._queues[queue], **options)
         self._app = app
+        self._application = Application()
 
     def rules_for(self, headers: Mapping[str, str]) -> JobRules:
         """See Options."""
         task = self._app._task_for(headers)
         return JobRules() if task is None else task.rules
+
+    def abandoned(self, job: Job[Any]) -> None:
+        """See Options. The application's code gets a thread of its own, because this is the client's event loop."""
+        task = self._app._task_for(job.headers)
+        if task is None or task.on_loss is None or job.cancel_reason is None:
+            return
+
+        with contextlib.suppress(RuntimeError):  # Python refuses the thread.
+            self._application.start_thread(partial(loss.notify, task, job, job.cancel_reason), "waggle-loss")
 
 
 def apps_by_queue(apps: Sequence[App]) -> dict[str, App]:

@@ -6,11 +6,14 @@ import random
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from .._duration import seconds
 from .._group import QUEUE_MODE
 from ..errors import InvalidRequestError
+
+if TYPE_CHECKING:
+    from .job import Job
 
 Delivery = Literal["key", "message", "partition"]
 Backoff = Callable[[int], float | timedelta]
@@ -93,6 +96,9 @@ class Options:
     def rules_for(self, headers: Mapping[str, str]) -> JobRules:
         """Return the rules for a job with these headers. Only a worker for tasks tells jobs apart."""
         return self._rules
+
+    def abandoned(self, job: "Job[Any]") -> None:
+        """Learn of a job whose handler ignores its cancellation. Only a worker for tasks acts on it."""
 
     def log(self, level: int, message: str, *args: object, error: BaseException | None = None) -> None:
         """Log a message with the worker's queue and group, and the traceback of `error`."""

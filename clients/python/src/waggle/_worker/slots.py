@@ -297,6 +297,7 @@ class Slots:
         self._options.log(logging.ERROR, message, call.job.transaction_id)
 
         self._conclude(call, call.job.cancel_reason)
+        self._options.abandoned(call.job)
         if call.run.messages:
             self._acks.reject(call.run, HAND_BACK)
         self._shared.changed()

@@ -2,37 +2,36 @@
 
 import functools
 import importlib
-import inspect
-import traceback
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 from django.apps import apps as registry
 from django.core.exceptions import ImproperlyConfigured
-from django.db import close_old_connections, reset_queries
 from django.tasks.backends.base import BaseTaskBackend
-from django.tasks.base import Task, TaskContext, TaskError, TaskResult, TaskResultStatus
+from django.tasks.base import Task, TaskResult
 from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
-from django.tasks.signals import task_enqueued, task_finished, task_started
+from django.tasks.signals import task_enqueued
 from django.utils import timezone
 from django.utils.json import normalize_json
 from django.utils.module_loading import import_string, module_has_submodule
 
-from .._batch import original_id
+from .._deadline import check_send_timeout
 from .._duration import format_time
 from .._tasks.app import App
 from .._tasks.connection import Connection
 from .._tasks.context import current_job
-from .._tasks.handler_loop import complete
 from .._tasks.options import DEFAULT_TIMEOUT, Priority, SubmitOptions, TaskOptions, check_name, rules_of
 from .._tasks.task import Definition, Submission
-from .._worker.job import DeadLetter, Snooze
-from ..errors import InvalidRequestError
-from ._results import WORKER_ID, apply_status, new_result, update
+from .._worker.job import Job
+from ..errors import ForbiddenError, InvalidRequestError
+from ._attempt import Attempt
+from ._results import apply_status, new_result
 from ._stored import QUEUE_NAME, ResultId, read_job
+from ._values import argument_fields
 
-_OPTIONS = ("APP", "CLIENT", "IMPORTS", "RETRIES", "BACKOFF", "TIMEOUT")
+_OPTIONS = ("APP", "CLIENT", "IMPORTS", "RETRIES", "BACKOFF", "TIMEOUT", "SEND_TIMEOUT")
+_MAX_DELAY = timedelta(days=90)
 
 # The tasks that this process has defined, by module path. A job can select only these, and never causes an import.
 _tasks: dict[str, Task] = {}
@@ -45,6 +44,7 @@ class WaggleBackend(BaseTaskBackend):
     CLIENT: The import path of a `waggle.Client`. The default comes from the same variables as an App's.
     IMPORTS: The modules with tasks, besides the module `tasks` of each installed application.
     RETRIES, BACKOFF, TIMEOUT: As in `waggle.tasks.TaskOptions`, for all tasks of this backend.
+    SEND_TIMEOUT: The limit for `enqueue`, as the `send_timeout` of an App.
     """
 
     supports_defer = True
@@ -65,6 +65,7 @@ class WaggleBackend(BaseTaskBackend):
         )
         try:
             rules_of(self._task_options)
+            self._send_timeout = check_send_timeout(self.options.get("SEND_TIMEOUT"))
             self._name = check_name(self.options.get("APP", "django"), "app")
         except InvalidRequestError as problem:
             raise ImproperlyConfigured(f"TASKS[{alias!r}] has invalid OPTIONS: {problem}") from None
@@ -74,6 +75,8 @@ class WaggleBackend(BaseTaskBackend):
         super().validate_task(task)
         if not QUEUE_NAME.fullmatch(task.queue_name):
             raise InvalidTask("queue_name must have up to 29 letters, digits and . _ -")
+        if task.run_after is not None:
+            _check_run_after(task.run_after)
         try:
             check_name(task.module_path, "task")
         except InvalidRequestError as problem:
@@ -87,8 +90,7 @@ class WaggleBackend(BaseTaskBackend):
         priority = _priority_of(task)
         options = SubmitOptions(priority=priority)
         payload = {
-            "args": normalize_json(args),
-            "kwargs": normalize_json(kwargs),
+            **argument_fields(normalize_json(args), normalize_json(kwargs)),
             "priority": task.priority,
             "enqueued_at": format_time(now),
         }
@@ -101,7 +103,12 @@ class WaggleBackend(BaseTaskBackend):
         submission = Submission(definition, options, (), payload)
         result_id = ResultId(submission.transaction_id, priority, task.queue_name)
         submission.partition = result_id.partition
-        submission.submit()
+        try:
+            submission.submit()
+        except ForbiddenError as refusal:
+            if refusal.code != "timer_horizon_exceeded":
+                raise
+            raise InvalidTask(f"run_after is too far ahead: {refusal}") from refusal
 
         result = new_result(task, self.alias, result_id, payload)
         task_enqueued.send(type(self), task_result=result)
@@ -154,62 +161,32 @@ class WaggleBackend(BaseTaskBackend):
                     _tasks.setdefault(value.module_path, value)
 
     def _app(self, queue_name: str) -> App:
-        app = App(self._name if queue_name == "default" else f"{self._name}.{queue_name}")
+        name = self._name if queue_name == "default" else f"{self._name}.{queue_name}"
+        app = App(name, send_timeout=self._send_timeout)
         app._connection = _shared_connection(self.options.get("CLIENT"))
         return app
 
     def _define(self, app: App, task: Task, queue_name: str) -> Definition:
-        def handle(**payload: Any) -> Any:
-            return self._handle(task, queue_name, payload)
+        attempt_of = functools.partial(Attempt, self, app._connection, task, queue_name)
 
-        return Definition(app, handle, {**self._task_options, "name": task.module_path}, is_external=False)
+        def handle(**payload: Any) -> None:
+            attempt_of(current_job()).run()
 
-    def _handle(self, task: Task, queue_name: str, payload: Mapping[str, Any]) -> Any:
-        """Run one attempt, and treat database connections as a request does."""
-        job = current_job()
-        result_id = ResultId(original_id(job), job.queue.rpartition(".")[2], queue_name)
-        result = new_result(task, self.alias, result_id, payload)
-        now = timezone.now()
-        update(result, status=TaskResultStatus.RUNNING, started_at=now, last_attempted_at=now)
-        result.worker_ids.extend([WORKER_ID] * job.attempt)
+        def report_loss(job: Job[Any], error: BaseException) -> None:
+            attempt_of(job).report_loss(error)
 
-        reset_queries()
-        close_old_connections()
-        try:
-            return self._call_with_signals(result)
-        finally:
-            close_old_connections()
-
-    def _call_with_signals(self, result: TaskResult) -> Any:
-        task_started.send(type(self), task_result=result)
-        try:
-            value = _call(result)
-        except Snooze:
-            raise
-        except BaseException as error:
-            path = f"{type(error).__module__}.{type(error).__qualname__}"
-            result.errors.append(TaskError(exception_class_path=path, traceback=traceback.format_exc()))
-            update(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())
-            task_finished.send_robust(type(self), task_result=result)
-            raise
-
-        update(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now(), _return_value=value)
-        task_finished.send_robust(type(self), task_result=result)  # A receiver's error must not repeat the job.
-        return value
+        definition = Definition(app, handle, {**self._task_options, "name": task.module_path}, is_external=False)
+        definition.on_loss = report_loss
+        return definition
 
 
-def _call(result: TaskResult) -> Any:
-    context = [TaskContext(task_result=result)] if result.task.takes_context else []
-    # For an async function, `call` would create an event loop for each job.
-    call = result.task.acall if inspect.iscoroutinefunction(result.task.func) else result.task.call
-    value = call(*context, *result.args, **result.kwargs)
-    if inspect.iscoroutine(value):
-        value = complete(value)
-
+def _check_run_after(run_after: datetime) -> None:
     try:
-        return normalize_json(value)
-    except (TypeError, ValueError) as problem:
-        raise DeadLetter(f"the handler's result cannot be stored: {problem}; return a JSON value") from None
+        delay = _aware(run_after) - _aware(timezone.now())
+    except (OverflowError, ValueError):
+        raise InvalidTask("run_after is out of range") from None
+    if delay > _MAX_DELAY:
+        raise InvalidTask(f"run_after must be at most {_MAX_DELAY.days} days ahead")
 
 
 @functools.cache

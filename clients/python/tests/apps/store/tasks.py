@@ -1,3 +1,9 @@
+import asyncio
+import json
+import os
+import threading
+from pathlib import Path
+
 from django.db import connection
 from django.dispatch import receiver
 from django.tasks import signals, task
@@ -37,3 +43,63 @@ def retried(context):
 @task
 def order():
     raise OutOfStock("no tea")
+
+
+@receiver(signals.task_finished)
+def write_down(task_result, **_):
+    """Tell the test what a receiver in any process has seen."""
+    errors = [error.exception_class.__name__ for error in task_result.errors]
+    times = [task_result.started_at, task_result.last_attempted_at, task_result.finished_at]
+    with open(Path(os.environ["STORE_SIGNALS"]) / task_result.id, "a") as file:
+        print(json.dumps([task_result.status, errors, None not in times and times == sorted(times)]), file=file)
+
+
+@task
+def echo(*args, **kwargs):
+    return [args, kwargs]
+
+
+@task
+def unstorable(kind):
+    return {"large": "x" * 100_000, "object": object(), "nan": float("nan")}[kind]
+
+
+@task(takes_context=True)
+def second_attempt(context):
+    if context.attempt == 1:
+        raise OutOfStock("no tea")
+
+    own = context.task_result
+    return [
+        [
+            each.started_at.isoformat(),
+            each.last_attempted_at.isoformat(),
+            each.finished_at,
+            each.attempts,
+            [error.exception_class_path for error in each.errors],
+        ]
+        for each in (own, second_attempt.get_result(own.id))
+    ]
+
+
+@task(backend="hasty")
+def stuck():
+    threading.Event().wait()
+
+
+@task(backend="hasty")
+async def stuck_async():
+    await asyncio.Event().wait()
+
+
+@task(backend="hasty")
+def crash():
+    os._exit(3)
+
+
+release = threading.Event()
+
+
+@task(backend="hasty")
+def late():
+    release.wait()
