@@ -160,7 +160,7 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 	p := &pipeline{
 		client: cl, template: template, partitionBy: c.PartitionBy, keyBy: c.KeyBy, source: source,
 		delayBy: c.DelayBy, atBy: c.AtBy, raw: records.Format == recordfile.Raw, messages: c.Messages,
-		batch: c.Batch, workers: c.Concurrency, retryFor: c.RetryFor,
+		batch: c.Batch, workers: c.Concurrency, retryFor: c.RetryFor, notice: bar.notice,
 		retrying: func(cause fault.Cause) { bar.notice(fmt.Sprintf("push: %v, retrying", cause)) },
 		refuse: func(line int64, reason string) {
 			if refusals++; refusals <= shownRefusals || c.DryRun {

@@ -52,6 +52,8 @@ type pipeline struct {
 	refuse func(line int64, reason string)
 	// retrying, if set, is called once for each cause of an outage.
 	retrying func(cause fault.Cause)
+	// notice, if set, is told how an ambiguous delay was read. It is cleared after that.
+	notice func(text string)
 
 	mu         sync.Mutex // guards what follows, and calls of refuse and retrying
 	announced  fault.Cause
@@ -197,6 +199,7 @@ func (p *pipeline) item(text []byte, line int64) (item client.Item, err error) {
 	}
 	if p.delayBy != "" && err == nil {
 		item.Delay, err = delayOf(text, p.delayBy)
+		p.noteAmbiguousDelay(text, item.Delay)
 	}
 	if p.atBy != "" && err == nil {
 		item.DeliverAt, err = deliveryTimeOf(text, p.atBy)

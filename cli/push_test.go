@@ -151,6 +151,43 @@ func TestFieldOf(t *testing.T) {
 	}
 }
 
+func TestPushFindsAColumnInAnyCase(t *testing.T) {
+	t.Parallel()
+	const table = "Customer,Sales Région,WAIT,At\nann,north,5,2020-01-02T03:04:05Z\n"
+	for flag, column := range map[string]string{
+		"--key-by": "customer", "--partition-by": "SALES_RÉGION", "--delay-by": "wait", "--at-by": "at",
+	} {
+		got := run(t, table, "push", "q", "--format", "csv", "--dry-run", flag, column)
+		requireCode(t, ExitDone, got)
+		require.Contains(t, got.stdout, `{"Customer":"ann",`, "the payload keeps its names")
+	}
+
+	f := newFake(t)
+	const ambiguous = "Customer,CUSTOMER\nann,bob\n"
+	got := run(t, ambiguous, "push", "q", "--format", "csv", "--url", f.URL, "--partition-by", "customer")
+	requireCode(t, ExitFailed, got)
+	require.Contains(t, got.stderr, `partition field "customer" could be "CUSTOMER" or "Customer"`)
+
+	got = run(t, ambiguous, "push", "q", "--format", "csv", "--url", f.URL, "--partition-by", "client")
+	requireCode(t, ExitFailed, got)
+	require.Contains(t, got.stderr, `partition field "client" is missing; the fields are CUSTOMER, Customer`)
+	require.Empty(t, f.contents())
+
+	got = run(t, ambiguous, "push", "q", "--format", "csv", "--url", f.URL, "--partition-by", "Customer")
+	requireCode(t, ExitDone, got)
+	require.Equal(t, map[string][]string{"ann": {`{"Customer":"ann","CUSTOMER":"bob"}`}}, f.contents())
+}
+
+func TestPushSaysOnceHowItReadsAnAmbiguousDelay(t *testing.T) {
+	t.Parallel()
+	const table = "id,wait\n1,0.500\n2,1.5\n3,1.500\n4,2.500\n"
+	got := run(t, table, "push", "q", "--format", "csv", "--dry-run", "--delay-by", "wait")
+	requireCode(t, ExitDone, got)
+
+	const want = "waggle: reading the delay 1.500 as 2ms; if the point separates thousands, remove it\n"
+	require.Equal(t, want, got.stderr)
+}
+
 // flaky fails calls and items at random; what it stored of a failed call it stores.
 type flaky struct {
 	t      *rapid.T

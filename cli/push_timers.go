@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"sync"
 	"time"
@@ -54,6 +55,22 @@ func delayOf(text []byte, field string) (time.Duration, error) {
 		return 0, fmt.Errorf("delay field %q must be a number of milliseconds, from 0 to 90 days", field)
 	}
 	return time.Duration(max(math.Ceil(millis), 1)) * time.Millisecond, nil
+}
+
+// thousandsPoint matches a number whose point separates thousands in many countries.
+var thousandsPoint = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3}$`)
+
+// noteAmbiguousDelay reports the first delay that its writer may have meant to be a thousand times as long.
+func (p *pipeline) noteAmbiguousDelay(text []byte, delay time.Duration) {
+	if p.notice == nil || delay > time.Second {
+		return
+	}
+
+	value, err := fieldOf(text, "delay", p.delayBy)
+	if err == nil && thousandsPoint.MatchString(value) {
+		p.notice(fmt.Sprintf("reading the delay %s as %v; if the point separates thousands, remove it", value, delay))
+		p.notice = nil
+	}
 }
 
 // deliveryTimeOf reads the delivery time of a line from a field.
