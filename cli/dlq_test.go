@@ -12,6 +12,6 @@ import (
 func TestDeadLettersAreListedWithoutStackTraces(t *testing.T) {
 	t.Parallel()
 	var listed strings.Builder
-	writeDeadLetters(&listed, []client.DeadLetterMessage{{Error: "panic: no photo\ngoroutine 7 [running]:"}})
-	require.True(t, strings.HasSuffix(listed.String(), "  panic: no photo\n"), listed.String())
+	writeDeadLetters(&listed, []client.DeadLetterMessage{{Error: "panic: \x1b[2J\ngoroutine 7 [running]:"}})
+	require.True(t, strings.HasSuffix(listed.String(), `  panic: \u001b[2J`+"\n"), listed.String())
 }

@@ -21,7 +21,7 @@ const (
 func TestCommandsEscapeUserText(t *testing.T) {
 	t.Parallel()
 	for command, response := range map[string]string{
-		"dlq list":         `{"messages":[{"errorMessage":"TEXT"}]}`,
+		"dlq list":         `{"messages":[{"transactionId":"TEXT"}]}`,
 		"dlq list --json":  `{"messages":[{"errorMessage":"TEXT"}]}`,
 		"dlq replay 1":     `{"success":true,"queue":"TEXT"}`,
 		"group list":       `[{"name":"TEXT"}]`,

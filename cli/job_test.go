@@ -36,7 +36,8 @@ func TestBadJobNamesAndSettingsSendNothing(t *testing.T) {
 func TestJobStatusPrintsUserTextAsText(t *testing.T) {
 	t.Parallel()
 	f := answering(t, http.StatusOK, `{"state":"completed","partition":"p","offset":0,"progress":null,"result":[1],
-		"attempts":[{"attempt":1,"endedAt":"2031-04-05T06:00:00Z","outcome":"failed","error":"a\t\u001b[2J\n    at resize"}]}`)
+		"attempts":[{"attempt":1,"endedAt":"2031-04-05T06:00:00Z","outcome":"failed",
+			"error":"a\t\u001b[2J\n    at resize"}]}`)
 
 	got := run(t, "", "job", "status", "--queue", "q", "--id", "i", "--wait", "--url", f.URL)
 	requireCode(t, ExitDone, got)
