@@ -19,7 +19,8 @@ func TestAttributeNamesMayHaveLettersOutsideASCII(t *testing.T) {
 	a.create("q")
 
 	for _, name := range []string{
-		"a§", "a×b", "a\u00a0b", "a\u202e", "a😀", "a\U00020000", "a\xff", "ä.", "ä..ö", "aws.ä", strings.Repeat("ä", 129),
+		"a§", "a×b", "a\u00a0b", "a\u202e", "a😀", "a\U00020000", "a\xff",
+		"ä.", "ä..ö", "aws.ä", strings.Repeat("ä", 129),
 	} {
 		require.Equal(t, "InvalidParameterValue", a.code(sendOf("q", withAttribute(name, "String", "v"))), name)
 	}
