@@ -59,7 +59,6 @@ class Definition:
         self.rules = rules_of(options)
         self.priority = options.get("priority", "normal")
         self.cron = options.get("cron")
-        self.timezone = options.get("timezone")
         self.schedule_fields = schedule_fields(options)
         # Is told of an attempt whose call does not return to the worker, and of the cause.
         self.on_loss: Callable[[Job[Any], BaseException], None] | None = None

@@ -206,7 +206,7 @@ async def _declare(transport: Transport, app: App) -> None:
     logger.info("app %r: the worker runs the tasks %s", app.name, names)
 
 
-def _schedules(app: App) -> list[dict[str, str]]:
+def _schedules(app: App) -> list[api.Row]:
     schedules = []
     for task in app._definitions():
         if task.cron is None:
@@ -216,8 +216,5 @@ def _schedules(app: App) -> list[dict[str, str]]:
                 f"the schedule of the task {task.name!r} sends no arguments; give {task.signature.required} defaults"
             )
 
-        schedule = {"task": task.name, "cron": task.cron, "priority": task.priority}
-        if task.timezone is not None:
-            schedule["timezone"] = task.timezone
-        schedules.append(schedule)
+        schedules.append({"task": task.name, "cron": task.cron, "priority": task.priority, **task.schedule_fields})
     return schedules
