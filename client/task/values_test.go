@@ -280,3 +280,23 @@ func TestAnUnexportedFieldThatIsSetGetsAWarning(t *testing.T) {
 	must(ordering.Submit(t.Context(), order{ID: 1, dryRun: true}))
 	require.Contains(t, log.String(), "field=dryRun")
 }
+
+// member leaves out the fields that would make a cycle.
+type member struct {
+	Partner *member
+	Extra   any
+	Name    string
+}
+
+func (m member) MarshalJSON() ([]byte, error) { return json.Marshal(map[string]string{"Name": m.Name}) }
+
+func TestAFieldThatAMarshalMethodOmitsGetsAWarning(t *testing.T) {
+	t.Parallel()
+	app, log := memoryApp(t)
+	sent := &member{Name: "a"}
+	sent.Partner, sent.Extra = sent, sent
+
+	arrived := resultOf(t, must(task.Define(app, "a", echo[*member]).Submit(t.Context(), sent)))
+	require.Equal(t, &member{Name: "a"}, arrived)
+	require.Contains(t, log.String(), "field=Partner")
+}

@@ -11,7 +11,7 @@ const (
 	maxWarnings = 100
 
 	unknownFieldWarning = "a job has an argument that its task does not know; ignoring it"
-	omittedFieldWarning = "an unexported field is set, but is not sent; export it, or tag it with json:\"-\""
+	omittedFieldWarning = `a field is set, but is not encoded; export it, or tag it with json:"-"`
 )
 
 // fieldWarning is about one field of a task's arguments or result.

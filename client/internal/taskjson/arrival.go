@@ -19,8 +19,8 @@ const (
 	Either
 )
 
-// CheckArrival refuses a value that its encoding would change or empty. It returns the paths of unexported fields that
-// are set beside exported ones: they do not arrive, which a program may intend.
+// CheckArrival refuses a value that its encoding would change or empty. It returns the paths of the fields that are
+// left out, as a program may intend: unexported ones beside exported ones, and those that a marshal method omits.
 //
 // It accepts what encoding/json is known for: nil for empty, the JSON types in an interface, and fields tagged "-".
 func CheckArrival[T any](value *T, encoded []byte, receiver Receiver) (omitted []string, err error) {
@@ -29,16 +29,17 @@ func CheckArrival[T any](value *T, encoded []byte, receiver Receiver) (omitted [
 	}
 
 	var arrived reflect.Value
+	var unknown []string
 	var decodeErr error
 	if receiver != OtherProgram {
 		var decoded T
-		decoded, _, decodeErr = Decode[T](encoded)
+		decoded, unknown, decodeErr = Decode[T](encoded)
 		if decodeErr == nil {
 			arrived = reflect.ValueOf(&decoded).Elem()
 		}
 	}
 
-	var c comparison
+	c := comparison{hasUnknown: len(unknown) > 0}
 	if err := c.compare(reflect.ValueOf(value).Elem(), arrived, ""); err != nil {
 		return nil, err
 	}
@@ -51,11 +52,16 @@ func CheckArrival[T any](value *T, encoded []byte, receiver Receiver) (omitted [
 // comparison walks a value that has been encoded, and so has no cycle outside of types that encode themselves.
 type comparison struct {
 	omitted pathSet
+	// hasUnknown is set if the encoding has a name that the type does not read, as when a method has renamed a field.
+	hasUnknown bool
+	// methodDepth counts the types that encode themselves around the current value. Within one, the walk goes only as
+	// far as the value that has arrived.
+	methodDepth int
 }
 
 // compare gets an invalid arrived where the receiver's value is not known.
 func (c *comparison) compare(sent, arrived reflect.Value, path string) error {
-	if sent.IsZero() {
+	if sent.IsZero() || c.methodDepth > 0 && !arrived.IsValid() {
 		return nil
 	}
 
@@ -76,6 +82,9 @@ func (c *comparison) compare(sent, arrived reflect.Value, path string) error {
 		return compareConverted(sent, arrived, path)
 	case hasUnmarshaler(t):
 		arrived = reflect.Value{} // the method may add defaults
+	case encodesItself:
+		c.methodDepth++
+		defer func() { c.methodDepth-- }()
 	}
 	return c.compareContent(sent, arrived, path)
 }
@@ -121,14 +130,27 @@ func (c *comparison) compareStructs(sent, arrived reflect.Value, path string) er
 	}
 
 	for _, f := range info.fields {
-		arrivedField := f.of(arrived)
-		if f.omitZero && arrivedField.IsValid() && arrivedField.IsZero() {
-			continue // its IsZero method may have decided
-		}
-		if err := c.compare(f.of(sent), arrivedField, join(path, f.name)); err != nil {
+		if err := c.compareField(f, f.of(sent), f.of(arrived), join(path, f.name)); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+func (c *comparison) compareField(f field, sent, arrived reflect.Value, path string) error {
+	isLost := !sent.IsZero() && arrived.IsValid() && arrived.IsZero()
+	switch {
+	case isLost && f.omitZero:
+		return nil // its IsZero method may have decided
+	case !isLost || c.methodDepth == 0:
+		return c.compare(sent, arrived, path)
+	case sent.Kind() == reflect.Slice && sent.Len() == 0, sent.Kind() == reflect.Map && sent.Len() == 0:
+		return nil
+	case c.hasUnknown:
+		return changed(sent, path)
+	}
+
+	c.omitted.add(path)
 	return nil
 }
 
