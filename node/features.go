@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -100,6 +101,9 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if _, err := f.jobs.ProtectTasks(ctx); err != nil {
+		return &DatabaseError{fmt.Errorf("lock out builds without tasks: %w", err)}
+	}
 
 	flows := n.parts.start("flows", func(ctx context.Context) error {
 		f.flows.Run(ctx)
@@ -145,6 +149,7 @@ func (f *features) lead(ctx context.Context, fenced *pg.Fenced) <-chan struct{} 
 		loops.Go(func() { f.schedules.Run(ctx) })
 		loops.Go(func() { f.sizes.Run(ctx, fenced) })
 		loops.Go(func() { f.flows.Lead(ctx) })
+		loops.Go(func() { f.jobs.Lead(ctx) })
 		loops.Wait()
 		close(ended)
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"waggle/internal/changefeed"
+	jobstore "waggle/internal/feature/job/store"
 	"waggle/pg"
 )
 
@@ -11,12 +12,17 @@ import (
 func (n *Node) registryCleaner(fenced *pg.Fenced) func(context.Context) (int64, bool, error) {
 	var cleaner changefeed.Cleaner
 	return func(ctx context.Context) (int64, bool, error) {
+		seeks, more, err := jobstore.ForgetSeeks(ctx, n.db)
+		if err != nil || more {
+			return seeks, more, err
+		}
+
 		brokers, more, err := fenced.CleanRegistry(ctx)
 		if err != nil || more {
-			return brokers, more, err
+			return seeks + brokers, more, err
 		}
 
 		notices, more, err := cleaner.Clean(ctx, n.db, fenced)
-		return brokers + notices, more, err
+		return seeks + brokers + notices, more, err
 	}
 }

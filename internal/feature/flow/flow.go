@@ -118,6 +118,9 @@ func (s *Service) find(ctx context.Context, tenant uuid.UUID, id string) (*store
 	}
 
 	flow, err := store.Find(ctx, s.env.DB, tenant, id)
+	if !s.env.DB.HasStep(migration.Tasks) { // the read has revealed the restore of an older dump
+		return nil, pg.ErrNotFinalized
+	}
 	if err == nil && flow == nil {
 		return nil, ErrNotFound
 	}

@@ -55,8 +55,6 @@ type Service struct {
 	timers   *timer.Service
 	searches *semaphore.Weighted
 	waits    atomic.Int64
-	// brokersChecked is when RequireTasks last found no older broker.
-	brokersChecked atomic.Pointer[time.Time]
 }
 
 // New returns a service that cancels delayed jobs among the timers.

@@ -3,24 +3,17 @@ package job
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
-	"time"
 
-	"waggle/fault"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/feature"
 	"waggle/internal/feature/job/store"
 	timerstore "waggle/internal/feature/timer/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
 // This file has what the packages task and flow need to know of jobs.
-
-// recheckBrokers is how long a cluster that supports tasks is trusted to stay so.
-const recheckBrokers = 10 * time.Second
 
 // ErrNotOwned refuses a change by a caller who may change only its own jobs.
 var ErrNotOwned = feature.Refuse(http.StatusForbidden, "not_owned",
@@ -30,30 +23,6 @@ var ErrNotOwned = feature.Refuse(http.StatusForbidden, "not_owned",
 // Invalid refuses a request of tasks or flows. The text names the field.
 func Invalid(format string, args ...any) error {
 	return feature.Refuse(http.StatusBadRequest, "invalid_request", format, args...)
-}
-
-// RequireTasks fails while a broker would ignore an ack's retry limit, or lose track of a delayed or replayed job.
-func (s *Service) RequireTasks(ctx context.Context) error {
-	if err := s.env.DB.RequireStep(ctx, migration.Tasks); err != nil {
-		return err
-	}
-	if at := s.brokersChecked.Load(); at != nil && time.Since(*at) < recheckBrokers {
-		return nil
-	}
-
-	live, err := s.env.DB.LiveBrokers(ctx)
-	if err != nil {
-		return err
-	}
-	for i := range live {
-		if other := &live[i]; other.Build.Knows < migration.Tasks {
-			const format = "tasks and flows need 0.6.0 on every broker: upgrade %s, which runs %s"
-			detail := fmt.Sprintf(format, other.Name, other.Build.Version)
-			return fault.Cause{Reason: fault.MigrationRequired, Detail: detail}
-		}
-	}
-	s.brokersChecked.Store(new(time.Now()))
-	return nil
 }
 
 // Unfinished reports whether a job can still run without a seek or a replay. The name must have the MessageID of a push

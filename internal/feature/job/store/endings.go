@@ -43,7 +43,24 @@ func FindDropped(ctx context.Context, db *pg.DB, job jobinfo.Place) (jobinfo.Rea
 	if !db.HasStep(migration.JobEndings) {
 		return "", nil
 	}
-	return pg.ReadValue[jobinfo.Reason](ctx, db, sql("find_dropped"), job.Group, job.Partition, job.Offset)
+	return pg.ReadValue[jobinfo.Reason](ctx, db, sql("find_dropped"),
+		job.Group, job.Partition, job.Offset, migration.JobEndings)
+}
+
+// ForgetSeeks deletes a batch of the ranges that a seek has dropped before an older build last ran. Such a build moves
+// a group back without shortening them. It must finish before the registry forgets that build.
+func ForgetSeeks(ctx context.Context, db *pg.DB) (rows int64, more bool, _ error) {
+	if !db.HasStep(migration.JobEndings) {
+		return 0, false, nil
+	}
+
+	const batch = 2000
+	err := db.Write(ctx, func(tx pg.Tx) error {
+		deleted, err := tx.Exec(ctx, sql("forget_seeks"), migration.JobEndings, batch)
+		rows = deleted.RowsAffected()
+		return err
+	})
+	return rows, rows == batch, err
 }
 
 // ExpireEndings is Expire for the tables of migration.JobEndings.

@@ -1,0 +1,60 @@
+package task
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/pg/schema"
+)
+
+// lowerFloor leaves the database as release 0.6.0 does.
+func (f *fixture) lowerFloor() { f.exec("update waggle.gate set system_floor = 26") }
+
+func TestTasksLockOutReleasesWithoutTasks(t *testing.T) {
+	f := newFixture(t).declared()
+	require.ErrorContains(t, f.AdmitRelease(t, "0.5.0"), schema.CodeDatabaseNewer)
+
+	f.lowerFloor()
+	f.submit(unique("1"), false)
+	require.ErrorContains(t, f.AdmitRelease(t, "0.5.0"), schema.CodeDatabaseNewer)
+	require.NoError(t, f.AdmitRelease(t, "0.6.0"))
+}
+
+func TestTasksThatAnEarlierReleaseBeganAreProtected(t *testing.T) {
+	t.Parallel()
+	const flow = `insert into waggle.flow
+		(ref, tenant, bytes, stage, running, continues, id, name, owner, queues, stage_sizes, singles)
+		values (gen_random_uuid(), gen_random_uuid(), 0, 0, 1, false, 'album', '', '', '{q}', '{1}', '{f}')`
+
+	for name, row := range map[string]struct {
+		use func(*fixture)
+		// besideOlder and alone say whether the floor is raised while an older broker is live, and once it has left.
+		besideOlder, alone bool
+	}{
+		"nothing":    {use: func(*fixture) {}},
+		"app":        {use: func(f *fixture) { f.declared() }, alone: true},
+		"unique job": {use: func(f *fixture) { f.declared().submit(debounced("1"), false) }, besideOlder: true, alone: true},
+		"flow":       {use: func(f *fixture) { f.exec(flow) }, besideOlder: true, alone: true},
+		"ended flow": {use: func(f *fixture) { f.exec(flow + "; update waggle.flow set ended_at = now()") }},
+		"other queue": {use: func(f *fixture) {
+			f.declared().exec("update waggle.queue set name = name || '.retry'")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			row.use(f)
+			f.lowerFloor()
+			require.NoError(t, f.AdmitRelease(t, "0.5.0"))
+
+			waits, err := f.jobs.ProtectTasks(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, row.alone && !row.besideOlder, waits)
+			require.Equal(t, row.besideOlder, f.count("gate where system_floor = 27") == 1)
+
+			f.exec("update waggle.broker set left_at = now()")
+			f.must(f.jobs.ProtectTasks(t.Context()))
+			require.Equal(t, row.alone, f.count("gate where system_floor = 27") == 1)
+		})
+	}
+}
