@@ -309,6 +309,9 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 	if d.Schema == nil || d.Schema.Database.Current < schema.BuildNeeds {
 		return
 	}
+	look("restores and the floor", func(ctx context.Context) error {
+		return d.versions.read(ctx, config.DirectURL, d.Schema.Database.Current)
+	})
 	look("sequences", func(ctx context.Context) (err error) {
 		d.SequencesBehind, d.SequencesRepair, err = e.SequencesBehind(ctx)
 		return err
@@ -370,7 +373,12 @@ func (d *DatabaseFacts) readSchema(ctx context.Context, config *Config) error {
 		return err
 	}
 	defer m.Close(ctx)
-	if d.Schema, err = m.Status(ctx, schema.ThisBuild(config.Build)); err != nil || d.Schema.Build.Verdict != schema.Admitted {
+	d.Schema, err = m.Status(ctx, schema.ThisBuild(config.Build))
+	if stranger, ok := errors.AsType[*schema.StrangerError](err); ok && stranger.Code == schema.CodeHalfApplied {
+		d.versions.incomplete = stranger.Error()
+		return nil
+	}
+	if err != nil || d.Schema.Build.Verdict != schema.Admitted {
 		return err
 	}
 	_, err = m.Check(ctx)

@@ -131,12 +131,13 @@ type DatabaseFacts struct {
 
 	clockStep health.ClockStep
 	census    *connshare.Census
+	versions  versionFacts
 }
 
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
 	reach, installation, unregistered, addresses,
-	server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
+	server, access, termination, restores, gate, taskFloor, poolers, locks, leadership, jobs, mesh,
 	connectors, spools, tokens, versions, clocks, clockSteps, connections, speed, holders, slots, tables,
 	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, sizes, objects, missed,
 }

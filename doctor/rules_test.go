@@ -244,7 +244,7 @@ func TestEveryKindIsNamedOnceAndProvoked(t *testing.T) {
 	for _, file := range []string{
 		"database_test.go", "managed_test.go", "cluster_test.go", "pretence_test.go", "tokens_test.go", "spool_test.go",
 		"connectors_test.go", "open_messages_test.go", "installation_test.go", "kafka_test.go", "sequences_test.go",
-		"sizes_test.go", "objects_test.go",
+		"sizes_test.go", "objects_test.go", "restore_test.go",
 	} {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)

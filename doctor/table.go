@@ -116,6 +116,32 @@ var table = []Kind{
 	},
 	{"tables-differ", Problem, "waggle's tables were altered outside its migrations.", "`waggle migrate check` prints the SQL to repair them."},
 	{
+		"restore-incomplete", Problem, "A restore is running or has stopped, or the migration history was edited.",
+		"Wait for the restore, or repeat it: see Restoring in docs/operate/backup.md.",
+	},
+	{
+		"restore-leftovers", Warning,
+		"A restore or rollback has left tables of later migrations, whose rows may name other messages now.",
+		"Run `waggle migrate up` and `waggle migrate finalize` with this release, which empty them. " +
+			"Release 0.6.0 and earlier would use the rows.",
+	},
+	{
+		"restore-mixed", Warning,
+		"A restore could not drop a table, so its rows belong to another log. " +
+			"Brokers refuse the database, unless an earlier release has already used it.",
+		"Drop the views that depend on the table, and repeat the restore: see Restoring in docs/operate/backup.md.",
+	},
+	{
+		"flow-outlived-log", Warning,
+		"A flow has outlasted a restore, unless the database's clock was set back. It may take other jobs' results.",
+		"Run `waggle flow cancel` for it, and submit it again under a new ID.",
+	},
+	{
+		"tasks-unprotected", Warning,
+		"A 0.5.0 broker may still start. It would fail flows, repeat unique jobs and ignore the retry limits of tasks.",
+		"Replace all 0.5.0 brokers, and start one of release 0.7.0 or later, which locks them out.",
+	},
+	{
 		"sequences-behind", Problem, "Rows were copied without their sequences, so new rows would get IDs in use.",
 		"Run the printed statement, or start a broker whose role may update the sequences.",
 	},
