@@ -169,7 +169,7 @@ func (a *adoption) copyObject(ctx context.Context, old store.Object) error {
 	if err != nil {
 		return err
 	}
-	if err := put(ctx, a.db, bucket, object, data); err != nil {
+	if err := put(ctx, a.db, bucket, object, store.AnyOptions, data); err != nil {
 		return err
 	}
 	_, err = replace(ctx, a.db, store.Replacement{Object: object, Segments: refer(name, found.intact), IsCopy: true})

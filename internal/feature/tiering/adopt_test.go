@@ -36,6 +36,16 @@ func TestInheritedObjectsAreDeletedOnlyAfterAnAdoption(t *testing.T) {
 	require.Empty(t, f.bucket.objects())
 }
 
+func TestCopyingIncludesAQueueWhoseBodiesAreReturning(t *testing.T) {
+	f := newTiered(t)
+	f.configure("q", options{"storage": "database"})
+	heir := f.dump()
+
+	copied, err := tiering.Adopt(f.ctx, heir.db, f.bucket, tiering.AdoptOptions{Copy: true})
+	require.NoError(t, err)
+	require.EqualValues(t, 1, copied.Count)
+}
+
 func TestCopyingResumesAndEndsTheDependenceOnTheOriginal(t *testing.T) {
 	f := newTiered(t)
 	name := f.bucket.objects()[0]

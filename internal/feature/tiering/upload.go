@@ -102,7 +102,7 @@ func (m *Mover) upload(ctx context.Context, bucket *confirmedStore, object store
 	if len(references) == 0 {
 		return nil, nil
 	}
-	if err := put(ctx, m.fenced, bucket, object, data); err != nil {
+	if err := put(ctx, m.fenced, bucket, object, store.AnyVersion, data); err != nil {
 		m.uploadFailed = !errors.Is(err, store.ErrQueueChanged)
 		return nil, err
 	}
@@ -137,8 +137,11 @@ func refer(object string, segments []store.Segment) []store.Segment {
 }
 
 // put registers an object and then uploads it, so that an abandoned upload is deleted like any unused object.
-func put(ctx context.Context, w store.Writer, bucket *confirmedStore, object store.Object, data []byte) error {
-	if _, err := store.InsertObject(ctx, w, object, store.AnyVersion, bucket.Location()); err != nil {
+// The version is as for store.InsertObject.
+func put(
+	ctx context.Context, w store.Writer, bucket *confirmedStore, object store.Object, version int64, data []byte,
+) error {
+	if _, err := store.InsertObject(ctx, w, object, version, bucket.Location()); err != nil {
 		return fmt.Errorf("register an object: %w", err)
 	}
 	return putReadable(ctx, bucket, object.Name, data)

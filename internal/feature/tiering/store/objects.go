@@ -14,6 +14,9 @@ import (
 // AnyVersion is for an object whose bodies were encoded by an earlier commit.
 const AnyVersion = 0
 
+// AnyOptions is for a copy of bodies that are in the store already. Their queue may have stopped using it.
+const AnyOptions = -1
+
 // ErrQueueChanged means that an object was made on outdated options, and must not be uploaded.
 var ErrQueueChanged = errors.New("the queue's options have changed")
 
