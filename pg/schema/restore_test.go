@@ -207,6 +207,22 @@ func TestABrokerRefusesATableThatARestoreCouldNotReplace(t *testing.T) {
 	require.NoError(t, running.Pool().Ping(t.Context()))
 }
 
+func TestABrokerRefusesATableWhoseRowsARestoreHasDoubled(t *testing.T) {
+	t.Parallel()
+	db, _ := openFinalized(t)
+	u := &upgraded{t: t, url: db.URL, conn: open(t, db.URL)}
+	running := u.pools()
+	require.NoError(t, running.Pool().Ping(t.Context()))
+	u.fill("flow_job")
+	u.Backup = testkit.BackUp(t, db)
+	execute(t, u.conn, "create schema reports; create view reports.jobs as select task from waggle.flow_job")
+
+	u.RestoreWithErrors("")
+	require.Equal(t, 2, u.rows("flow_job"))
+	running.Pool().Reset()
+	require.ErrorContains(t, running.Pool().Ping(t.Context()), "flow_job")
+}
+
 func TestABrokerServesAMixtureThatWasInUseBefore(t *testing.T) {
 	t.Parallel()
 	u := newUpgraded(t, schema.BuildKnows)
