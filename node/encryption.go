@@ -52,7 +52,10 @@ func (n *Node) announceKey(ctx context.Context) error {
 	if len(n.config.encryptionKeys) == 0 {
 		return nil
 	}
-	if err := spoolstore.AnnounceKey(ctx, n.db, n.startID); err != nil {
+
+	err := spoolstore.AnnounceKey(ctx, n.db, n.startID)
+	n.keyUnannounced.Store(err != nil)
+	if err != nil {
 		return fmt.Errorf("announce the encryption key: %w", err)
 	}
 	return nil

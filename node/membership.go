@@ -163,6 +163,9 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 		n.logger.Warn("registry row was gone, registering again", zap.String("code", "WG0101"))
 		err = n.register(ctx)
 	}
+	if err == nil && n.keyUnannounced.Load() {
+		err = n.announceKey(ctx)
+	}
 	var gate *schema.GateError
 	if errors.As(err, &gate) {
 		n.refusedByGate(err)

@@ -95,9 +95,11 @@ type Node struct {
 		elector atomic.Pointer[leader.Elector]
 	}
 
-	draining  atomic.Bool
-	stopped   atomic.Bool
-	readiness atomic.Pointer[api.Readiness]
+	draining atomic.Bool
+	// keyUnannounced makes the next heartbeat repeat an announcement of the encryption key that has failed.
+	keyUnannounced atomic.Bool
+	stopped        atomic.Bool
+	readiness      atomic.Pointer[api.Readiness]
 
 	// audit is nil until the database is open.
 	audit *audittrail.Service
