@@ -88,9 +88,8 @@ func (d *declaration) declareSchedule(ctx context.Context, wanted *wantedSchedul
 		if wanted.keepsCatchUp {
 			wanted.CatchUp = stored.CatchUp
 		}
-		same, err := d.isStored(wanted, stored)
-		if err != nil || same {
-			return err
+		if d.isStored(wanted, stored) {
+			return nil
 		}
 		if !manages(ctx, queue) {
 			d.warn("schedule %s differs from its task; start a worker once with the grant manage:%s",
@@ -103,15 +102,16 @@ func (d *declaration) declareSchedule(ctx context.Context, wanted *wantedSchedul
 }
 
 // isStored compares what a task can set. An operator's other changes, such as a payload, are no difference.
-func (d *declaration) isStored(wanted *wantedSchedule, stored *cron.Schedule) (bool, error) {
+func (d *declaration) isStored(wanted *wantedSchedule, stored *cron.Schedule) bool {
 	sameTiming := stored.Cron == wanted.Cron && stored.Timezone == wanted.Timezone && stored.CatchUp == wanted.CatchUp
 	if !sameTiming || stored.Queue != wanted.Message.Queue {
-		return false, nil
+		return false
 	}
 
 	message, err := d.schedules.Message(stored)
 	if err != nil {
-		return false, err
+		d.warn("schedule %s keeps its overlap, because this broker cannot read its message: %v", wanted.Name, err)
+		return true
 	}
-	return hasSerialKey(wanted.Name, &message) == hasSerialKey(wanted.Name, &wanted.Message), nil
+	return hasSerialKey(wanted.Name, &message) == hasSerialKey(wanted.Name, &wanted.Message)
 }

@@ -91,6 +91,16 @@ func TestATaskCanKeepEveryTick(t *testing.T) {
 	f.PopTasks(t, normal, "{}")
 }
 
+func TestAScheduleThatCannotBeDecryptedDoesNotStopAWorker(t *testing.T) {
+	f := newFixture(t)
+	f.declareDigest(client.TaskSchedule{})
+	f.exec("update waggle.schedule set sealed = true")
+
+	warnings, err := f.Declare(t.Context(), ana, "shop", []client.TaskSchedule{{Task: "digest", Cron: rarely}})
+	require.NoError(t, err)
+	require.Len(t, warnings, 1)
+}
+
 func TestOtherSchedulesOfAnAppsQueueKeepEveryTick(t *testing.T) {
 	f := newFixture(t).declared()
 	definition := cron.Definition{Name: "shop.other", Cron: rarely, Timezone: "UTC", CatchUp: "last"}
