@@ -45,6 +45,7 @@ func (s *Server) submitFlow(ctx context.Context, x *exchange, body []byte) (any,
 		Parent:  parameters.text("parent"),
 		Earlier: parameters.number("earlier", 0),
 		Equal:   parameters.number("equal", 0),
+		Headers: parameters.text("headers"),
 	}
 	if parameters.err != nil {
 		return nil, job.Invalid("%v", parameters.err)

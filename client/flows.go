@@ -38,6 +38,8 @@ type FlowOrigin struct {
 	Earlier int
 	// Equal counts those of them that have the same content.
 	Equal int
+	// Headers has the names of the headers that the handler has set, with line feeds between them.
+	Headers string
 }
 
 func (r FlowOrigin) query() string {
@@ -45,7 +47,10 @@ func (r FlowOrigin) query() string {
 		return ""
 	}
 
-	values := url.Values{"parent": {r.Parent}, "earlier": {strconv.Itoa(r.Earlier)}, "equal": {strconv.Itoa(r.Equal)}}
+	values := url.Values{
+		"parent": {r.Parent}, "earlier": {strconv.Itoa(r.Earlier)}, "equal": {strconv.Itoa(r.Equal)},
+		"headers": {r.Headers},
+	}
 	return "?" + values.Encode()
 }
 

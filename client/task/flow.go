@@ -81,6 +81,7 @@ func (f *Flow[R]) Submit(ctx context.Context, options ...FlowOption) (*FlowHandl
 	derived := job.flowIDs.next(job.parent(), o.name, content)
 	plan.ID = derived.id
 	plan.Origin = derived.origin
+	plan.Origin.Headers = headerNames(f.stages)
 
 	handle, err := f.send(ctx, plan)
 	if err != nil {

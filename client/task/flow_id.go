@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -21,6 +23,9 @@ import (
 
 // uuidBytes is the length of a UUID with hyphens, the only form that all SDKs recognize.
 const uuidBytes = 36
+
+// maxHeaderNames keeps the query of a submit short.
+const maxHeaderNames = 16
 
 // derivedID is the ID of a handler's flow.
 type derivedID struct {
@@ -120,6 +125,19 @@ func workHeaders(given map[string]string) map[string]string {
 		}
 	}
 	return headers
+}
+
+// headerNames lists the headers that count as content, for client.FlowOrigin.
+func headerNames(stages []stagePlan) string {
+	all := map[string]string{}
+	for _, stage := range stages {
+		for _, job := range stage.jobs {
+			maps.Copy(all, workHeaders(job.headers))
+		}
+	}
+
+	names := slices.Sorted(maps.Keys(all))
+	return strings.Join(names[:min(len(names), maxHeaderNames)], "\n")
 }
 
 func digest(text []byte) string {

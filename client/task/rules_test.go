@@ -58,6 +58,7 @@ func TestTheIDOfAHandlersFlowIsThatOfTheOtherSDKs(t *testing.T) {
 		WithKey("k"), WithHeader("a", "1"), WithHeader("waggle-replay-of", "x"), WithHeader("tracestate", "y=1"))
 	content, err := contentOf([]stagePlan{stage.plan()}, flowOptions{name: "album"})
 	require.NoError(t, err)
+	require.Equal(t, "a", headerNames([]stagePlan{stage.plan()}))
 	derived := new(flowIDs).next("shop.low\nschedule:a", "album", content)
 	require.Equal(t, "6267e8051fe1ba63c3457a3e514c060a51da61f448002c4e22ccc1e3094b5d9d", derived.id)
 }

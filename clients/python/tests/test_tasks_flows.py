@@ -45,6 +45,24 @@ def test_a_retry_starts_each_flow_of_the_pending_orders_once(app, older_sdk):
     assert handles[2].id == handles[3].id
 
 
+def test_a_header_tells_a_flow_from_one_of_an_older_sdk(app):
+    task = app.task(ship)
+    handles = []
+
+    @app.task(backoff=0)
+    def report():
+        job = current_job()
+        counted = hashlib.sha256(f"{job.queue}\n{job.transaction_id}\n\n0".encode()).hexdigest()
+        for customer in "a" if job.attempt == 1 else "ba":
+            flow_job = task.options(headers={"customer": customer}).job(1)
+            handles.append(app.flow(flow_job, id=counted if job.attempt == 1 else None).submit())
+        assert job.attempt > 1
+
+    with working(app):
+        report.submit().result(WAIT)
+    assert [handle.duplicate for handle in handles] == [False, False, True]
+
+
 def test_a_poller_that_snoozes_starts_each_new_flow(app):
     task = app.task(ship)
     handles = []

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -27,8 +28,8 @@ const (
 	different
 )
 
-// compare ignores headers other than the task's, because middleware can add new ones in each attempt.
-func (s *Service) compare(ctx context.Context, flow *store.Flow, u *submission) (comparison, error) {
+// compare reads only the named headers, because middleware can give the others new values in each attempt.
+func (s *Service) compare(ctx context.Context, flow *store.Flow, u *submission, headers []string) (comparison, error) {
 	sameStages := slices.Equal(flow.StageSizes, u.flow.StageSizes) && slices.Equal(flow.Singles, u.flow.Singles)
 	if !sameStages || flow.Continues != u.flow.Continues {
 		return different, nil
@@ -49,7 +50,7 @@ func (s *Service) compare(ctx context.Context, flow *store.Flow, u *submission) 
 			return different, err
 		}
 		for i, j := range batch {
-			result = max(result, compareMessage(messages[i], &u.jobs[j.Position].message))
+			result = max(result, compareMessage(messages[i], &u.jobs[j.Position].message, headers))
 		}
 		release()
 
@@ -113,9 +114,13 @@ func (s *Service) readMessages(
 	return messages, release, nil
 }
 
-func compareMessage(stored *content, submitted *broker.PushItem) comparison {
+func compareMessage(stored *content, submitted *broker.PushItem, headers []string) comparison {
 	if stored == nil {
 		return unreadable
+	}
+
+	if !maps.Equal(headersOf(stored.metadata, headers), headersOf(submitted.Metadata, headers)) {
+		return different
 	}
 
 	storedKey, _ := stored.metadata.RawKey()
@@ -124,6 +129,17 @@ func compareMessage(stored *content, submitted *broker.PushItem) comparison {
 		return equal
 	}
 	return different
+}
+
+// headersOf returns those of the headers that have one of the names.
+func headersOf(metadata segment.Metadata, names []string) map[string]string {
+	headers := map[string]string{}
+	for name, value := range metadata.Headers() {
+		if slices.Contains(names, string(name)) {
+			headers[string(name)] = string(value)
+		}
+	}
+	return headers
 }
 
 // isSameJSON ignores white space, escapes and the order of an object's members.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -84,7 +85,7 @@ func (s *Service) findCounted(ctx context.Context, u *submission, origin client.
 	}
 
 	// Most handlers repeat their submits in the same order, and need only one comparison.
-	search := countedSearch{Service: s, submission: u, skip: origin.Equal}
+	search := countedSearch{Service: s, submission: u, headers: strings.Split(origin.Headers, "\n"), skip: origin.Equal}
 	if origin.Equal == 0 {
 		likeliest, err := read(origin.Earlier, 1)
 		if err != nil {
@@ -115,6 +116,8 @@ func (s *Service) findCounted(ctx context.Context, u *submission, origin client.
 type countedSearch struct {
 	*Service
 	submission *submission
+	// headers are the names of those that the handler has set.
+	headers []string
 	// skip is the number of equal flows that belong to earlier submits of this attempt.
 	skip int
 	// doubt is set once a flow could not be compared.
@@ -124,7 +127,7 @@ type countedSearch struct {
 // among returns the flow that the submission repeats, or nil.
 func (c *countedSearch) among(ctx context.Context, flows []*store.Flow) (*store.Flow, error) {
 	for _, flow := range flows {
-		result, err := c.compare(ctx, flow, c.submission)
+		result, err := c.compare(ctx, flow, c.submission, c.headers)
 		switch {
 		case err != nil:
 			return nil, err

@@ -27,7 +27,7 @@ func (f *fixture) submitCounted(plans ...Plan) (ids []string) {
 func (f *fixture) resubmit(plan Plan, earlier, equal int) string {
 	f.t.Helper()
 	plan.ID = uuid.NewString()
-	origin := client.FlowOrigin{Parent: parent, Earlier: earlier, Equal: equal}
+	origin := client.FlowOrigin{Parent: parent, Earlier: earlier, Equal: equal, Headers: "customer\nregion"}
 	id, duplicate, err := f.SubmitFromHandler(f.t.Context(), tenant, "ana", plan, origin)
 	require.NoError(f.t, err)
 	require.Equal(f.t, duplicate, id != plan.ID)
@@ -54,6 +54,14 @@ func TestAJobThatAnOlderSDKBeganStartsEachFlowOnce(t *testing.T) {
 
 	keyed := planOf("a 0 1", `b {"x":1,"y":2}`)
 	keyed.Stages[0].Jobs[0].Metadata = keyed.Stages[0].Jobs[0].Metadata.WithKey([]byte("k"))
+	withHeader := func(name string) Plan {
+		plan := planOf("a 0 1", `b {"x":1,"y":2}`)
+		first := &plan.Stages[0].Jobs[0]
+		first.Metadata = first.Metadata.WithHeader([]byte(name), []byte("7"))
+		return plan
+	}
+	require.Equal(t, ids[1], f.resubmit(withHeader("sent-at"), 1, 0), "with a header that middleware has added")
+
 	continues := plans[1]
 	continues.Continues = true
 	for name, plan := range map[string]Plan{
@@ -62,6 +70,7 @@ func TestAJobThatAnOlderSDKBeganStartsEachFlowOnce(t *testing.T) {
 		"a queue":                planOf("a 0 1", `a {"x":1,"y":2}`),
 		"the stages":             planOf("a 0", "a 1", `b {"x":1,"y":2}`),
 		"a key":                  keyed,
+		"a header":               withHeader("region"),
 		"onFailure":              continues,
 	} {
 		require.Empty(t, f.resubmit(plan, 1, 0), name)

@@ -34,10 +34,15 @@ export class Draft {
     return this.task.args.check(this.#args);
   }
 
+  /** The headers that the caller has set. */
+  get headers(): Readonly<Record<string, string>> {
+    return this.#job.headers ?? {};
+  }
+
   /** Describes what the caller has asked for, without what middleware adds. */
   work(): unknown[] {
-    const { queue, key = "", headers = {}, payload } = this.#job;
-    return [queue, this.task.name, key, workHeaders(headers), parseJson(payload.text)];
+    const { queue, key = "", payload } = this.#job;
+    return [queue, this.task.name, key, workHeaders(this.headers), parseJson(payload.text)];
   }
 
   /** Passes the job through the app's middleware to `deliver`. */

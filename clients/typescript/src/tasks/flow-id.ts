@@ -8,9 +8,11 @@ import type { Job } from "../worker/job.js";
 
 const FLOW_ID = /^[A-Za-z0-9][\w.:-]{0,127}$/;
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+/** Keeps the query of a submit short. */
+const MAX_HEADER_NAMES = 16;
 
 /** The query with which a broker finds a flow if release 0.6.0 has submitted it for the same job. */
-export type FlowOrigin = { parent: string; earlier: number; equal: number };
+export type FlowOrigin = { parent: string; earlier: number; equal: number; headers?: string };
 
 /** The ID of a handler's flow. */
 export interface DerivedId {
@@ -80,6 +82,12 @@ export function currentFlowIds(): FlowIds | undefined {
 export function workHeaders(headers: Readonly<Record<string, string>>): Record<string, string> {
   const varies = (name: string): boolean => name.startsWith("waggle-") || ["traceparent", "tracestate"].includes(name);
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !varies(name)));
+}
+
+/** Lists the headers that count as content, for the query of a submit. */
+export function headerNames(ofJobs: readonly Readonly<Record<string, string>>[]): string {
+  const names = new Set(ofJobs.flatMap((headers) => Object.keys(workHeaders(headers))));
+  return [...names].sort().slice(0, MAX_HEADER_NAMES).join("\n");
 }
 
 /** Refuses what cannot be the ID of a flow. */

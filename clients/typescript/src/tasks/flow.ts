@@ -7,7 +7,7 @@ import type { AppCore } from "./core.js";
 import type { Draft } from "./draft.js";
 import { type EncodedStage, FlowApi } from "./flow-api.js";
 import { FlowHandle } from "./flow-handle.js";
-import { currentFlowIds, type FlowOrigin } from "./flow-id.js";
+import { currentFlowIds, type FlowOrigin, headerNames } from "./flow-id.js";
 
 const MAX_JOBS = 10_000;
 const MAX_STAGES = 100;
@@ -94,8 +94,9 @@ export class Flow<Result = unknown, Item = unknown> {
     }
 
     const derived = flowIds.next(options.name ?? "", this.#work(options));
+    const headers = headerNames(this.#stages.flatMap((stage) => stage.drafts.map((draft) => draft.headers)));
     try {
-      return await submits.run(() => this.#send(options, derived.id, derived.origin));
+      return await submits.run(() => this.#send(options, derived.id, { ...derived.origin, headers }));
     } catch (error) {
       flowIds.keep(derived);
       throw error;

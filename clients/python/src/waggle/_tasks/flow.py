@@ -20,7 +20,7 @@ from ..errors import InvalidRequestError
 from . import api
 from .context import current_attempt
 from .flow_handle import FlowHandle, check_flow_id
-from .flow_id import DerivedId, FlowIds
+from .flow_id import DerivedId, FlowIds, header_names
 from .task import FlowJob, Submission
 
 if TYPE_CHECKING:
@@ -93,8 +93,9 @@ class Flow(Generic[R]):
             return self._encode_with(self._id, {}, limit)
 
         derived = attempt.flow_ids.next(self._name, self._work())
+        headers = header_names(job.headers for stage in self._stages for job in stage.jobs)
         with _keeping_id_on_error(attempt.flow_ids, derived):
-            send = self._encode_with(derived.id, derived.origin, limit)
+            send = self._encode_with(derived.id, {**derived.origin, "headers": headers}, limit)
 
         async def send_in_attempt(client: AsyncClient) -> FlowHandle[R]:
             with _keeping_id_on_error(attempt.flow_ids, derived):

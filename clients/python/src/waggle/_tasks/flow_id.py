@@ -8,7 +8,7 @@ import hashlib
 import itertools
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,6 +17,8 @@ from .._json import dumps
 from .._worker.job import Job
 
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
+# Keeps the query of a submit short.
+_MAX_HEADER_NAMES = 16
 
 
 @dataclass(frozen=True)
@@ -71,6 +73,12 @@ def work_headers(headers: Mapping[str, str]) -> dict[str, str]:
         for name, value in headers.items()
         if not name.startswith("waggle-") and name not in ("traceparent", "tracestate")
     }
+
+
+def header_names(of_jobs: Iterable[Mapping[str, str]]) -> str:
+    """List the headers that count as content, for the query of a submit."""
+    names = {name for headers in of_jobs for name in work_headers(headers)}
+    return "\n".join(sorted(names)[:_MAX_HEADER_NAMES])
 
 
 def _sorted_json(value: object) -> str:

@@ -147,7 +147,7 @@ class Submission:
         self.partition: str | None = None
         self._options = options
         self._send_timeout = check_send_timeout(options.get("send_timeout")) or task.app._send_timeout
-        self._headers = dict(options.get("headers") or {})
+        self.headers = dict(options.get("headers") or {})
         self._connection = task.app._connection
 
     def submit(self) -> TaskHandle[Any]:
@@ -177,7 +177,7 @@ class Submission:
     def work(self) -> list[object]:
         """Describe what the caller has asked for, without what middleware adds."""
         key = self._options.get("key") or ""
-        return [self.queue, self.task.name, key, work_headers(self._headers), self._arguments]
+        return [self.queue, self.task.name, key, work_headers(self.headers), self._arguments]
 
     def flow_fields(self) -> dict[str, object]:
         """Return the job as a part of a flow's request, after the app's middleware."""
@@ -186,7 +186,7 @@ class Submission:
             return {"queue": self.queue, "payload": send.arguments, **metadata_fields(self._message(send))}
 
     def _new_send(self) -> Send:
-        return Send(task=self.task.name, queue=self.queue, arguments=self._arguments, headers=dict(self._headers))
+        return Send(task=self.task.name, queue=self.queue, arguments=self._arguments, headers=dict(self.headers))
 
     def _message(self, send: Send) -> Message[Any]:
         key = self._options.get("key")
