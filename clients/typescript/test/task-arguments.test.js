@@ -39,6 +39,12 @@ const schemas = {
   }),
 };
 
+const optionalSchemas = {
+  zod: z.object({ dryRun: z.boolean().optional() }),
+  valibot: v.object({ dryRun: v.optional(v.boolean()) }),
+  arktype: type({ "+": "delete", "dryRun?": "boolean" }),
+};
+
 const strictSchemas = {
   zod: z.strictObject({ item: z.strictObject({ n: z.number() }) }),
   valibot: v.strictObject({ item: v.strictObject({ n: v.number() }) }),
@@ -84,6 +90,14 @@ for (const [library, args] of Object.entries(schemas)) {
       assert.equal(logs[0].task, "a");
     });
 
+    test("a worker names a renamed argument that was the only one", async (t) => {
+      const { app, dropped } = setUp(t);
+      app.task("a", { args: optionalSchemas[library] }, () => {});
+
+      await resultOf(app.remoteTask("a").submit({ dry_run: true }));
+      assert.deepEqual(dropped(), ["dry_run"]);
+    });
+
     test("a worker warns of an argument that a strict schema refuses", async (t) => {
       const { app, dropped } = setUp(t);
       app.task("a", { args: strictSchemas[library] }, () => {});
@@ -107,6 +121,83 @@ test("a transform drops only what it has not read", async (t) => {
   // The input and output differ as before, so another task has to look.
   await resultOf(app.task("b", { args }, () => {}).submit({ item: { n: 1, size: 2 }, ...rest }));
   assert.deepEqual(dropped(), ["item.size"]);
+});
+
+test("the keys of an object without a declared field are not logged", async (t) => {
+  const transforms = [
+    (record) => Object.keys(record),
+    (record) => ({ first: record[Object.keys(record)[0]] }),
+    (record) => ({ type: record.constructor.name, text: `${record}`, isPromise: "then" in record }),
+  ];
+
+  for (const transform of transforms) {
+    const { app, dropped } = setUp(t);
+    const task = app.task("a", { args: z.object({ r: z.any().transform(transform) }) }, () => {});
+
+    await resultOf(task.submit({ r: { alice_secret: 1, bob_secret: 2 } }));
+    assert.deepEqual(dropped(), ["r.*"]);
+  }
+});
+
+test("a schema may turn a long array into a Set", async (t) => {
+  const { app, logs } = setUp(t);
+  const args = z.object({ ids: z.array(z.number()).transform((ids) => new Set(ids)) });
+  const task = app.task("a", { args, retries: 0 }, ({ ids }) => ids.size);
+
+  assert.equal(await resultOf(task.submit({ ids: Array.from({ length: 140_000 }, (_, i) => i) })), 140_000);
+  assert.deepEqual(logs, []);
+});
+
+/** Returns a function that runs a job, and reports how often the worker has validated its arguments. */
+function countingTask(app, schema) {
+  let validations = 0;
+  function validate(value) {
+    validations++;
+    return schema["~standard"].validate(value);
+  }
+  app.task("a", { args: { "~standard": { validate } } }, () => {});
+  const oldSender = app.remoteTask("a");
+
+  return async (args) => {
+    validations = 0;
+    await resultOf(oldSender.submit(args));
+    return validations;
+  };
+}
+
+test("jobs that drop the same fields are examined once, whatever their size", async (t) => {
+  const { app, dropped } = setUp(t);
+  const run = countingTask(app, z.object({ rows: z.array(z.object({ n: z.number() })) }));
+  const argsOf = (length) => ({ rows: Array(length).fill({ n: 1, old: 2 }), dry_run: true, ["x".repeat(2000)]: 1 });
+
+  await run(argsOf(500));
+  assert.equal(await run(argsOf(500)), 1);
+  assert.equal(await run(argsOf(3)), 1);
+  assert.deepEqual(dropped(), ["rows.*.old", "dry_run", "*"]);
+});
+
+test("a hundred jobs a minute are examined, each for twenty fields", async (t) => {
+  t.mock.method(performance, "now", () => 0);
+  const { app, dropped } = setUp(t);
+  const run = countingTask(app, z.object({ n: z.number().optional() }));
+  const many = Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`field${i}`, 1]));
+
+  await run(many);
+  assert.equal(dropped().length, 20);
+  assert.equal(await run({ ...many, another: 1 }), 1);
+
+  for (let i = 1; i < 100; i++) {
+    assert.ok((await run({ [`key${i}`]: 1 })) > 1);
+  }
+  assert.equal(await run({ last: 1 }), 1);
+});
+
+test("a job runs although the search for dropped arguments fails", async (t) => {
+  const { app } = setUp(t);
+  const unreadable = () => Object.defineProperty({}, "item", { enumerable: true, get: assert.fail });
+  app.task("a", { args: z.any().transform(unreadable), retries: 0 }, () => "done");
+
+  assert.equal(await resultOf(app.remoteTask("a").submit({ item: {} })), "done");
 });
 
 test("neither a custom message nor what a transform throws is stored", async (t) => {
@@ -138,17 +229,28 @@ test("a Date is refused where the handler would get a string in its place", asyn
   assert.equal(await resultOf(app.remoteTask("plain").submit({ at })), "string");
 });
 
-test("a value of which JSON would lose the content is refused", async (t) => {
+test("an instance without a public field is refused as an argument, and stored as a result", async (t) => {
   class Money {
     #cents = 5;
     get cents() {
       return this.#cents;
     }
   }
+  const { app, logs } = setUp(t);
+  const task = app.task("a", () => ({ total: new Money(), text: "\ud83d" }));
+
+  await assert.rejects(task.submit({ total: new Money() }), /InvalidRequestError: cannot encode an instance of Money/);
+  assert.deepEqual(await resultOf(task.submit()), { total: {}, text: "\ud83d" });
+  await resultOf(task.submit());
+  assert.equal(logs.length, 1);
+  assert.equal(logs[0].type, "Money");
+});
+
+test("a value that JSON cannot hold is refused", async (t) => {
   const { app } = setUp(t);
   const task = app.task("a", () => {});
 
-  for (const [i, value] of [new Money(), new Map([[1, 2]]), new Set([1]), Number.NaN, 2 ** 60, [undefined]].entries()) {
+  for (const [i, value] of [new Map([[1, 2]]), new Set([1]), Number.NaN, 2 ** 60, [undefined]].entries()) {
     await assert.rejects(task.submit({ value }), /InvalidRequestError: cannot encode/);
 
     const returning = app.task(`returning${i}`, () => value);

@@ -67,6 +67,12 @@ export class ArgsCodec {
     }
 
     const conversions = conversionsOf(args);
+    const empty = conversions.find(({ kind }) => kind === "empty");
+    if (empty !== undefined) {
+      const problem = `cannot encode an instance of ${empty.type} as JSON, because it has no public field`;
+      throw new InvalidRequestError(`${problem}; convert it to a plain object`);
+    }
+
     return { payload: new RawJson(json), conversions: isRemote ? [] : conversions };
   }
 

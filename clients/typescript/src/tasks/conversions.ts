@@ -1,6 +1,5 @@
 // The values that JSON can hold, but returns as another type. Those that it cannot hold are refused in json.ts.
 import { types } from "node:util";
-import { InvalidRequestError } from "../errors.js";
 import { Recent } from "../recent.js";
 import type { Logger } from "../worker/log.js";
 import { isContainer, type Path } from "./schema-probe.js";
@@ -9,8 +8,11 @@ import { isContainer, type Path } from "./schema-probe.js";
 export interface Conversion {
   /** It may have the keys of a record, so no text may show it. */
   readonly path: Path;
-  /** An `instance` arrives without its methods, and one with `getters` also without their values. */
-  readonly kind: "date" | "toJSON" | "bigint" | "instance" | "getters";
+  /**
+   * An `instance` arrives without its methods, and one with `getters` also without their values. An `empty` one has no
+   * public field, so nothing of it arrives.
+   */
+  readonly kind: "date" | "toJSON" | "bigint" | "instance" | "getters" | "empty";
   /** The name of its class. */
   readonly type: string;
 }
@@ -21,12 +23,10 @@ const ARRIVES_AS: Record<Conversion["kind"], string> = {
   bigint: "a number",
   instance: "a plain object, without its methods",
   getters: "a plain object, without the values of its getters",
+  empty: "an empty object",
 };
 
-/**
- * Lists the conversions in a value that stringifyJson has accepted. Throws an InvalidRequestError for an instance of
- * which nothing would arrive.
- */
+/** Lists the conversions in a value that stringifyJson has accepted. */
 export function conversionsOf(root: unknown): Conversion[] {
   const conversions: Conversion[] = [];
   const path: string[] = [];
@@ -47,12 +47,7 @@ export function conversionsOf(root: unknown): Conversion[] {
       return;
     }
 
-    const keys = Object.keys(value);
-    if (kind !== undefined && keys.length === 0) {
-      const problem = `cannot encode an instance of ${classOf(value)} as JSON, because it has no public field`;
-      throw new InvalidRequestError(`${problem}; convert it to a plain object`);
-    }
-    for (const key of keys) {
+    for (const key of Object.keys(value)) {
       path.push(key);
       visit(value[key]);
       path.pop();
@@ -71,6 +66,11 @@ function kindOf(value: Record<string, unknown>): Conversion["kind"] | undefined 
     return undefined;
   }
 
+  const kind = instanceKindOf(value);
+  return kind !== undefined && Object.keys(value).length === 0 ? "empty" : kind;
+}
+
+function instanceKindOf(value: object): Conversion["kind"] | undefined {
   // The last prototype is that of Object, also in another realm.
   let kind: Conversion["kind"] | undefined;
   let prototype = Object.getPrototypeOf(value);

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { Recent } from "../recent.js";
 import type { Logger } from "../worker/log.js";
 import type { ArgsSchema } from "./args.js";
@@ -14,7 +15,6 @@ import {
 const MAX_PATHS = 20;
 /** Bounds the recursion, whatever a payload or a schema's output holds. */
 const MAX_LEVELS = 32;
-const MAX_SIGNATURE_LENGTH = 1024;
 
 /** Warns of the arguments that a task's schema leaves out, as after a field was renamed while jobs were queued. */
 export class DroppedArgs {
@@ -38,34 +38,31 @@ export class DroppedArgs {
 
   /** Warns of each value that the output lacks, unless the schema has read it, for example to rename it. */
   async inspect(args: object, output: unknown): Promise<void> {
-    const missing = missingPaths(args, output, []);
-    if (missing.length === 0) {
-      return;
-    }
-
-    const signature = JSON.stringify(missing);
-    if (this.#examined.has(signature)) {
-      return;
-    }
-    if (signature.length <= MAX_SIGNATURE_LENGTH) {
-      this.#examined.add(signature);
-    }
-
-    let reads: Reads;
     try {
-      reads = await validateWatched(this.#schema, args);
+      const missing = missingPaths(args, output);
+      if (missing.length > 0 && this.#examined.add(signatureOf(missing))) {
+        await this.#warnOfUnread(args);
+      }
     } catch {
-      return; // the validator cannot work on a proxy; the job is valid all the same
+      // The job is valid, even if the validator cannot work on a proxy or a getter of its output throws.
     }
+  }
+
+  async #warnOfUnread(args: object): Promise<void> {
+    const reads = await validateWatched(this.#schema, args);
     if (reads.validated.issues) {
       return;
     }
 
     const pathNames = new PathNames(this.#schema, args);
     for (const path of unreadPaths(args, reads, reads.validated.value)) {
-      const names = await pathNames.of(path.slice(0, -1));
-      const general = names.map((name) => (/^\d+$/.test(name) ? "*" : name));
-      this.#warn([...general, unknownName(path.at(-1) ?? "")].join("."));
+      const parent = path.slice(0, -1);
+      const names = await pathNames.of(parent);
+
+      // An object without a declared field may be a record, whose keys are data.
+      const hasField = await pathNames.hasField(parent, reads.at(parent)?.keys ?? new Set());
+      const name = hasField ? unknownName(path.at(-1) ?? "") : "*";
+      this.#warn(withoutIndexes([...names, name]));
     }
   }
 
@@ -76,26 +73,45 @@ export class DroppedArgs {
   }
 }
 
-/** Returns the outermost paths of the input that the output lacks. */
-function missingPaths(input: unknown, output: unknown, path: Path): Path[] {
-  if (!isContainer(input) || input === output || path.length === MAX_LEVELS) {
-    return [];
-  }
-
-  const missing: Path[] = [];
-  for (const key of Object.keys(input)) {
-    if (!isContainer(output) || !Object.hasOwn(output, key)) {
-      missing.push([...path, key]);
-    } else if (isContainer(input[key])) {
-      missing.push(...missingPaths(input[key], output[key], [...path, key]));
-    }
-  }
-  return missing;
+/** Writes a path with `*` for each index, so that it is the same for all elements of an array. */
+function withoutIndexes(path: Path): string {
+  return path.map((key) => (/^\d+$/.test(key) ? "*" : key)).join(".");
 }
 
-/** Returns the first paths that the validator has neither read nor passed on. */
+/** A hash has a fixed size, however long the keys are. */
+function signatureOf(paths: readonly string[]): string {
+  return createHash("sha256").update(JSON.stringify(paths)).digest("base64");
+}
+
+/** Returns the first of the outermost paths that the output lacks, without their indexes. */
+function missingPaths(args: object, validated: unknown): string[] {
+  const missing = new Set<string>();
+
+  function visit(input: unknown, output: unknown, path: Path): void {
+    if (!isContainer(input) || input === output || path.length === MAX_LEVELS) {
+      return;
+    }
+
+    for (const key of Object.keys(input)) {
+      if (missing.size === MAX_PATHS) {
+        return;
+      }
+
+      if (!isContainer(output) || !Object.hasOwn(output, key)) {
+        missing.add(withoutIndexes([...path, key]));
+      } else if (isContainer(input[key])) {
+        visit(input[key], output[key], [...path, key]);
+      }
+    }
+  }
+
+  visit(args, validated, []);
+  return [...missing];
+}
+
+/** Returns the first paths that the validator has neither read nor passed on, one for all elements of an array. */
 function unreadPaths(args: object, reads: Reads, output: unknown): Path[] {
-  const unread: Path[] = [];
+  const unread = new Map<string, Path>();
   const passedOn = new Set<unknown>();
 
   function visit(value: unknown, path: Path): void {
@@ -114,15 +130,15 @@ function unreadPaths(args: object, reads: Reads, output: unknown): Path[] {
       const isKept = Array.isArray(value) || Object.hasOwn(Object(counterpart), key);
       if (read.keys.has(key)) {
         visit(value[key], [...path, key]);
-      } else if (!isKept && unread.length < MAX_PATHS) {
-        unread.push([...path, key]);
+      } else if (!isKept && unread.size < MAX_PATHS) {
+        unread.set(withoutIndexes([...path, key]), [...path, key]);
       }
     }
   }
 
   collectObjects(output, passedOn, 0);
   visit(args, []);
-  return unread;
+  return [...unread.values()];
 }
 
 function collectObjects(value: unknown, objects: Set<unknown>, level: number): void {

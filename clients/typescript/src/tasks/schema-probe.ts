@@ -63,19 +63,37 @@ export class PathNames {
     return path.length > MAX_NAMED_LEVELS ? [...names, "…"] : names;
   }
 
-  /** A validator asks for a field even if the object does not list it. It cannot know the key of a record. */
+  /** Reports whether any of the keys is a field that the schema declares for the object at the path. */
+  async hasField(path: Path, keys: ReadonlySet<string>): Promise<boolean> {
+    if (path.length > MAX_NAMED_LEVELS) {
+      return false;
+    }
+
+    const declared = await this.#declaredKeys(path);
+    return [...declared].some((key) => keys.has(key) && !isAskedOfAnyObject(key));
+  }
+
   async #isFieldOrIndex(parent: Path, key: string): Promise<boolean> {
     if (Array.isArray(valueAt(this.#args, parent))) {
       return /^\d{1,9}$/.test(key);
     }
+    return (await this.#declaredKeys(parent)).has(key);
+  }
 
+  /** A validator asks for a field even if the object does not list it. It cannot know the key of a record. */
+  async #declaredKeys(parent: Path): Promise<ReadonlySet<string>> {
     const level = parent.length;
     if (!this.#readsByLevel.has(level)) {
       const reads = await validateWatched(this.#schema, this.#args, level).catch(() => undefined);
       this.#readsByLevel.set(level, reads);
     }
-    return this.#readsByLevel.get(level)?.at(parent)?.keys.has(key) ?? false;
+    return this.#readsByLevel.get(level)?.at(parent)?.keys ?? new Set();
   }
+}
+
+/** The language and type checks ask for these keys, whatever the schema declares. */
+function isAskedOfAnyObject(key: string): boolean {
+  return key in Object.prototype || key.startsWith("Symbol(") || ["then", "toJSON", "length"].includes(key);
 }
 
 /** Returns a key that the schema does not know, or `*` if it does not look like the name of a field. */
