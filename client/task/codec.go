@@ -66,17 +66,21 @@ func validate[A any](args *A) error {
 	return nil
 }
 
+// setResult accepts more than encodeArgs does, because a refusal dead-letters a job whose work is done.
 func setResult[R any](task *definition, job *Delivery, result R) error {
-	encoded, err := taskjson.Encode(&result)
+	encoded, isRepaired, err := taskjson.EncodeRepairing(&result)
 	if err != nil {
 		return fmt.Errorf("%w: encode the result: %w", client.ErrInvalid, err)
 	}
-	omitted, err := taskjson.CheckArrival(&result, encoded, taskjson.Either)
+	omitted, err := taskjson.CheckArrival(&result, encoded, taskjson.ResultReader)
 	if err != nil {
 		return fmt.Errorf("%w: encode the result: %w", client.ErrInvalid, err)
 	}
 
-	task.warnOfFields(omittedFieldWarning, omitted)
+	if isRepaired {
+		task.warn(repairedResultWarning)
+	}
+	task.warnOfFields(lossyResultWarning, omitted)
 	return job.message.SetResult(jsontext.Value(encoded))
 }
 

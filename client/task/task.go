@@ -20,9 +20,9 @@ type None = struct{}
 // Task is a named function with arguments A and result R. It is safe for concurrent use.
 //
 // Both follow the rules of encoding/json, and A must encode as an object. Arguments that would arrive with another
-// value are refused, and such a result dead-letters its job. A worker warns of unknown fields, and leaves missing ones
-// zero. If A has the method Validate() error, senders and workers call it: invalid arguments are refused or
-// dead-lettered.
+// value are refused. Such a result is stored with a warning, unless a marshal method replaces a value, as when it masks
+// a secret: that dead-letters the job. A worker warns of unknown fields, and leaves missing ones zero. If A has the
+// method Validate() error, senders and workers call it: invalid arguments are refused or dead-lettered.
 type Task[A, R any] struct {
 	definition *definition
 }

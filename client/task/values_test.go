@@ -165,7 +165,17 @@ func (d day) MarshalJSON() ([]byte, error) { return json.Marshal(d.Truncate(24 *
 
 func (c country) MarshalText() ([]byte, error) { return []byte(strings.ToUpper(string(c))), nil }
 
-// requireRefused checks the value as an argument, in a flow, and as a result.
+// left and right compete for a name in both, so that neither field is encoded.
+type (
+	left  struct{ ID int }
+	right struct{ ID int }
+	both  struct {
+		left
+		right
+	}
+)
+
+// requireRefused checks the value as an argument, also in a flow.
 func requireRefused[T any](t *testing.T, value T, problem string) {
 	t.Helper()
 	app, _ := memoryApp(t)
@@ -176,9 +186,60 @@ func requireRefused[T any](t *testing.T, value T, problem string) {
 	require.NotContains(t, err.Error(), "secret")
 	_, err = task.NewFlow(app, echoing.Job(box[T]{value})).Submit(t.Context())
 	require.ErrorContains(t, err, problem)
+}
 
-	returning := task.Define(app, "return", func(context.Context, task.None) (T, error) { return value, nil })
-	require.Contains(t, failureOf(t, must(returning.Submit(t.Context(), task.None{}))).Cause, problem)
+func requireDeadLettered[T any](t *testing.T, result T, problem string) {
+	t.Helper()
+	app, _ := memoryApp(t)
+	returning := task.Define(app, "return", func(context.Context, task.None) (T, error) { return result, nil })
+
+	cause := failureOf(t, must(returning.Submit(t.Context(), task.None{}))).Cause
+	require.Contains(t, cause, problem)
+	require.NotContains(t, cause, "secret")
+}
+
+// requireStored returns the result from two jobs, and expects one warning.
+func requireStored[T any](t *testing.T, result T, stored, warning string) {
+	t.Helper()
+	log := testkit.NewLog()
+	app := task.NewApp("shop", task.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+	reader := newApp("shop", nil)
+	waggletest.NewTasks(t, app, reader)
+	task.Define(app, "return", func(context.Context, task.None) (T, error) { return result, nil })
+	remote := task.Remote[task.None, json.RawMessage](reader, "return")
+
+	for range 2 {
+		require.JSONEq(t, stored, string(resultOf(t, must(remote.Submit(t.Context(), task.None{})))))
+	}
+	require.Equal(t, 1, strings.Count(log.String(), warning), log.String())
+	require.NotContains(t, log.String(), "secret")
+}
+
+func TestAResultThatLosesContentIsStoredWithAWarning(t *testing.T) {
+	t.Parallel()
+	const repaired = "in place of invalid UTF-8"
+
+	requireStored(t, "secreté"[:7], `"secret\ufffd"`, repaired)
+	requireStored(t, map[string]any{"secret\xff": "\xff"}, `{"secret\ufffd":"\ufffd"}`, repaired)
+	requireStored(t, box[error]{errors.New("secret")}, `{"value":{}}`, "field=value\n")
+	requireStored(t, map[string]any{"secret": errors.New("secret")}, `{"secret":{}}`, "field=*\n")
+	requireStored(t, box[struct{ cents int }]{struct{ cents int }{5}}, `{"value":{}}`, "field=value\n")
+	requireStored(t, aliased{Count: 1}, `{"n":1}`, "field=Count\n")
+	requireStored(t, both{left: left{ID: 1}}, `{}`, "field=ID\n")
+}
+
+func TestAResultThatIsMaskedOrHasNoEncodingIsDeadLettered(t *testing.T) {
+	t.Parallel()
+	const changed = "would arrive with another value"
+	type login struct {
+		Output string
+		Token  maskedString
+	}
+
+	requireDeadLettered(t, map[string]maskedString{"secret": "secret"}, changed)
+	requireDeadLettered(t, []*maskedStruct{{"secret"}}, changed)
+	requireDeadLettered(t, login{Output: "\xff", Token: "secret"}, changed)
+	requireDeadLettered(t, []any{"\xff", math.NaN()}, "NaN")
 }
 
 func arrivalOf[T any](t *testing.T, value T) T {
@@ -192,12 +253,6 @@ func arrivalOf[T any](t *testing.T, value T) T {
 func TestValuesThatWouldChangeAreRefused(t *testing.T) {
 	t.Parallel()
 	const changed, empty = "would arrive with another value", "has no exported field"
-	type left struct{ ID int }
-	type right struct{ ID int }
-	type both struct {
-		left
-		right
-	}
 
 	requireRefused(t, "secret\xff", "not valid UTF-8")
 	requireRefused(t, map[string]int{"secret\xff": 1}, "not valid UTF-8")

@@ -12,6 +12,10 @@ const (
 
 	unknownFieldWarning = "a job has an argument that its task does not know; ignoring it"
 	omittedFieldWarning = `a field is set, but is not encoded; export it, or tag it with json:"-"`
+	lossyResultWarning  = "a result is stored without the content of a field; use exported fields of plain types, " +
+		`such as a string for an error, or tag the field with json:"-"`
+	repairedResultWarning = "a result is stored with U+FFFD in place of invalid UTF-8; use []byte for other bytes, " +
+		"or strings.ToValidUTF8"
 )
 
 // fieldWarning is about one field of a task's arguments or result.
@@ -39,6 +43,12 @@ func (r *recentWarnings) admit(warning fieldWarning, now time.Time) bool {
 
 	r.logged[warning] = true
 	return true
+}
+
+func (d *definition) warn(message string) {
+	if d.app.warnings.admit(fieldWarning{message: message, task: d.name}, time.Now()) {
+		d.app.logger().Warn(message, "task", d.name)
+	}
 }
 
 func (d *definition) warnOfFields(message string, paths []string) {

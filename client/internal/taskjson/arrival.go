@@ -15,8 +15,9 @@ const (
 	SameType Receiver = iota
 	// OtherProgram has a type of its own.
 	OtherProgram
-	// Either may be any of the two, so a type that Go cannot decode is accepted.
-	Either
+	// ResultReader may be any of the two, so a type that Go cannot decode is accepted. The job's work is done, so
+	// content that gets lost is reported as omitted. Only a value that a marshal method replaces is refused.
+	ResultReader
 )
 
 // CheckArrival refuses a value that its encoding would change or empty. It returns the paths of the fields that are
@@ -39,7 +40,7 @@ func CheckArrival[T any](value *T, encoded []byte, receiver Receiver) (omitted [
 		}
 	}
 
-	c := comparison{hasUnknown: len(unknown) > 0}
+	c := comparison{acceptsLoss: receiver == ResultReader, hasUnknown: len(unknown) > 0}
 	if err := c.compare(reflect.ValueOf(value).Elem(), arrived, ""); err != nil {
 		return nil, err
 	}
@@ -52,6 +53,8 @@ func CheckArrival[T any](value *T, encoded []byte, receiver Receiver) (omitted [
 // comparison walks a value that has been encoded, and so has no cycle outside of types that encode themselves.
 type comparison struct {
 	omitted pathSet
+	// acceptsLoss is set if content that does not arrive counts as omitted.
+	acceptsLoss bool
 	// hasUnknown is set if the encoding has a name that the type does not read, as when a method has renamed a field.
 	hasUnknown bool
 	// methodDepth counts the types that encode themselves around the current value. Within one, the walk goes only as
@@ -92,7 +95,7 @@ func (c *comparison) compare(sent, arrived reflect.Value, path string) error {
 func (c *comparison) compareContent(sent, arrived reflect.Value, path string) error {
 	isCollection := sent.Kind() == reflect.Slice || sent.Kind() == reflect.Map
 	if isCollection && arrived.IsValid() && sent.Len() != arrived.Len() {
-		return changed(sent, path)
+		return c.lose(path, changed(sent, path))
 	}
 
 	switch sent.Kind() {
@@ -106,13 +109,31 @@ func (c *comparison) compareContent(sent, arrived reflect.Value, path string) er
 		return nil // only a method changes one, to round it
 	case reflect.String:
 		if arrived.IsValid() && !isSameText(sent.String(), arrived.String()) {
-			return changed(sent, path)
+			return c.differ(sent, path)
 		}
 	default:
 		if arrived.IsValid() && sent.Comparable() && !sent.Equal(arrived) {
-			return changed(sent, path)
+			return c.differ(sent, path)
 		}
 	}
+	return nil
+}
+
+// differ handles a scalar that arrives with another value. Unless a method has replaced it, it was not encoded.
+func (c *comparison) differ(sent reflect.Value, path string) error {
+	if c.methodDepth > 0 {
+		return changed(sent, path)
+	}
+	return c.lose(path, changed(sent, path))
+}
+
+// lose handles content that does not arrive. It returns the refusal, or notes the path if a loss is accepted.
+func (c *comparison) lose(path string, refusal error) error {
+	if !c.acceptsLoss {
+		return refusal
+	}
+
+	c.omitted.add(path)
 	return nil
 }
 
@@ -123,8 +144,8 @@ func (c *comparison) compareStructs(sent, arrived reflect.Value, path string) er
 			continue
 		}
 		if len(info.fields) == 0 {
-			return fmt.Errorf("%s has no exported field, so none of its content would arrive; "+
-				"export its fields, or convert it", subject(sent, path))
+			return c.lose(path, fmt.Errorf("%s has no exported field, so none of its content would arrive; "+
+				"export its fields, or convert it", subject(sent, path)))
 		}
 		c.omitted.add(join(path, f.name))
 	}
@@ -147,7 +168,7 @@ func (c *comparison) compareField(f field, sent, arrived reflect.Value, path str
 	case sent.Kind() == reflect.Slice && sent.Len() == 0, sent.Kind() == reflect.Map && sent.Len() == 0:
 		return nil
 	case c.hasUnknown:
-		return changed(sent, path)
+		return c.lose(path, changed(sent, path))
 	}
 
 	c.omitted.add(path)

@@ -42,15 +42,25 @@ var (
 
 // Encode follows the rules of encoding/json, but refuses invalid UTF-8 instead of replacing it.
 func Encode[T any](value *T) ([]byte, error) {
-	encoded, err := json.Marshal(value, encoding)
-	if err == nil {
-		return encoded, nil
-	}
-
-	if _, lenientErr := json.Marshal(value, lenientEncoding); lenientErr == nil {
+	encoded, isRepaired, err := EncodeRepairing(value)
+	if isRepaired {
 		return nil, errInvalidUTF8
 	}
-	return nil, jsonerr.Encoding(err)
+	return encoded, err
+}
+
+// EncodeRepairing follows the rules of encoding/json, and reports whether it has replaced invalid UTF-8 with U+FFFD.
+func EncodeRepairing[T any](value *T) (encoded []byte, isRepaired bool, err error) {
+	encoded, err = json.Marshal(value, encoding)
+	if err == nil {
+		return encoded, false, nil
+	}
+
+	encoded, err = json.Marshal(value, lenientEncoding)
+	if err != nil {
+		return nil, false, jsonerr.Encoding(err)
+	}
+	return encoded, true, nil
 }
 
 // Decode follows the rules of encoding/json, but does not round an integer that it puts into an interface. It returns
