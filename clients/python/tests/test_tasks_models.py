@@ -1,13 +1,15 @@
 """The rules of test_tasks_values for Pydantic."""
 
+import enum
 import threading
 import traceback
+from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Annotated, Any, Generic, Literal, TypeVar
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import pytest
-from values_support import PRIVATE, echo, push
+from values_support import PRIVATE, echo, produce, push, stored_result
 
 from waggle import InvalidRequestError
 from waggle.tasks import JobFailedError
@@ -110,6 +112,63 @@ class Scores:
     by_name: dict[str, int] = Field(max_length=1)
 
 
+class Size(enum.Enum):
+    SMALL = "small"
+
+
+class Shirt(BaseModel, use_enum_values=True):
+    size: Size = Size.SMALL
+    others: list[Size] = [Size.SMALL]
+
+
+class Traced(BaseModel):
+    _trace: UUID = PrivateAttr(default_factory=uuid4)
+
+
+class Described(Item):
+    def describe(self):
+        return str(self.count)
+
+
+class Account(Item):
+    password: pydantic.SecretStr
+
+
+class RoundedLogin(Rounded):
+    password: pydantic.SecretBytes
+
+
+class NamedLogin(Login):
+    name: str = ""
+
+
+class Lenient(BaseModel):
+    price: Annotated[int | float, pydantic.PlainSerializer(round)] = 0
+    code: int | str = Field("", exclude=True)
+    token: pydantic.SecretStr = Field(pydantic.SecretStr(""), exclude=True)
+
+
+@dataclass
+class Shelf:
+    row_numbers: set[int]
+
+
+class Tags(BaseModel, frozen=True):
+    numbers: frozenset[int] = Field(serialization_alias="Numbers")
+
+
+class Catalog(BaseModel, extra="allow", alias_generator=str.upper, populate_by_name=True):
+    in_order: list[int]
+    by_number: dict[int, list[Tags]]
+    groups: set[frozenset[int]]
+    root_set: RootModel[set[int]]
+    shelf: Shelf
+
+
+class Opaque:
+    pass
+
+
 def look_up(key):
     return {}[key]
 
@@ -177,9 +236,10 @@ def test_validators_may_convert_what_is_not_validated_yet(shop):
         (Item, Gift(), "value would arrive as Item"),
         (Item, {"cuont": 1}, "value would lose"),
         (Loose, Loose(item=Gift()), "value.item"),
-        (Loose, Loose(anything=UUID(int=1)), "value.anything"),
-        (Loose, Loose(**{PRIVATE: (1,)}), r"value\[...\]"),
-        (Loose, seen(), "value._seen"),
+        (Any, [Login(password=PRIVATE)], r"value\[0\].password"),
+        (Loose, Loose(anything=pydantic.SecretStr(PRIVATE)), "value.anything would arrive masked"),
+        (Loose, Loose(**{PRIVATE: pydantic.SecretStr("x")}), r"value\[...\] would arrive masked"),
+        (Migrated, {"dry_run": True, "login": Login(password=PRIVATE)}, "password would arrive masked"),
     ],
 )
 def test_a_model_that_would_change_is_refused(shop, hint, value, field):
@@ -188,13 +248,93 @@ def test_a_model_that_would_change_is_refused(shop, hint, value, field):
     assert PRIVATE not in str(caught.value)
 
 
-def test_a_result_with_a_masked_secret_is_not_stored(shop):
-    @shop.task
-    def log_in() -> Login:
-        return Login(password=PRIVATE)
+@pytest.mark.parametrize(
+    ("hint", "value"),
+    [
+        (Login, Login(password=PRIVATE)),
+        (Login, NamedLogin(password=PRIVATE)),
+        (RoundedLogin, RoundedLogin(price=1.5, password=b"x")),
+        (Any, Login(password=PRIVATE)),
+    ],
+)
+def test_a_result_with_a_masked_secret_is_not_stored(shop, hint, value):
+    with pytest.raises(JobFailedError, match=r"result\.password would arrive masked"):
+        produce(shop, hint, value).submit().result()
 
-    with pytest.raises(JobFailedError, match=r"result\.password would"):
-        log_in.submit().result()
+
+@pytest.mark.parametrize(
+    ("hint", "value", "expected"),
+    [
+        (Item, Gift(note=PRIVATE), Item()),
+        (Item, Account(password=PRIVATE), Item()),
+        (Item, {"count": 1, PRIVATE: 2}, Item(count=1)),
+        (Excluded, Excluded(token=PRIVATE), Excluded()),
+        (Rounded, Rounded(price=1.25), Rounded(price=1)),
+        (Lenient, Lenient(price=1.25, code=1, token=PRIVATE), Lenient(price=1)),
+    ],
+)
+def test_a_result_that_loses_data_is_stored_with_a_warning(shop, hint, value, expected, caplog):
+    assert produce(shop, hint, value).submit().result() == expected
+    assert len(caplog.records) == 1
+    assert PRIVATE not in caplog.text
+
+
+@pytest.mark.parametrize("hint", [BaseModel, list[BaseModel] | BaseModel, Annotated[Opaque, Field(description="x")]])
+def test_a_result_is_stored_although_its_type_cannot_be_decoded(shop, hint):
+    assert stored_result(produce(shop, hint, Item(count=1))) == {"count": 1}
+
+
+def test_a_member_of_a_union_that_cannot_be_decoded_does_not_hide_the_others(shop):
+    assert echo(shop, Item | BaseModel).submit(Item(count=1)).result() == Item(count=1)
+
+
+def test_an_enum_default_may_become_its_value(shop, caplog):
+    assert echo(shop, Shirt).submit(Shirt()).result() == Shirt(size="small", others=["small"])
+    assert caplog.text == ""
+
+
+@pytest.mark.parametrize(
+    ("hint", "value", "warning"),
+    [
+        (Traced, Traced(), "value._trace is private"),
+        (Loose, seen(), "value._seen is private"),
+        (Item, Described(count=1), "value would arrive as Item"),
+        (Loose, Loose(anything=UUID(int=1)), "value.anything would arrive as str"),
+        (Loose, Loose(**{PRIVATE: (1,)}), "value[...] would arrive as list"),
+    ],
+)
+def test_a_model_whose_fields_all_arrive_is_sent_with_a_warning(shop, hint, value, warning, caplog):
+    assert echo(shop, hint).submit(value).result().model_dump_json() == value.model_dump_json()
+    assert caplog.text.count(warning) == 1
+    assert PRIVATE not in caplog.text
+
+
+@pytest.mark.parametrize("numbers", [[0, 8], [8, 0]])
+def test_the_sets_of_a_model_are_sorted(shop, shop_harness, numbers):
+    # These numbers collide in a small set, whose order is then that of their insertion.
+    catalog = Catalog(
+        in_order=[8, 0],
+        by_number={1: [Tags(numbers=numbers)]},
+        groups=[[number, number + 16] for number in numbers],
+        root_set=numbers,
+        shelf=Shelf(set(numbers)),
+        more=set(numbers),
+    )
+    echo(shop, Catalog).submit(catalog)
+
+    assert shop_harness.sent()[0].data["value"] == {
+        "IN_ORDER": [8, 0],
+        "BY_NUMBER": {"1": [{"Numbers": [0, 8]}]},
+        "GROUPS": [[0, 16], [24, 8]],
+        "ROOT_SET": [0, 8],
+        "SHELF": {"ROW_NUMBERS": [0, 8]},
+        "more": [0, 8],
+    }
+
+
+def test_a_key_that_a_validator_may_read_is_not_reported_as_dropped(shop, caplog):
+    assert push(echo(shop, Migrated), {"value": {"dry_run": True, PRIVATE: 1}}).result().simulate
+    assert caplog.text == ""
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Arguments and results arrive equal or are refused, errors quote none of them, and what is dropped is logged."""
+"""Arguments and results arrive equal, or the change is refused or logged. No error or warning quotes them."""
 
 import enum
 import traceback
@@ -12,7 +12,7 @@ from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import pytest
-from values_support import PRIVATE, echo, push
+from values_support import PRIVATE, echo, produce, push, stored_result
 
 from waggle import InvalidRequestError
 from waggle.tasks import JobFailedError, Outcomes
@@ -51,6 +51,32 @@ class Refund:
 @dataclass
 class Tip(Charge):
     note: str = ""
+
+
+class Printable(Charge):
+    def text(self):
+        return str(self.amount)
+
+
+@dataclass
+class Sloppy:
+    a: int = None
+
+
+@dataclass
+class Tagged:
+    tags: list
+
+    def __post_init__(self):
+        self.tags.append("seen")
+
+
+@dataclass
+class Incomparable:
+    name: str
+
+    def __eq__(self, other):
+        raise RuntimeError(PRIVATE)
 
 
 @dataclass
@@ -113,32 +139,49 @@ EQUAL = [
     (frozenset[int], {1, 2}),
     (tuple[int, int], Point(1, 2)),
 ]
-CHANGED = [
+FALSIFIED = [
     (Charge | Refund, Refund(1)),
+    (Refund | Charge, Printable(1)),
+    (Charge | Printable, Printable(1)),
     (list[Charge | Refund] | None, [Charge(1), Refund(1)]),
     (list[Charge] | list[Refund], [Refund(1)]),
-    (Charge, Tip(1)),
-    (Charge, Refund(1)),
-    (Charge, {"amount": 1, "note": ""}),
-    (Cart, Cart([], {PRIVATE: Tip(1)})),
+    (tuple[Cents, Charge | Refund], (Cents(1), Refund(1))),
     (Charge | dict[str, int], {"amount": 1}),
-    (Cents, Cents(1)),
-    (Counted, counted(count=1)),
     (str | UUID, ID),
     (str | Decimal, Decimal(1)),
     (Color | str, Color.RED),
     (Color | Team, Team.RED),
     (datetime | date, date(2030, 1, 2)),
-    (list[int] | tuple[int, ...], (1,)),
     (set[str | UUID], {ID}),
     (dict[str | UUID, int], {ID: 1}),
+]
+LOST = [
+    (Charge, Tip(1, PRIVATE)),
+    (Charge | Opened, Tip(1)),
+    (Charge, Refund(1)),
+    (Charge, {"amount": 1, PRIVATE: ""}),
+    (Cart, Cart([], {PRIVATE: Tip(1)})),
+    (Cents, Cents(1)),
+    (Counted, counted(count=1)),
     (dict[UUID, int], {ID: 1, str(ID): 2}),
     (float, 2**70 + 1),
     (str, b"text"),
+    (Any, b"text"),
     (bytes, "text"),
     (time, time(1, tzinfo=BERLIN)),
 ]
-UNDECLARED = [(1, 2), {1}, ID, Decimal(1), date(2030, 1, 2), b"x", Color.RED, Charge(1)]
+RESHAPED = [
+    (Any, (1, 2), [1, 2]),
+    (list, [(number, PRIVATE) for number in range(50)], [[number, PRIVATE] for number in range(50)]),
+    (dict, {PRIVATE: (1, 2)}, {PRIVATE: [1, 2]}),
+    (list[int] | tuple[int, ...], (1,), [1]),
+    (Any, {1}, [1]),
+    (dict[str, Any], {"id": ID, "price": Decimal(1)}, {"id": str(ID), "price": "1"}),
+    (Booking, {"on": date.min, "until": date.max}, {"on": date.min, "until": "9999-12-31"}),
+    (Any, Color.RED, "red"),
+    (Any, Charge(1), {"amount": 1}),
+    (Charge, Printable(1), Charge(1)),
+]
 
 
 @pytest.mark.parametrize(("hint", "value"), EQUAL)
@@ -156,6 +199,8 @@ def test_values_arrive_equal(shop, hint, value, caplog):
         (UUID | None, str(ID), ID),
         (Cart, {"items": [Charge(1)]}, Cart([Charge(1)], {}, [])),
         (dict[str, int], Charge(1), {"amount": 1}),
+        (datetime, date(2030, 1, 2), datetime(2030, 1, 2)),
+        (dict, Sloppy(), {"a": None}),
         (Decimal, Decimal("sNaN"), Decimal("sNaN")),
     ],
 )
@@ -173,7 +218,7 @@ def test_a_time_that_occurs_twice_keeps_its_offset(shop):
     assert echo(shop, datetime).submit(second).result().timestamp() == second.timestamp()
 
 
-@pytest.mark.parametrize(("hint", "value"), CHANGED)
+@pytest.mark.parametrize(("hint", "value"), FALSIFIED + LOST)
 def test_a_value_that_would_change_is_refused(shop, shop_harness, hint, value):
     task = echo(shop, hint)
     for send in (task.submit, task.job):
@@ -182,24 +227,61 @@ def test_a_value_that_would_change_is_refused(shop, shop_harness, hint, value):
         assert PRIVATE not in str(caught.value)
     assert shop_harness.sent() == []
 
-    def produce():
-        return value
 
-    produce.__annotations__ = {"return": hint}
+@pytest.mark.parametrize(("hint", "value"), FALSIFIED)
+def test_a_result_that_would_be_another_member_of_its_union_is_not_stored(shop, hint, value):
     with pytest.raises(JobFailedError, match=r"cannot be stored: result.* would"):
-        shop.task(produce).submit().result()
+        produce(shop, hint, value).submit().result()
 
 
-@pytest.mark.parametrize("value", UNDECLARED)
-def test_a_value_that_is_not_json_needs_an_annotation(shop, value, caplog):
-    for hint, sent in ((Any, value), (dict[str, Any], {"a": [value]}), (Booking, {"on": date.min, "more": value})):
-        with pytest.raises(InvalidRequestError, match="annotate"):
-            echo(shop, hint).submit(sent)
+@pytest.mark.parametrize(("hint", "value"), LOST + [case[:2] for case in RESHAPED])
+def test_another_change_of_a_result_causes_one_warning(shop, hint, value, caplog):
+    task = produce(shop, hint, value)
+    for _ in range(2):
+        task.submit().result()
 
-    # Another program has its own types, and a handler that has done its work must not fail.
-    shop.external_task(name="elsewhere")(lambda value: None).submit(value)
-    assert shop.task(name="loose")(lambda: value).submit().result() != value
-    assert "task 'loose': result would arrive as" in caplog.text
+    assert len(caplog.records) == 1
+    assert "would" in caplog.text
+    assert PRIVATE not in caplog.text
+
+
+@pytest.mark.parametrize(("hint", "value", "expected"), RESHAPED)
+def test_an_argument_that_only_changes_its_form_causes_one_warning(shop, hint, value, expected, caplog, monkeypatch):
+    monkeypatch.setattr("waggle._tasks.notices.INTERVAL", 0)
+    task = echo(shop, hint)
+    for _ in range(2):
+        assert task.submit(value).result() == expected
+
+    assert len(caplog.records) == 1
+    assert "would arrive as" in caplog.text
+    assert PRIVATE not in caplog.text
+
+
+def test_rows_need_no_annotation(shop, caplog):
+    task = shop.task(name="store")(lambda rows, size: [rows, size])
+    assert task.submit([(1, "a")], (1, 2)).result() == [[[1, "a"]], [1, 2]]
+    assert task.submit([[1, "a"], (2, "b")], (1, 2)).result() == [[[1, "a"], [2, "b"]], [1, 2]]
+    assert len(caplog.records) == 1
+
+
+def test_another_program_has_its_own_types(shop, caplog):
+    shop.external_task(name="elsewhere")(lambda value: None).submit([(1, 2), ID, b"x", Charge(1)])
+    assert caplog.text == ""
+
+
+def test_a_result_is_stored_although_its_annotation_is_invalid(shop):
+    assert stored_result(produce(shop, dict[str], {"a": 1})) == {"a": 1}
+
+
+def test_the_check_does_not_modify_a_result(shop):
+    assert stored_result(produce(shop, Tagged, Tagged([]))) == {"tags": ["seen"]}
+
+
+def test_a_check_that_fails_causes_only_a_warning(shop, caplog):
+    assert echo(shop, list[Any]).submit([Incomparable("a")]).result() == [{"name": "a"}]
+    assert stored_result(produce(shop, Any, Incomparable("a"))) == {"name": "a"}
+    assert "value could not be checked for changes (RuntimeError)" in caplog.text
+    assert PRIVATE not in caplog.text
 
 
 @pytest.mark.parametrize(

@@ -31,6 +31,23 @@ def echo(app, hint, retries=0):
     return app.task(name=uuid.uuid4().hex, retries=retries)(handler)
 
 
+def produce(app, hint, value):
+    """Return a task that returns this value as this type."""
+
+    def handler():
+        return value
+
+    handler.__annotations__ = {"return": hint}
+    return app.task(name=uuid.uuid4().hex, retries=0)(handler)
+
+
+def stored_result(task):
+    """Run a task without arguments, and return its result as JSON values."""
+    status = task.submit().wait()
+    assert status.state == "completed"
+    return status.result
+
+
 def push(task, payload):
     """Send a job without the checks of `submit`, as another language or release does."""
     queue = task._definition.app.client.queue("shop.normal")

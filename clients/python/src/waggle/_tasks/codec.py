@@ -5,6 +5,7 @@ For the same reason, it does not refer to the error of a constructor or validato
 """
 
 import base64
+import contextlib
 import dataclasses
 import functools
 import math
@@ -89,13 +90,21 @@ def _encode(value: Any, path: str) -> Any:
             return base64.b64encode(value).decode()
 
     if shapes.is_model(type(value)):
-        # Pydantic's warnings quote values.
-        dump = functools.partial(value.model_dump, mode="json", by_alias=True, round_trip=True, warnings=False)
-        return _convert(dump, type(value), path)
+        return _encode_model(value, path)
     if dataclasses.is_dataclass(type(value)):
         names = [field.name for field in dataclasses.fields(value)]
         return {name: _encode(getattr(value, name), f"{path}.{name}") for name in names}
     raise InvalidRequestError(f"{path} has the type {type(value).__name__}, which JSON cannot hold; use a dataclass")
+
+
+def _encode_model(value: Any, path: str) -> Any:
+    # Pydantic's warnings quote values.
+    dump = functools.partial(value.model_dump, mode="json", by_alias=True, round_trip=True, warnings=False)
+    dumped = _convert(dump, type(value), path)
+
+    with contextlib.suppress(Exception):  # Pydantic can dump types whose annotations cannot be resolved here.
+        models.sort_sets(value, dumped)
+    return dumped
 
 
 def _encode_key(key: object, path: str) -> str:
@@ -180,7 +189,11 @@ def _decode_union(choices: tuple[Any, ...], value: Any, path: str) -> Any:
 def _misfit(hint: Any, value: Any) -> tuple[int, int]:
     if not isinstance(value, dict):
         return 0, 0
-    return min(shapes.misfit(shapes.class_of(choice), value) for choice in shapes.choices_of(hint))
+
+    try:
+        return min(shapes.misfit(shapes.class_of(choice), value) for choice in shapes.choices_of(hint))
+    except Exception:
+        return len(value), 0  # A choice whose fields cannot be resolved must not hide the others.
 
 
 def _decode_literal(choices: tuple[Any, ...], value: Any, path: str) -> Any:
@@ -238,13 +251,18 @@ def _has_constraints(metadata: tuple[object, ...]) -> bool:
 
 def _validate(validate_json: abc.Callable[[str], object], hint: Any, value: Any, path: str) -> Any:
     choices = shapes.choices_of(hint)
-    adapted = models.with_input_keys(choices, value)
+    adapted = value
+    with contextlib.suppress(Exception):  # Pydantic can read types whose annotations cannot be resolved here.
+        adapted = models.with_input_keys(choices, value)
+
     text = dumps(adapted)
     try:
         return validate_json(text)
     except sys.modules["pydantic"].ValidationError as error:
         first = error.errors()[0]
-        field = models.error_path(choices, adapted, first["loc"], path)
+        field = path
+        with contextlib.suppress(Exception):
+            field = models.error_path(choices, adapted, first["loc"], path)
         failure: WaggleError = InvalidRequestError(f"{field} fails Pydantic's check {first['type']!r}")
     except Exception as error:
         failure = _without_data(error, f"{path} was not validated")

@@ -41,7 +41,7 @@ def _in_items(choices: Choices, value: list[Any], decoded: abc.Sequence[Any], pa
 def _in_set(value: list[Any], decoded: abc.Set[Any], path: str) -> abc.Iterator[str]:
     """A set has no order by which to pair its items, so only keys that none of their classes has are found."""
     kinds = {type(item) for item in decoded if shapes.is_record(type(item))}
-    if not kinds:
+    if not kinds or any(map(shapes.reads_any_key, kinds)):
         return
 
     keys = {key for item in value if isinstance(item, dict) for key in item}
@@ -51,12 +51,12 @@ def _in_set(value: list[Any], decoded: abc.Set[Any], path: str) -> abc.Iterator[
 
 
 def _in_record(value: dict[str, Any], decoded: Any, path: str) -> abc.Iterator[str]:
-    extra = getattr(decoded, "__pydantic_extra__", None) or {}
+    extra = shapes.extra_of(decoded)
     for key, item in value.items():
         field = shapes.field_at(type(decoded), key)
         if field is not None:
             yield from find(field.choices, item, getattr(decoded, field.name, None), f"{path}.{field.name}")
-        elif key not in extra:
+        elif key not in extra and not shapes.reads_any_key(type(decoded)):
             yield _member(path, key)
 
 

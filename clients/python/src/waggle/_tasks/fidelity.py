@@ -1,20 +1,20 @@
-"""Compares a value with what its receiver decodes, so that nothing changes on the way without an error.
+"""Compares a value with what its receiver decodes, so that nothing changes on the way unnoticed.
 
-A value of a declared type must arrive equal. Another value may be converted to the declared type, as a tuple is for
-`Sequence[int]` or a dictionary for a dataclass, if that loses nothing. Errors name the place, and quote no value.
+A value of a declared type should arrive equal. Another value may be converted to the declared type, as a tuple is for
+`Sequence[int]` or a dictionary for a dataclass, if that loses nothing. A change names the place, and quotes no value.
 """
 
 import dataclasses
+import re
 import types
 from collections import abc
-from datetime import datetime, time
+from datetime import date, datetime, time
 from decimal import Decimal
-from enum import Enum
+from enum import Enum, IntEnum
 from typing import Any
 
 from .._json import dumps
-from ..errors import InvalidRequestError
-from . import codec, shapes
+from . import codec, masks, shapes
 from .shapes import Choices
 
 _SCALARS = frozenset({str, int, float, bool, types.NoneType})
@@ -24,77 +24,138 @@ _SETS = (set, frozenset)
 _FAMILIES = (list, tuple, _SETS, abc.Mapping)
 
 
-def check(choices: Choices, sent: Any, received: Any, path: str, *, only_declared: bool = False) -> None:
-    """Raise InvalidRequestError if a value has changed. `only_declared` skips the places that have no declared type."""
+class Harm(IntEnum):
+    """How much a change matters."""
+
+    RESHAPED = 1
+    """The data arrives, but in another form, such as a tuple as a list."""
+    LOST = 2
+    """Some data does not arrive, such as an excluded or rounded field."""
+    FALSIFIED = 3
+    """Something else arrives in its place: a secret's mask, or another member of a union."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Change:
+    """A difference between a value and what its receiver gets."""
+
+    harm: Harm
+    text: str
+
+    def without_indexes(self) -> str:
+        """Return a text that is the same for all items of a list."""
+        return re.sub(r"\[\d+\]", "[...]", self.text)
+
+
+def compare(hint: Any, sent: Any, received: Any, path: str, *, only_declared: bool = False) -> Change | None:
+    """Return the first of the worst changes, and never raise. `only_declared` allows any form where no type is."""
+    worst = None
     try:
-        _Comparison(only_declared).compare(choices, sent, received, path)
-    except RecursionError:
-        raise InvalidRequestError(f"{path} is nested too deeply; flatten it") from None
+        for change in _Comparison(only_declared).changes(hint, sent, received, path):
+            if change.harm is Harm.FALSIFIED:
+                return change
+            if worst is None or change.harm > worst.harm:
+                worst = change
+    except Exception as error:
+        return worst or Change(Harm.RESHAPED, f"{path} could not be checked for changes ({type(error).__name__})")
+    return worst
 
 
+@dataclasses.dataclass(frozen=True)
 class _Comparison:
-    def __init__(self, only_declared: bool, is_validated: bool = False) -> None:
-        self._only_declared = only_declared
-        # Within a model, validators have already run, so running them again must change nothing.
-        self._is_validated = is_validated
+    only_declared: bool
+    # Within a model, validators have already run, so running them again must change nothing.
+    is_validated: bool = False
+    uses_enum_values: bool = False
 
-    def compare(self, choices: Choices, sent: Any, received: Any, path: str) -> None:
+    def changes(self, hint: Any, sent: Any, received: Any, path: str) -> abc.Iterator[Change]:
+        yield from _masked(sent, received, path)
+        yield from self._compare(shapes.choices_of(hint), sent, received, path)
+
+    def _compare(self, choices: Choices, sent: Any, received: Any, path: str) -> abc.Iterator[Change]:
         if sent is received:
             return
-        if choices == [Any] and (self._only_declared or (type(sent) in (list, dict) and _is_equal(sent, received))):
+        if choices == [Any] and (self.only_declared or (type(sent) in (list, dict) and _is_equal(sent, received))):
             return
-        if shapes.Converted in choices and not self._is_validated and not _is_record(sent):
-            self._compare_models_within(sent, path)
+        if self.uses_enum_values and isinstance(sent, Enum) and _is_equal(sent.value, received):
+            return  # Pydantic leaves a default as it is.
+        if shapes.Converted in choices and not self.is_validated and not _is_record(sent):
+            yield from _masked(sent, codec.encode(sent, path), path)
             return
 
         if _is_record(sent) and _class_of(sent) is _class_of(received):
-            self._compare_records(sent, received, path)
+            yield from self._compare_records(sent, received, path)
         elif any(isinstance(sent, family) and isinstance(received, family) for family in _FAMILIES):
-            self._compare_contents(choices, sent, received, path)
+            yield from self._compare_contents(choices, sent, received, path)
         elif _is_equal(sent, received):
             return
         elif type(sent) is type(received):
-            raise _changed(sent, path)
+            yield _changed(path)
         elif _is_declared(choices, sent):
-            raise _retyped(choices, sent, received, path)
+            yield from self._compare_classes(choices, sent, received, path)
         else:
-            self._compare_conversion(choices, sent, received, path)
+            yield from self._compare_conversion(choices, sent, received, path)
 
-    def _compare_records(self, sent: Any, received: Any, path: str) -> None:
+    def _compare_classes(self, choices: Choices, sent: Any, received: Any, path: str) -> abc.Iterator[Change]:
+        """Compare a value that has a declared type with one of another class."""
+        if _is_collection(sent) and _is_collection(received):
+            yield _retyped(Harm.RESHAPED, choices, sent, received, path)
+            yield from self._compare_contents(choices, sent, received, path)
+        elif Any in choices:
+            yield _retyped(Harm.LOST if isinstance(sent, bytes) else Harm.RESHAPED, choices, sent, received, path)
+        elif _is_record(received) and _declared_class(choices, sent) is _class_of(received):
+            has_more_fields = _field_names(sent) != _field_names(received)
+            yield _retyped(Harm.LOST if has_more_fields else Harm.RESHAPED, [], sent, received, path)
+            yield from self._compare_records(sent, received, path)
+        elif isinstance(sent, float) and type(received) is int:
+            yield _changed(path)  # A serializer has rounded it.
+        elif _is_union(choices) and received is not None:
+            yield _retyped(Harm.FALSIFIED, choices, sent, received, path)
+        else:
+            yield _retyped(Harm.LOST, choices, sent, received, path)
+
+    def _compare_records(self, sent: Any, received: Any, path: str) -> abc.Iterator[Change]:
         kind = type(received)
         if not shapes.is_model(kind):
             ignored = {field.name for field in dataclasses.fields(kind) if not field.compare and not field.init}
-            self._compare_fields(sent, received, path, ignored)
+            yield from self._compare_fields(sent, received, path, ignored)
             return
 
-        within = _Comparison(self._only_declared, is_validated=True)
-        within._compare_fields(sent, received, path, set())
-        within.compare([Any], sent.__pydantic_extra__, received.__pydantic_extra__, path)
+        uses_enum_values = kind.model_config.get("use_enum_values", False)
+        within = dataclasses.replace(self, is_validated=True, uses_enum_values=uses_enum_values)
+        yield from within._compare_fields(sent, received, path, set())
+        yield from within._compare([Any], shapes.extra_of(sent), shapes.extra_of(received), path)
         for name, value in (sent.__pydantic_private__ or {}).items():
             if not _is_equal(value, (received.__pydantic_private__ or {}).get(name)):
-                raise InvalidRequestError(f"{path}.{name} is private and would be lost; make it a field")
+                yield Change(Harm.RESHAPED, f"{path}.{name} is private and is not sent; if it matters, make it a field")
 
-    def _compare_fields(self, sent: Any, received: Any, path: str, ignored: set[str]) -> None:
+    def _compare_fields(self, sent: Any, received: Any, path: str, ignored: set[str]) -> abc.Iterator[Change]:
         kind: type = type(received)
         for field in shapes.fields_of(kind):
-            if field.name not in ignored:
-                before = getattr(sent, field.name, None)
-                after = getattr(received, field.name, None)
-                self.compare(field.choices, before, after, f"{path}.{field.name}")
+            if field.name in ignored:
+                continue
 
-    def _compare_contents(self, choices: Choices, sent: Any, received: Any, path: str) -> None:
+            before = getattr(sent, field.name, None)
+            after = getattr(received, field.name, None)
+            changes = self._compare(field.choices, before, after, f"{path}.{field.name}")
+            if field.is_sent:
+                yield from changes
+            elif any(changes):
+                yield _changed(f"{path}.{field.name}")
+
+    def _compare_contents(self, choices: Choices, sent: Any, received: Any, path: str) -> abc.Iterator[Change]:
         if isinstance(sent, _SETS) or isinstance(received, _SETS):
-            self._compare_sets(choices, sent, received, path)
+            yield from self._compare_sets(choices, sent, received, path)
         elif len(sent) != len(received):
-            raise InvalidRequestError(f"{path} would arrive with other items; check its keys and its validators")
+            yield Change(Harm.LOST, f"{path} would arrive with other items; check its keys and its validators")
         elif isinstance(sent, abc.Mapping):
-            self._compare_mappings(choices, sent, received, path)
+            yield from self._compare_mappings(choices, sent, received, path)
         else:
             for index, (before, after) in enumerate(zip(sent, received, strict=True)):
                 if not _is_same_scalar(before, after):
-                    self.compare(shapes.item_choices(choices, index), before, after, f"{path}[{index}]")
+                    yield from self._compare(shapes.item_choices(choices, index), before, after, f"{path}[{index}]")
 
-    def _compare_sets(self, choices: Choices, sent: Any, received: Any, path: str) -> None:
+    def _compare_sets(self, choices: Choices, sent: Any, received: Any, path: str) -> abc.Iterator[Change]:
         if sent == received:
             return
 
@@ -103,58 +164,66 @@ class _Comparison:
         for item in sent:
             text = dumps(codec.encode(item, path))
             if text in by_json:
-                self.compare(inner, item, by_json[text], f"{path}[...]")
+                yield from self._compare(inner, item, by_json[text], f"{path}[...]")
             elif not isinstance(item, abc.Hashable) or item not in received:
-                raise _changed(item, f"{path}[...]")
+                yield _changed(f"{path}[...]")
 
-    def _compare_mappings(self, choices: Choices, sent: Any, received: Any, path: str) -> None:
+    def _compare_mappings(self, choices: Choices, sent: Any, received: Any, path: str) -> abc.Iterator[Change]:
         for (key, before), key_in_order in zip(sent.items(), received, strict=True):
             new_key = key
             if key not in received:
                 new_key = key_in_order
-                self.compare(shapes.key_choices(choices), key, new_key, f"{path}'s key")
+                yield from self._compare(shapes.key_choices(choices), key, new_key, f"{path}'s key")
 
             after = received[new_key]
             if not _is_same_scalar(before, after):
-                self.compare(shapes.member_choices(choices, key), before, after, shapes.member_path(choices, key, path))
+                inner = shapes.member_choices(choices, key)
+                yield from self._compare(inner, before, after, shapes.member_path(choices, key, path))
 
-    def _compare_conversion(self, choices: Choices, sent: Any, received: Any, path: str) -> None:
+    def _compare_conversion(self, choices: Choices, sent: Any, received: Any, path: str) -> abc.Iterator[Change]:
         """Compare a value that has none of the declared types with the one that it becomes."""
         if shapes.is_root_model(type(received)) and not _is_record(sent):
-            self.compare(shapes.without_roots([type(received)]), sent, received.root, path)
-        elif isinstance(sent, _SEQUENCES + _SETS) and isinstance(received, _SEQUENCES + _SETS):
-            self._compare_contents(choices, sent, received, path)
+            yield from self._compare(shapes.without_roots([type(received)]), sent, received.root, path)
+        elif _is_collection(sent) and _is_collection(received):
+            yield from self._compare_contents(choices, sent, received, path)
         elif isinstance(sent, abc.Mapping) and _is_record(received):
-            self._compare_input(sent, received, path)
+            yield from self._compare_input(sent, received, path)
         elif _is_record(sent) and isinstance(received, dict | list):
-            self._compare_with_own_class(sent, path)
+            return  # The receiver asks for the record's JSON form.
         elif not _is_lossless(sent, received):
-            raise _retyped(choices, sent, received, path)
+            yield _retyped(Harm.LOST, choices, sent, received, path)
 
-    def _compare_input(self, sent: abc.Mapping[Any, Any], received: Any, path: str) -> None:
+    def _compare_input(self, sent: abc.Mapping[Any, Any], received: Any, path: str) -> abc.Iterator[Change]:
         """Check a dictionary from which a record is built. The record's validators may change its plain values."""
         kind = type(received)
-        extra = getattr(received, "__pydantic_extra__", None) or {}
         for key, item in sent.items():
             field = shapes.field_at(kind, key)
-            if field is None and key not in extra and not _reads_any_key(kind):
-                raise InvalidRequestError(f"{path} would lose a key that {kind.__name__} lacks; remove the key")
+            if field is None and shapes.reads_any_key(kind):
+                yield from _masked(item, codec.encode(item, path), f"{path}[...]")
+            elif field is None and key not in shapes.extra_of(received):
+                yield Change(Harm.LOST, f"{path} would lose a key that {kind.__name__} lacks; remove the key")
+            elif field is not None and type(item) not in _SCALARS:
+                after = getattr(received, field.name, None)
+                yield from self._compare(field.choices, item, after, f"{path}.{field.name}")
 
-            if field is None:
-                self._compare_models_within(item, f"{path}[...]")
-            elif type(item) not in _SCALARS:
-                self.compare(field.choices, item, getattr(received, field.name, None), f"{path}.{field.name}")
 
-    def _compare_models_within(self, sent: Any, path: str) -> None:
-        """Check only that the records in a validator's input are encoded in full."""
-        if _is_record(sent):
-            self._compare_with_own_class(sent, path)
-        elif isinstance(sent, abc.Mapping | list | tuple | set | frozenset):
-            for item in sent.values() if isinstance(sent, abc.Mapping) else sent:
-                self._compare_models_within(item, f"{path}[...]")
+def _is_collection(value: object) -> bool:
+    return isinstance(value, _SEQUENCES + _SETS)
 
-    def _compare_with_own_class(self, sent: Any, path: str) -> None:
-        self._compare_records(sent, codec.decode(type(sent), codec.encode(sent, path), path), path)
+
+def _is_union(choices: Choices) -> bool:
+    return len([choice for choice in choices if choice not in (types.NoneType, shapes.Converted)]) > 1
+
+
+def _field_names(record: object) -> set[str]:
+    kind: type = type(record)
+    return {field.name for field in shapes.fields_of(kind)}
+
+
+def _declared_class(choices: Choices, value: object) -> type | None:
+    """Return the nearest of a value's classes that is among the choices."""
+    kinds = [shapes.class_of(choice) for choice in choices]
+    return next((_without_arguments(kind) for kind in type(value).__mro__ if kind in kinds), None)
 
 
 def _is_record(value: object) -> bool:
@@ -162,9 +231,13 @@ def _is_record(value: object) -> bool:
 
 
 def _class_of(value: object) -> type:
-    """Return the class of a value, without the type arguments of a generic model."""
-    generic = getattr(type(value), "__pydantic_generic_metadata__", {})
-    return generic.get("origin") or type(value)
+    return _without_arguments(type(value))
+
+
+def _without_arguments(kind: type) -> type:
+    """Return a class without the type arguments of a generic model."""
+    generic = getattr(kind, "__pydantic_generic_metadata__", {})
+    return generic.get("origin") or kind
 
 
 def _is_declared(choices: Choices, value: object) -> bool:
@@ -189,7 +262,8 @@ def _is_equal(sent: Any, received: Any) -> bool:
     if isinstance(sent, datetime | time) and isinstance(received, datetime | time):
         return _clock_reading(sent) == _clock_reading(received)
     kind: Any = type(sent)
-    if kind is type(received) and kind.__eq__ is object.__eq__:
+    has_no_equality = kind.__eq__ is object.__eq__
+    if has_no_equality and kind is type(received):
         return True  # No copy of such an object is equal to it.
 
     try:
@@ -211,30 +285,27 @@ def _is_lossless(sent: object, received: object) -> bool:
         return False
     if sent is None or received is None:
         return False
+    if type(sent) is date and isinstance(received, datetime):
+        return sent == received.date()
     return type(sent) in _SCALARS or type(received) in _SCALARS
 
 
-def _reads_any_key(kind: type) -> bool:
-    """Report whether a model has a validator that sees its whole input."""
-    validators = getattr(getattr(kind, "__pydantic_decorators__", None), "model_validators", {})
-    return any(validator.info.mode != "after" for validator in validators.values())
+def _masked(sent: object, received: object, path: str) -> abc.Iterator[Change]:
+    remedy = "send a reference to the secret, or reveal it with a field_serializer"
+    for place in masks.find(sent, received, path):
+        yield Change(Harm.FALSIFIED, f"{place} would arrive masked; {remedy}")
 
 
-def _changed(sent: object, path: str) -> InvalidRequestError:
-    if hasattr(sent, "get_secret_value"):
-        return InvalidRequestError(
-            f"{path} would arrive masked; send a reference to the secret, or reveal it with a field_serializer"
-        )
-    return InvalidRequestError(
-        f"{path} would arrive with another value; check how it is excluded, serialized, validated or initialized"
-    )
+def _changed(path: str) -> Change:
+    remedy = "check how it is excluded, serialized, validated or initialized"
+    return Change(Harm.LOST, f"{path} would arrive with another value; {remedy}")
 
 
-def _retyped(choices: Choices, sent: object, received: object, path: str) -> InvalidRequestError:
+def _retyped(harm: Harm, choices: Choices, sent: object, received: object, path: str) -> Change:
     if Any in choices:
         remedy = "annotate it with its type, or convert it to JSON values"
-    elif len([choice for choice in choices if choice is not types.NoneType]) > 1:
+    elif _is_union(choices):
         remedy = "make the members of its union differ in JSON, for example by a Literal field"
     else:
         remedy = "declare its own type, and do not exclude it"
-    return InvalidRequestError(f"{path} would arrive as {type(received).__name__}, not {type(sent).__name__}; {remedy}")
+    return Change(harm, f"{path} would arrive as {type(received).__name__}, not {type(sent).__name__}; {remedy}")

@@ -5,7 +5,7 @@ import typing
 from collections.abc import Sequence
 from typing import Any
 
-from . import shapes
+from . import parts, shapes
 from .shapes import Choices
 
 
@@ -27,6 +27,17 @@ def with_input_keys(choices: Choices, value: Any) -> Any:
         input_key = field.read_as[0] if field is not None and is_unread else key
         adapted[input_key] = with_input_keys(shapes.member_choices(choices, key), item)
     return adapted
+
+
+def sort_sets(value: Any, dumped: Any) -> None:
+    """Sort each list in a model's dump that was a set."""
+    if not isinstance(dumped, list | dict):
+        return
+
+    for _, part, counterpart in parts.pairs(value, dumped):
+        sort_sets(part, counterpart)
+    if isinstance(value, set | frozenset) and isinstance(dumped, list) and len(dumped) == len(value):
+        dumped.sort(key=repr)
 
 
 def error_path(choices: Choices, value: Any, location: Sequence[object], path: str) -> str:

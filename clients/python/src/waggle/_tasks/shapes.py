@@ -3,6 +3,7 @@
 A place has a list of choices, because of unions. A choice is a class, a generic such as `list[int]`, or Any.
 """
 
+import contextlib
 import dataclasses
 import functools
 import types
@@ -29,6 +30,8 @@ class Field:
     """Its key in the JSON that Pydantic writes."""
     read_as: tuple[str, ...]
     """The keys under which Pydantic reads it."""
+    is_sent: bool = True
+    """False if the receiver gets its default, because it is excluded or the constructor does not take it."""
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -85,11 +88,30 @@ def is_record(kind: type) -> bool:
     return is_model(kind) or dataclasses.is_dataclass(kind) or is_typed_dict(kind)
 
 
+def reads_any_key(kind: type) -> bool:
+    """Report whether a model has a validator or constructor that sees its whole input."""
+    if getattr(kind, "__pydantic_custom_init__", False):
+        return True
+
+    decorators = getattr(kind, "__pydantic_decorators__", None)
+    if decorators is None:
+        return False
+
+    validators = [*decorators.model_validators.values(), *decorators.root_validators.values()]
+    return any(validator.info.mode != "after" for validator in validators)
+
+
+def extra_of(value: object) -> dict[str, Any]:
+    """Return the members that a model keeps although it does not declare them."""
+    return getattr(value, "__pydantic_extra__", None) or {}
+
+
 @functools.lru_cache(maxsize=1024)
 def fields_of(kind: Any) -> tuple[Field, ...]:
     """Return the fields of a record, and none for another class."""
     if is_model(kind):
-        kind.model_rebuild(raise_errors=False)  # Resolves the types that are defined below the model.
+        with contextlib.suppress(Exception):  # BaseModel itself cannot be built.
+            kind.model_rebuild(raise_errors=False)  # Resolves the types that are defined below the model.
         return tuple(_model_field(name, info, kind.model_config) for name, info in kind.model_fields.items())
     if not is_record(kind):
         return ()
@@ -97,12 +119,14 @@ def fields_of(kind: Any) -> tuple[Field, ...]:
     hints = field_types(kind)
     names = hints if is_typed_dict(kind) else [field.name for field in dataclasses.fields(kind)]
     aliased = getattr(kind, "__pydantic_fields__", {})
+    declared = getattr(kind, "__dataclass_fields__", {})
     fields = []
     for name in names:
         if name in aliased:
             fields.append(_model_field(name, aliased[name], {"populate_by_name": True}))
         else:
-            fields.append(Field(name, choices_of(hints.get(name, Any)), name, (name,)))
+            is_sent = name not in declared or declared[name].init
+            fields.append(Field(name, choices_of(hints.get(name, Any)), name, (name,), is_sent))
     return tuple(fields)
 
 
@@ -191,7 +215,8 @@ def _model_field(name: str, info: Any, config: abc.Mapping[str, Any]) -> Field:
     if not read_as or config.get("populate_by_name") or config.get("validate_by_name"):
         read_as.append(name)
 
-    return Field(name, choices_of(info.annotation), info.serialization_alias or info.alias or name, tuple(read_as))
+    written_as = info.serialization_alias or info.alias or name
+    return Field(name, choices_of(info.annotation), written_as, tuple(read_as), is_sent=not info.exclude)
 
 
 def _converts(metadata: object) -> bool:

@@ -7,8 +7,9 @@ import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..errors import InvalidRequestError, WaggleError
+from ..errors import InvalidRequestError
 from . import codec, dropped, fidelity, hints, shapes
+from .fidelity import Harm
 from .notices import Notices
 from .outcomes import Outcomes, read_outcome
 
@@ -49,6 +50,7 @@ class Signature:
         self._extra_path = ""
         self._is_external = is_external
         self._notices = Notices(task)
+        self._submit_notices = Notices(task, repeats=False)
 
         for parameter in signature.parameters.values():
             self._add(parameter, hints.resolve(parameter.annotation, namespace))
@@ -57,7 +59,7 @@ class Signature:
         self._sent = signature.replace(parameters=sent)
 
     def encode(self, args: Sequence[object], kwargs: Mapping[str, object]) -> dict[str, Any]:
-        """Return the payload for a call. Raises InvalidRequestError if a worker would refuse or change it."""
+        """Return the payload for a call. Raises InvalidRequestError if a worker would refuse it or lose data."""
         try:
             self._sent.bind(*args, **kwargs)
         except TypeError as problem:
@@ -65,11 +67,20 @@ class Signature:
 
         given = dict(zip(self._types, args, strict=False), **kwargs)
         payload = {name: codec.encode(value, self._path(name)) for name, value in given.items()}
+        changes = []
         for name, received in self._decode(payload).items():
-            if received is not given[name]:
-                # Another program may know a type that the declaration of its task leaves out.
-                choices = shapes.choices_of(self._type(name))
-                fidelity.check(choices, given[name], received, self._path(name), only_declared=self._is_external)
+            # Another program may know a type that the declaration of its task leaves out.
+            change = fidelity.compare(
+                self._type(name), given[name], received, self._path(name), only_declared=self._is_external
+            )
+            if change is None:
+                continue
+            if change.harm >= Harm.LOST:
+                raise InvalidRequestError(change.text)
+            changes.append(change)
+
+        if changes:
+            self._submit_notices.warn(changes[0].without_indexes())
         return payload
 
     def decode(self, payload: Any) -> dict[str, Any]:
@@ -92,26 +103,24 @@ class Signature:
         return arguments
 
     def encode_result(self, result: object) -> Any:
-        """Return a result as JSON values. Raises InvalidRequestError if its reader would get another value.
+        """Return a result as JSON values. Raises InvalidRequestError if its reader would get a falsified value.
 
-        The handler has done its work by now, so a change where no type is declared only causes a warning.
+        The handler has done its work by now, so any lesser change only causes a warning.
         """
         encoded = codec.encode(result, "result")
         try:
-            received = codec.decode(self.result_type, encoded, "result")
-        except WaggleError:
+            # A constructor may modify its input, so it gets a copy.
+            received = codec.decode(self.result_type, codec.encode(encoded, "result"), "result")
+        except Exception:
             return encoded  # The reader gets this error.
 
-        choices = shapes.choices_of(self.result_type)
-        try:
-            fidelity.check(choices, result, received, "result")
-        except InvalidRequestError as problem:
-            change = str(problem)
-        else:
+        change = fidelity.compare(self.result_type, result, received, "result")
+        if change is None:
             return encoded
+        if change.harm is Harm.FALSIFIED:
+            raise InvalidRequestError(change.text)
 
-        fidelity.check(choices, result, received, "result", only_declared=True)
-        self._notices.warn(change)
+        self._notices.warn(change.without_indexes())
         return encoded
 
     def _decode(self, payload: object) -> dict[str, Any]:
@@ -139,7 +148,7 @@ class Signature:
         if decoded is value:
             return
 
-        with contextlib.suppress(RecursionError):  # A warning must not fail the job.
+        with contextlib.suppress(Exception):  # A warning must not fail the job.
             for field in dropped.find(shapes.choices_of(hint), value, decoded, path):
                 self._warn_of_drop(field)
 
