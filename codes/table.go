@@ -178,9 +178,11 @@ var table = []Code{
 	},
 	{
 		ID: "WG0056", Text: `the schema is partially applied`,
-		Meaning: `The migration history is missing, has gaps, lacks its key, or lists migrations whose tables are missing. The schema is left unchanged (exit code 3).`,
-		Remedy:  `A restore is running or has stopped, or the history was edited. Wait for the restore, or restore the whole database.`,
-		Look:    `select scope, version, name, applied_at, build from waggle.schema_step order by 1, 2`,
+		Meaning: `The migration history is missing, has gaps, lacks its key, or lists migrations whose ` +
+			`tables are missing. The schema is left unchanged (exit code 3).`,
+		Remedy: `A restore is running or has stopped, or the history was edited. ` +
+			`Wait for the restore, or restore the whole database.`,
+		Look: `select scope, version, name, applied_at, build from waggle.schema_step order by 1, 2`,
 	},
 	{
 		ID: "WG0057", Text: `a table is not as it was made`,
@@ -565,9 +567,11 @@ var table = []Code{
 		Remedy:  "Run `waggle spool status`, fix the cause, then run `waggle spool replay`.",
 	},
 	{
-		ID: "WG0444", Text: `the installation uses encryption and this broker has no key, it will not spool in an outage`,
-		Meaning: "Another broker has an encryption key, or a queue has `encryptionEnabled`. In an outage, this broker cannot know which messages need encryption, so its pushes fail.",
-		Remedy:  "Configure the key on every broker; see [the spool](../operate/spool.md#brokers-without-a-key).",
+		ID:   "WG0444",
+		Text: `the installation uses encryption and this broker has no key, it will not spool in an outage`,
+		Meaning: "Another broker has an encryption key, or a queue has `encryptionEnabled`. " +
+			"In an outage, this broker cannot know which messages need encryption, so its pushes fail.",
+		Remedy: "Configure the key on every broker; see [the spool](../operate/spool.md#brokers-without-a-key).",
 	},
 	{
 		ID: "WG0501", Text: `renew failed`,

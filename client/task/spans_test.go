@@ -61,12 +61,12 @@ func TestSpansFollowTheMessagingConventions(t *testing.T) {
 	ctx, sender := otel.Tracer("test").Start(t.Context(), "request")
 	job := must(failing.Submit(ctx, task.None{}))
 	status := must(job.Wait(ctx))
-	failureOf(t, must(slow.Submit(ctx, task.None{})))
+	require.Error(t, failureOf(t, must(slow.Submit(ctx, task.None{}))))
 	cancelled := must(unwanted.Submit(ctx, task.None{}))
 	<-started
 	must(cancelled.Cancel(ctx))
 	close(cancelSent)
-	failureOf(t, cancelled)
+	require.Error(t, failureOf(t, cancelled))
 
 	var types []string
 	for _, span := range spans.Ended() {

@@ -68,8 +68,10 @@ var otherColumns = map[string][]string{
 		"compaction_state.discovered_until", "job.next_due", "schedule.next_at", "schedule.last_at",
 		"idle_run.seen_at", "idle_run.expires_at",
 	},
-	"stays after a step back, so that a planned time which fires again gets a new ID": {"schedule.fired_until"},
-	"the next heartbeat or store.Record replaces it":                                  {"broker.seen_at", "broker.left_at", "leader_seen.seen_at"},
+	"stays after a step back, so that a planned time which fires again gets a new ID": {
+		"schedule.fired_until",
+	},
+	"the next heartbeat or store.Record replaces it": {"broker.seen_at", "broker.left_at", "leader_seen.seen_at"},
 	"only orders work, all of which is done": {
 		"compaction_partition.visited_at", "kafka_member.created_at", "partition_stat.counted_at", "purge.queued_at",
 		"flow.ready_at",

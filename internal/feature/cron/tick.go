@@ -15,8 +15,8 @@ import (
 
 const (
 	maxCatchUp = 1000
-	// catchUp applies from a lateness of missedAfter, which outlasts the replacement of a frozen leader. For a tick that was due
-	// before this broker started, it applies from missedAtStart.
+	// catchUp applies from a lateness of missedAfter, which outlasts the replacement of a frozen leader. For a
+	// tick that was due before this broker started, it applies from missedAtStart.
 	missedAfter, missedAtStart = 30 * time.Second, 3 * time.Second
 	lockedRetry                = 50 * time.Millisecond
 )
@@ -119,7 +119,8 @@ func (s *Service) advanceAll(due []*Schedule, now time.Time, unstarted unstarted
 func (s *Service) advance(schedule *Schedule, now time.Time, limit int) (timers []*timer.Timer) {
 	e, err := parse(schedule.Cron, schedule.Timezone)
 	if err != nil {
-		s.env.Logger.Error("schedule paused", zap.String("code", "WG0803"), zap.String("schedule", schedule.Name), zap.Error(err))
+		s.env.Logger.Error("schedule paused", zap.String("code", "WG0803"),
+			zap.String("schedule", schedule.Name), zap.Error(err))
 		schedule.NextAt = nil
 		return nil
 	}
@@ -161,7 +162,8 @@ func repeatedID(s *Schedule, tick time.Time) string {
 func timerOf(s *Schedule, tick time.Time) *timer.Timer {
 	id := tickKey(s, tick)
 	return &timer.Timer{
-		ID: timer.ID{Tenant: s.Tenant, Queue: s.Queue, Key: id}, Partition: s.Partition, TransactionID: id, MessageID: uuid.Must(uuid.NewV7()),
+		ID: timer.ID{Tenant: s.Tenant, Queue: s.Queue, Key: id}, Partition: s.Partition,
+		TransactionID: id, MessageID: uuid.Must(uuid.NewV7()),
 		ProducerSub: s.ProducerSub, Content: s.Content, Size: s.Size, Sealed: s.Sealed, DeliverAt: tick,
 	}
 }

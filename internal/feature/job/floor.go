@@ -40,7 +40,8 @@ func (s *Service) RequireTasks(ctx context.Context) error {
 	}
 	if older != nil {
 		const format = "tasks and flows need 0.6.0 on every broker: upgrade %s, which runs %s"
-		return fault.Cause{Reason: fault.MigrationRequired, Detail: fmt.Sprintf(format, older.Name, older.Build.Version)}
+		detail := fmt.Sprintf(format, older.Name, older.Build.Version)
+		return fault.Cause{Reason: fault.MigrationRequired, Detail: detail}
 	}
 	return s.raiseFloor(ctx)
 }

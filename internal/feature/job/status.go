@@ -101,7 +101,8 @@ func (s *Service) Status(ctx context.Context, name Name, wait Wait) (*Status, er
 
 	status := &Status{
 		State: standing.State, Attempts: []Attempt{}, Attempt: standing.Attempt, Cancelling: standing.Cancelling,
-		StartedAt: standing.Started.UTC(), DueAt: standing.Due.UTC(), LastError: standing.LastError, Reason: standing.Reason,
+		StartedAt: standing.Started.UTC(), DueAt: standing.Due.UTC(),
+		LastError: standing.LastError, Reason: standing.Reason,
 	}
 	if job.timer != nil {
 		return status, nil

@@ -32,9 +32,11 @@ func TestTasksThatAnEarlierReleaseBeganAreProtected(t *testing.T) {
 		// besideOlder and alone say whether the floor is raised while an older broker is live, and once it has left.
 		besideOlder, alone bool
 	}{
-		"nothing":    {use: func(*fixture) {}},
-		"app":        {use: func(f *fixture) { f.declared() }, alone: true},
-		"unique job": {use: func(f *fixture) { f.declared().submit(debounced("1"), false) }, besideOlder: true, alone: true},
+		"nothing": {use: func(*fixture) {}},
+		"app":     {use: func(f *fixture) { f.declared() }, alone: true},
+		"unique job": {
+			use: func(f *fixture) { f.declared().submit(debounced("1"), false) }, besideOlder: true, alone: true,
+		},
 		"flow":       {use: func(f *fixture) { f.exec(flow) }, besideOlder: true, alone: true},
 		"ended flow": {use: func(f *fixture) { f.exec(flow + "; update waggle.flow set ended_at = now()") }},
 		"other queue": {use: func(f *fixture) {

@@ -87,7 +87,8 @@ func checkAttribute(attribute segment.Attribute) error {
 	name, base := attribute.Name, baseType(attribute.Type)
 	switch {
 	case !validAttributeName(name):
-		return protocol.InvalidParameterValue.Errorf("attribute name %.80q is invalid: use up to 256 bytes of letters, "+
+		return protocol.InvalidParameterValue.Errorf("attribute name %.80q is invalid: "+
+			"use up to 256 bytes of letters, "+
 			"digits, hyphens, underscores and single inner dots, without the prefix AWS. or Amazon.", name)
 	case !validAttributeType(attribute.Type):
 		return protocol.InvalidParameterValue.Errorf("attribute %.80q needs the type String, Number or Binary, "+
