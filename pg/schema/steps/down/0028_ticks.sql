@@ -1,1 +1,1 @@
-alter table waggle.schedule drop column if exists fired_until, drop column if exists last_message;
+alter table if exists waggle.schedule drop column if exists fired_until, drop column if exists last_message;
