@@ -571,7 +571,7 @@ var table = []Code{
 		Text: `the installation uses encryption and this broker has no key, it will not spool in an outage`,
 		Meaning: "Another broker has an encryption key, or a queue has `encryptionEnabled`. " +
 			"In an outage, this broker cannot know which messages need encryption, so its pushes fail.",
-		Remedy: "Configure the key on every broker; see [the spool](../operate/spool.md#brokers-without-a-key).",
+		Remedy: "Configure the key on every broker; see [the spool](database.md#spooling-without-a-key).",
 	},
 	{
 		ID: "WG0501", Text: `renew failed`,

@@ -134,7 +134,7 @@ var table = []Kind{
 	{
 		"flow-outlived-log", Warning,
 		"A flow has outlasted a restore, unless the database's clock was set back. It may take other jobs' results.",
-		"Run `waggle flow cancel` for it, and submit it again under a new ID.",
+		"Run `waggle flow cancel ID`, and submit the flow again under a new ID.",
 	},
 	{
 		"tasks-unprotected", Warning,

@@ -68,7 +68,7 @@ func TestGoCodeNamesNoTableOfTheDefaultSchema(t *testing.T) {
 	// These files pass their text through namespace.Name.SQL, or send it as a statement.
 	rewritten := []string{
 		"client/outbox/outbox.go", "codes/table.go", "pg/internal/pgsettings/check.go", "pg/schema/index.go",
-		"pg/schema/locks.go", "pg/schema/print.go", "pg/schema/shape.go",
+		"pg/schema/leftovers.go", "pg/schema/locks.go", "pg/schema/print.go", "pg/schema/shape.go",
 	}
 
 	var tables []string
