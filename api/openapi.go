@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"embed"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 )
@@ -23,34 +22,49 @@ var (
 // openAPI returns the document for this build and the given features, on one line.
 func openAPI(version string, features ...string) ([]byte, error) {
 	quoted, _ := json.Marshal(version) // a string always encodes
-	document, err := mergeJSON(openAPIText, fmt.Appendf(nil, `{"info":{"version":%s}}`, quoted))
-	for i := 0; i < len(features) && err == nil; i++ {
-		var addition []byte
-		if addition, err = openAPIFeatures.ReadFile("openapi/" + features[i] + ".json"); err == nil {
-			document, err = mergeJSON(document, addition)
+	parts := []json.RawMessage{openAPIText, fmt.Appendf(nil, `{"info":{"version":%s}}`, quoted)}
+	for _, feature := range features {
+		part, err := openAPIFeatures.ReadFile("openapi/" + feature + ".json")
+		if err != nil {
+			return nil, fmt.Errorf("build OpenAPI document: %w", err)
 		}
+		parts = append(parts, part)
 	}
+
+	document, err := mergeJSON(parts)
 	if err != nil {
 		return nil, fmt.Errorf("build OpenAPI document: %w", err)
 	}
 	return document, nil
 }
 
-// mergeJSON merges objects recursively. Any other value is replaced by the addition.
-func mergeJSON(base, addition []byte) (merged []byte, err error) {
-	if !bytes.HasPrefix(base, []byte("{")) {
-		return addition, nil
+// mergeJSON merges objects recursively. Of other values, the last one stays. It takes all values at once, because
+// merging them in pairs would parse the growing document again for each, whenever a broker starts.
+func mergeJSON(values []json.RawMessage) (json.RawMessage, error) {
+	if len(values) == 1 || !bytes.HasPrefix(values[0], []byte("{")) {
+		return values[len(values)-1], nil
 	}
-	var into, from map[string]json.RawMessage
-	if err := errors.Join(json.Unmarshal(base, &into), json.Unmarshal(addition, &from)); err != nil {
-		return nil, err
-	}
-	for name, value := range from {
-		if into[name], err = mergeJSON(into[name], value); err != nil {
+
+	members := map[string][]json.RawMessage{}
+	for _, value := range values {
+		var object map[string]json.RawMessage
+		if err := json.Unmarshal(value, &object); err != nil {
 			return nil, err
 		}
+		for name, member := range object {
+			members[name] = append(members[name], member)
+		}
 	}
-	return json.Marshal(into)
+
+	merged := map[string]json.RawMessage{}
+	for name, candidates := range members {
+		member, err := mergeJSON(candidates)
+		if err != nil {
+			return nil, err
+		}
+		merged[name] = member
+	}
+	return json.Marshal(merged)
 }
 
 // showOpenAPI is GET /api/v1/openapi.json.
