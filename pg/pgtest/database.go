@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/storage/namespace"
@@ -172,20 +171,6 @@ func databaseName(test string) string {
 		return '_'
 	}, test)
 	return strings.ToLower(readable[:min(len(readable), 40)] + "_" + rand.Text()[:12])
-}
-
-// ensureRole makes the ordinary role. Its password is no secret: the server listens on the loopback interface, and what the
-// role can reach is made for one test.
-func ensureRole(ctx context.Context, admin *pgx.Conn) error {
-	var exists bool
-	if err := admin.QueryRow(ctx, "select exists (select from pg_roles where rolname = $1)", Role).Scan(&exists); err != nil || exists {
-		return err
-	}
-	_, err := admin.Exec(ctx, fmt.Sprintf("create role %s login password '%s'", Role, Role))
-	if answer, ok := errors.AsType[*pgconn.PgError](err); ok && (answer.Code == "42710" || answer.Code == "23505") {
-		return nil // another test was faster
-	}
-	return err
 }
 
 var templateMu sync.Mutex // lets one test of this binary at a time look for the template; others then find it
