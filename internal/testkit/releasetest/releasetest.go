@@ -7,11 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/gofrs/flock"
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
@@ -38,11 +40,12 @@ func Named(t testing.TB, version string) Release {
 	return releases[index]
 }
 
-// Builder returns a function that builds the release once, and returns the path of its program.
+// Builder returns a function that returns the path of the release's program. The first test that needs a release builds
+// it, and it stays in bin/releases for all others.
 func (r Release) Builder(t testing.TB) func() (string, error) {
 	home := repositoryIn(t, testkit.Path(t, "."))
-	folder := t.TempDir()
-	return sync.OnceValues(func() (string, error) { return home.build(r, folder) })
+	scratch := t.TempDir()
+	return sync.OnceValues(func() (string, error) { return home.program(r, scratch) })
 }
 
 // parseReleases reads "version commit" lines, oldest first; # begins a comment.
@@ -98,31 +101,51 @@ func (r repository) find(wanted Release) (string, error) {
 	return strings.TrimSpace(string(output)), nil
 }
 
-// build makes the program of a release in folder and returns its path. Compiling is much of the upgrade test's time,
-// so the release's own packages get no optimization or debug information. Its dependencies come from the build cache.
-func (r repository) build(wanted Release, folder string) (string, error) {
+// program returns the path of a release's program, which it builds in scratch unless an earlier call has done so.
+func (r repository) program(wanted Release, scratch string) (string, error) {
 	commit, err := r.find(wanted)
 	if err != nil {
 		return "", err
 	}
 
-	source := filepath.Join(folder, commit)
-	if err := os.MkdirAll(source, 0o755); err != nil {
+	folder := filepath.Join(r.folder, "bin", "releases", runtime.GOOS+"-"+runtime.GOARCH, commit)
+	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return "", err
 	}
-	archive := filepath.Join(folder, commit+".tar")
-	if _, err := r.git("archive", "--output", archive, commit); err != nil {
+	lock := flock.New(filepath.Join(folder, "lock"))
+	if err := lock.Lock(); err != nil {
+		return "", fmt.Errorf("lock %s: %w", folder, err)
+	}
+	defer func() { _ = lock.Unlock() }()
+
+	program := filepath.Join(folder, "waggle-release")
+	if _, err := os.Stat(program); err == nil {
+		return program, nil
+	}
+	// A build that is killed must not leave half a program under the final name.
+	if err := r.build(commit, scratch, program+".new"); err != nil {
 		return "", err
 	}
+	return program, os.Rename(program+".new", program)
+}
+
+// build compiles a commit. Compiling is much of the upgrade test's time, so the release's own packages get no
+// optimization or debug information. Its dependencies come from the build cache.
+func (r repository) build(commit, scratch, program string) error {
+	archive := filepath.Join(scratch, commit+".tar")
+	if _, err := r.git("archive", "--prefix", commit+"/", "--output", archive, commit); err != nil {
+		return err
+	}
+
 	for _, command := range []*exec.Cmd{
-		exec.Command("tar", "-xf", archive, "-C", source),
-		exec.Command("go", "build", "-buildvcs=false", "-gcflags=waggle/...=-N -l -dwarf=false", "-ldflags=-s -w",
-			"-o", filepath.Join(source, "waggle-release"), "."),
+		exec.Command("tar", "-xf", archive, "-C", scratch),
+		exec.Command("go", "build", "-C", filepath.Join(scratch, commit), "-buildvcs=false",
+			"-gcflags=waggle/...=-N -l -dwarf=false", "-ldflags=-s -w", "-o", program, "."),
 	} {
-		command.Dir = source
+		command.Env = append(os.Environ(), "GOGC=400") // for the compiler
 		if output, err := command.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%s: %w: %s", command, err, output)
+			return fmt.Errorf("%s: %w: %s", command, err, output)
 		}
 	}
-	return filepath.Join(source, "waggle-release"), nil
+	return nil
 }
