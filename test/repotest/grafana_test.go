@@ -9,9 +9,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/grafana/grafana-foundation-sdk/go/cog/plugins"
+	"github.com/grafana/grafana-foundation-sdk/go/cog"
+	"github.com/grafana/grafana-foundation-sdk/go/cog/variants"
 	grafana "github.com/grafana/grafana-foundation-sdk/go/dashboard"
+	"github.com/grafana/grafana-foundation-sdk/go/datasource"
 	"github.com/grafana/grafana-foundation-sdk/go/prometheus"
+	"github.com/grafana/grafana-foundation-sdk/go/stat"
+	"github.com/grafana/grafana-foundation-sdk/go/table"
+	"github.com/grafana/grafana-foundation-sdk/go/timeseries"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -68,10 +73,26 @@ func TestGrafanaFindsDashboardAndPrometheus(t *testing.T) {
 	require.True(t, strings.HasSuffix(overlay.Services[address.Hostname()].Ports[0], ":"+address.Port()), "Prometheus listens on another port")
 }
 
+// registerGrafanaPlugins returns the panel types whose options are now checked. It leaves out the SDK's other plugins,
+// which take most of a minute to compile.
+func registerGrafanaPlugins() []string {
+	runtime := cog.NewRuntime()
+	runtime.RegisterDataqueryVariant(prometheus.VariantConfig())
+	runtime.RegisterDataqueryVariant(datasource.VariantConfig())
+
+	types := []string{"row"} // it has no options
+	panels := []variants.PanelcfgConfig{stat.VariantConfig(), table.VariantConfig(), timeseries.VariantConfig()}
+	for _, panel := range panels {
+		runtime.RegisterPanelcfgVariant(panel)
+		types = append(types, panel.Identifier)
+	}
+	return types
+}
+
 // Grafana passes over what it does not know: a misspelt setting only leaves a panel that looks otherwise than it was meant.
 func TestGrafanaKnowsEachFieldOfTheDashboard(t *testing.T) {
 	t.Parallel()
-	plugins.RegisterDefaultPlugins()
+	panelTypes := registerGrafanaPlugins()
 	text := []byte(readFile(t, dashboardFile))
 	// What is returned is a list of errors, never nil.
 	//lint:ignore SA1019 Grafana reads files of this schema, and its newer one is for other calls.
@@ -80,13 +101,14 @@ func TestGrafanaKnowsEachFieldOfTheDashboard(t *testing.T) {
 	// That lets pass what it finds in fieldConfig, and in a query that does not say what kind of data source it is for.
 	var parts struct {
 		Panels []struct {
-			Title       string
+			Title, Type string
 			FieldConfig json.RawMessage
 			Targets     []json.RawMessage
 		}
 	}
 	require.NoError(t, json.Unmarshal(text, &parts))
 	for _, panel := range parts.Panels {
+		assert.Contains(t, panelTypes, panel.Type, "add the plugin of %q to registerGrafanaPlugins", panel.Title)
 		assert.Empty(t, new(grafana.FieldConfigSource).UnmarshalJSONStrict(panel.FieldConfig), panel.Title)
 		for _, query := range panel.Targets {
 			assert.Empty(t, new(prometheus.Dataquery).UnmarshalJSONStrict(query), panel.Title)
