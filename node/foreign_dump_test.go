@@ -1,4 +1,4 @@
-package restoretest
+package node_test
 
 import (
 	"context"
@@ -22,12 +22,12 @@ import (
 )
 
 var (
-	encryptionKey = strings.Repeat("ab", 32)
-	secret        = []client.Item{{Queue: "secrets", Payload: []byte("1")}}
+	dumpEncryptionKey = strings.Repeat("ab", 32)
+	secretItems       = []client.Item{{Queue: "secrets", Payload: []byte("1")}}
 )
 
-// startNode starts a broker with an encrypted queue. Nothing stops it after a failure, as if it drained for ever.
-func startNode(t *testing.T, database *pgtest.Database, spoolDir string) *node.Node {
+// startEncrypting starts a broker with an encrypted queue. Nothing stops it after a failure, as if it drained for ever.
+func startEncrypting(t *testing.T, database *pgtest.Database, spoolDir string) *node.Node {
 	config := node.DefaultConfig("test")
 	config.DatabaseURL = database.URL
 	config.Name = "broker"
@@ -36,7 +36,7 @@ func startNode(t *testing.T, database *pgtest.Database, spoolDir string) *node.N
 	config.NeverLead = true
 	config.Listen = ""
 	config.DrainDelay = 0
-	config.EncryptionKey = encryptionKey
+	config.EncryptionKey = dumpEncryptionKey
 	config.SpoolDir = spoolDir
 
 	n, err := node.New(config, zap.NewNop())
@@ -44,12 +44,12 @@ func startNode(t *testing.T, database *pgtest.Database, spoolDir string) *node.N
 	require.NoError(t, n.Start(t.Context()))
 	t.Cleanup(func() { _ = n.Stop(context.Background()) })
 
-	configured := call(n, "POST", "/api/v1/configure", `{"queue":"secrets","options":{"encryptionEnabled":true}}`)
+	configured := callNode(n, "POST", "/api/v1/configure", `{"queue":"secrets","options":{"encryptionEnabled":true}}`)
 	require.Equal(t, http.StatusOK, configured.Code, configured.Body)
 	return n
 }
 
-func call(n *node.Node, method, path, body string) *httptest.ResponseRecorder {
+func callNode(n *node.Node, method, path, body string) *httptest.ResponseRecorder {
 	request := httptest.NewRequest(method, path, strings.NewReader(body))
 	request.Host = "localhost"
 	request.Header.Set("Content-Type", "application/json")
@@ -58,30 +58,30 @@ func call(n *node.Node, method, path, body string) *httptest.ResponseRecorder {
 	return response
 }
 
-func push(n *node.Node) string {
-	return call(n, "POST", "/api/v1/push", `{"items":[{"queue":"secrets","payload":1}]}`).Body.String()
+func pushSecret(n *node.Node) string {
+	return callNode(n, "POST", "/api/v1/push", `{"items":[{"queue":"secrets","payload":1}]}`).Body.String()
 }
 
 func TestABrokerRefusesAnotherClustersDump(t *testing.T) {
 	t.Parallel()
 	production := pgtest.New(t, pgtest.Finalized())
-	require.NoError(t, startNode(t, production, "").Stop(t.Context()))
+	require.NoError(t, startEncrypting(t, production, "").Stop(t.Context()))
 	restore := testkit.Dump(t, production)
 
 	for name, spoolDir := range map[string]string{"without a spool": "", "with a spool": t.TempDir()} {
 		t.Run(name, func(t *testing.T) {
 			staging := pgtest.New(t, pgtest.Finalized())
-			n := startNode(t, staging, spoolDir)
-			require.Contains(t, push(n), `"queued"`)
+			n := startEncrypting(t, staging, spoolDir)
+			require.Contains(t, pushSecret(n), `"queued"`)
 			restore(staging)
 
 			for range 20 {
-				require.NotRegexp(t, `"queued"|"buffered"`, push(n))
+				require.NotRegexp(t, `"queued"|"buffered"`, pushSecret(n))
 			}
 			const explained = "WG0106.*another cluster.*restart"
-			require.Regexp(t, explained, push(n))
+			require.Regexp(t, explained, pushSecret(n))
 			for _, path := range []string{"/api/v1/pop/queue/secrets", "/api/v1/resources/queues", "/health/ready"} {
-				response := call(n, "GET", path, "")
+				response := callNode(n, "GET", path, "")
 				assert.GreaterOrEqual(t, response.Code, http.StatusInternalServerError, path)
 				assert.Regexp(t, explained, response.Body.String(), path)
 			}
@@ -93,8 +93,8 @@ func TestABrokerRefusesAnotherClustersDump(t *testing.T) {
 			require.NoError(t, err)
 			require.Empty(t, records, "a start during an outage would spool for the old cluster")
 
-			restarted := startNode(t, staging, spoolDir)
-			require.Contains(t, push(restarted), `"queued"`)
+			restarted := startEncrypting(t, staging, spoolDir)
+			require.Contains(t, pushSecret(restarted), `"queued"`)
 			require.Len(t, testkit.ReceiveMessages(t, restarted.Client(), "secrets", 1), 1)
 		})
 	}
@@ -103,16 +103,16 @@ func TestABrokerRefusesAnotherClustersDump(t *testing.T) {
 		staging, spoolDir := pgtest.New(t, pgtest.Finalized()), t.TempDir()
 		before, err := featuretest.Open(t, staging.URL, nil).Env.DB.EnsureInstallation(t.Context())
 		require.NoError(t, err)
-		n := startNode(t, staging, spoolDir)
+		n := startEncrypting(t, staging, spoolDir)
 		require.NoError(t, n.Client().SetPushMaintenance(t.Context(), true))
-		require.Contains(t, push(n), `"buffered"`)
+		require.Contains(t, pushSecret(n), `"buffered"`)
 
 		restore(staging)
-		call(n, "GET", "/api/v1/pop/queue/secrets", "")
-		require.Contains(t, push(n), "WG0106")
+		callNode(n, "GET", "/api/v1/pop/queue/secrets", "")
+		require.Contains(t, pushSecret(n), "WG0106")
 		require.Error(t, n.Run(t.Context()))
 
-		restarted := startNode(t, staging, spoolDir).Client()
+		restarted := startEncrypting(t, staging, spoolDir).Client()
 		_, err = restarted.ReplaySpool(t.Context(), before.ClusterID.String())
 		require.NoError(t, err)
 		require.Len(t, testkit.ReceiveMessages(t, restarted, "secrets", 1), 1)
@@ -122,18 +122,18 @@ func TestABrokerRefusesAnotherClustersDump(t *testing.T) {
 		staging := pgtest.New(t, pgtest.Finalized())
 		e, err := engine.Open(t.Context(), engine.Config{
 			DatabaseURL: staging.URL, Logger: slog.New(slog.DiscardHandler),
-			Configure: func(c *node.Config) { c.EncryptionKey, c.NeverLead = encryptionKey, true },
+			Configure: func(c *node.Config) { c.EncryptionKey, c.NeverLead = dumpEncryptionKey, true },
 		})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = e.Close(context.Background()) })
 		restore(staging)
 
-		_, err = e.Client().Push(t.Context(), secret)
+		_, err = e.Client().Push(t.Context(), secretItems)
 		require.Error(t, err)
 		<-e.Done()
 		require.ErrorContains(t, e.Close(t.Context()), "WG0106")
 
-		_, err = e.Client().Push(t.Context(), secret)
+		_, err = e.Client().Push(t.Context(), secretItems)
 		require.ErrorIs(t, err, client.ErrClosed)
 		require.ErrorContains(t, err, "WG0106")
 	})
@@ -142,10 +142,10 @@ func TestABrokerRefusesAnotherClustersDump(t *testing.T) {
 func TestABrokerContinuesOnItsOwnDump(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Finalized())
-	n := startNode(t, database, "")
+	n := startEncrypting(t, database, "")
 	testkit.Dump(t, database)(database)
 
-	_, err := n.Client().Push(t.Context(), secret)
+	_, err := n.Client().Push(t.Context(), secretItems)
 	require.NoError(t, err)
 	require.Len(t, testkit.ReceiveMessages(t, n.Client(), "secrets", 1), 1)
 }

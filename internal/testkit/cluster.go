@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -155,4 +156,15 @@ func ConnectorsFile(t testing.TB, format string, args ...any) string {
 	path := filepath.Join(t.TempDir(), "connectors.yml")
 	require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, format, args...), 0o600))
 	return "WAGGLE_CONNECTORS=" + path
+}
+
+// AwaitShares waits until each broker's share of the database's connections is one of these.
+func (c Cluster) AwaitShares(t testing.TB, shares ...float64) {
+	t.Helper()
+	for _, m := range c {
+		what := fmt.Sprintf("%s has a share of %v", m.Name, shares)
+		EventuallyEvery(t, 100*time.Millisecond, what, func() bool {
+			return slices.Contains(shares, m.Metric(t, "waggle_pg_connection_share"))
+		})
+	}
 }

@@ -1,7 +1,6 @@
 package scaletest_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -10,31 +9,9 @@ import (
 
 	"waggle/client"
 	"waggle/internal/testkit"
-	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 	"waggle/test/workload"
 )
-
-func TestBrokersDivideTheLimitOfTheirDatabase(t *testing.T) {
-	longtest.SkipIfShort(t)
-	database := pgtest.New(t, pgtest.Finalized())
-	database.Administer(t, fmt.Sprintf("alter database %q connection limit 40", database.Name))
-	start := func(name string, settings ...string) *testkit.Member {
-		m := testkit.NewMember(t, name, database.URL, settings...)
-		m.Restart(t)
-		return m
-	}
-
-	first := testkit.Cluster{start("first")}
-	awaitShares(t, first, 32)
-	capped := start("capped", "WAGGLE_MAX_CONNECTIONS=5")
-	awaitShares(t, first, 27)
-	large := start("large", "WAGGLE_POOL=30")
-	require.Contains(t, first[0].Log.Await(t, "WG0120"), `"required":52`)
-	awaitShares(t, first, 5)
-	awaitShares(t, testkit.Cluster{capped, large}, 0)
-	testkit.SendAndWork(t, testkit.NewClient(t, first[0].URL), testkit.NewClient(t, capped.URL), "q")
-}
 
 func TestEveryPathWorksWithFiveConnections(t *testing.T) {
 	requireScale(t)

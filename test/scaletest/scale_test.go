@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -22,8 +21,6 @@ import (
 	"waggle/pg/pgtest"
 )
 
-const shareMetric = "waggle_pg_connection_share"
-
 func TestMain(m *testing.M) { testkit.Main(m) }
 
 func requireScale(t *testing.T) {
@@ -40,12 +37,12 @@ func TestTwelveBrokersOnAStockServer(t *testing.T) {
 			c := startUnderLoad(t, 16, database, database, "WAGGLE_MESH="+mesh)
 
 			c.grow(t, 12)
-			awaitShares(t, c.brokers[1:], 5, 8)
+			c.brokers[1:].AwaitShares(t, 5, 8)
 			c.work(t)
 			require.LessOrEqual(t, c.work(t), int64(78+11), "four fifths, and one for each broker with a blocked pool")
 
 			c.shrink(t, 3)
-			awaitShares(t, c.brokers[1:], 28, 31)
+			c.brokers[1:].AwaitShares(t, 28, 31)
 			c.finish(t)
 		})
 	}
@@ -63,7 +60,7 @@ func TestThirtyBrokersBehindPgBouncer(t *testing.T) {
 		c.grow(t, size)
 		c.work(t)
 	}
-	awaitShares(t, c.brokers[1:], 0)
+	c.brokers[1:].AwaitShares(t, 0)
 	c.work(t)
 
 	c.shrink(t, 3)
@@ -74,16 +71,6 @@ func TestThirtyBrokersBehindPgBouncer(t *testing.T) {
 func stockDatabase(t *testing.T) string {
 	server := pgtest.NewServer(t, map[string]string{"max_connections": "100"})
 	return pgtest.New(t, pgtest.On(server), pgtest.Empty()).URL
-}
-
-// awaitShares waits until each broker has one of the shares.
-func awaitShares(t *testing.T, brokers testkit.Cluster, shares ...float64) {
-	for _, m := range brokers {
-		what := fmt.Sprintf("%s has a share of %v", m.Name, shares)
-		testkit.EventuallyEvery(t, 100*time.Millisecond, what, func() bool {
-			return slices.Contains(shares, m.Metric(t, shareMetric))
-		})
-	}
 }
 
 // loadedCluster is a cluster behind a balancer. Its first broker is of release 0.5.0.

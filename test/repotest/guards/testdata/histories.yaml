@@ -114,7 +114,7 @@
   file: internal/feature/spool/push.go
   old: "ClusterError(); err != nil"
   new: "ClusterError(); false"
-  package: test/restoretest
+  package: node
   test: TestABrokerRefusesAnotherClustersDump
 
 - name: a copied schema keeps the identity of the original
