@@ -5,7 +5,7 @@ PREFIX    ?= /usr/local
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 CLIENTS   ?= yes
 
-.PHONY: install dist check-api test-install
+.PHONY: install dist check-api
 
 install: ## Install waggle and its shell completions under PREFIX (/usr/local).
 	@GO="$(GO)" DESTDIR="$(DESTDIR)" deploy/release/install.sh "$(PREFIX)"
@@ -13,13 +13,10 @@ install: ## Install waggle and its shell completions under PREFIX (/usr/local).
 dist: ## Write archives, Debian packages and the clients' packages to dist/. PLATFORMS=linux/amd64 selects platforms.
 	@GO="$(GO)" CLIENTS="$(CLIENTS)" deploy/release/dist.sh $(PLATFORMS)
 
-check-api: ## Check that the released names of the Go, TypeScript and Python APIs, commands, flags, variables and routes still exist.
+check-api: ### Check that the released names of the Go, TypeScript and Python APIs, commands, flags, variables and routes still exist.
 	GO="$(GO)" deploy/test/api-changes.sh
 	GO="$(GO)" deploy/release/check-api.sh
 	@deploy/dev/ensure-clients.sh
 	deploy/test/client-api-changes.sh
 	deploy/release/check-client-api.sh
 	$(GO) test -C test -vet=off -count=1 -run '^TestCompatibility' ./repotest
-
-test-install: build postgres client-tools ## Test make install, the archive, the Debian package, the clients' packages and use as a Go module.
-	@GO="$(GO)" deploy/test/install.sh

@@ -16,6 +16,7 @@ import (
 
 	"waggle/codes"
 	"waggle/internal/lib/spelling"
+	"waggle/test/runner/suites"
 )
 
 // foreignNamesFile lists what looks like a name of waggle's, but is none.
@@ -117,8 +118,12 @@ func newNameChecker(t *testing.T) *nameChecker {
 
 func makeTargets(t *testing.T) []string {
 	t.Helper()
-	return firstGroups(makeRule,
+	targets := firstGroups(makeRule,
 		readFile(t, "Makefile")+readFile(t, "deploy/release/release.mk")+readFile(t, "deploy/dev/clients.mk"))
+	for _, suite := range suites.All(suites.Options{}) {
+		targets = append(targets, "test-"+suite.Name)
+	}
+	return targets
 }
 
 // unknownNames checks the prose, the inline code and the blocks of a page.
@@ -243,6 +248,9 @@ func (c *nameChecker) checkLine(line string) []string {
 			unknown = append(unknown, c.checkCommand(words[1:])...)
 		case words[0] == "make":
 			for _, target := range words[1:] {
+				if suite, found := strings.CutPrefix(target, "NAME="); found {
+					target = "test-" + suite
+				}
 				if plainWord.MatchString(target) && !slices.Contains(c.targets, target) {
 					unknown = append(unknown, "make "+target)
 				}
