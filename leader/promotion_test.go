@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -15,6 +16,7 @@ import (
 // A standby is promoted. Advisory locks are not replicated, and the epoch only as far as the standby had heard. Clients
 // find the new server at the same address, as they do behind a service address.
 func TestLeaderAfterAPromotion(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 
 	t.Run("the standby knew everything", func(t *testing.T) {

@@ -264,6 +264,7 @@ func pushes(brokers []*choosy, queues, rate int, length time.Duration) {
 }
 
 func TestInterestSavesMostDatagrams(t *testing.T) {
+	longtest.SkipIfShort(t)
 	const brokers, queues, length = busyBrokers, 100, busyFor
 	run := func(on bool) (wakes, others int) {
 		synctest.Test(t, func(t *testing.T) {
@@ -298,6 +299,7 @@ func TestInterestSavesMostDatagrams(t *testing.T) {
 }
 
 func TestABusyBrokerSendsHundredsOfFramesASecond(t *testing.T) {
+	longtest.SkipIfShort(t)
 	const brokers, rate = busyBrokers, 50_000
 	run := func(on bool) (frames int) {
 		synctest.Test(t, func(t *testing.T) {
@@ -320,6 +322,7 @@ func TestABusyBrokerSendsHundredsOfFramesASecond(t *testing.T) {
 // TestInterestDoesNotSlowWakesDown lets brokers begin to wait at a queue that a wake is sent for at about the same
 // time, and measures until the wake, or what makes up for it, is there.
 func TestInterestDoesNotSlowWakesDown(t *testing.T) {
+	longtest.SkipIfShort(t)
 	const floor = 800 * time.Millisecond // of a parked pop
 	run := func(on bool, loss float64) (took []time.Duration) {
 		synctest.Test(t, func(t *testing.T) {

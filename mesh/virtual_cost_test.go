@@ -138,6 +138,7 @@ func (h *clockHandler) LeaderHint()                    {}
 func (h *clockHandler) Repair(mesh.RepairReason)       {}
 
 func TestAPeerThatIsStuckDoesNotMoveTheWakesOfTheOthers(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	stuckPeer(t, 6)
 }

@@ -101,6 +101,7 @@ func consumers(t *testing.T, c *cluster, n int) (*meshtest.Store, []*meshtest.Co
 }
 
 func TestWakesAreInTimeWhenThirtyPercentOfTheDatagramsAreLost(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	for _, test := range []struct {
 		brokers int

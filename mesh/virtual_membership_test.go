@@ -74,6 +74,7 @@ func unheardBy(brokers []*broker) func() bool {
 }
 
 func TestASplitIsShownAndHealsByItself(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	for _, test := range []struct {
 		name   string
@@ -164,6 +165,7 @@ func (c *cluster) drop(gone *broker) {
 }
 
 func TestLeavesAndKillsAreSeenInTime(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	leavesAndKills(t, 1)
 }
@@ -241,6 +243,7 @@ func (c conflictCore) Write(_ zapcore.Entry, fields []zapcore.Field) error {
 func (c conflictCore) Sync() error { return nil }
 
 func TestARollingRestartWithNewAddressesLeavesNothingStale(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	for _, kill := range []bool{false, true} {
 		name := "they leave"

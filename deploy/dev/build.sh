@@ -5,7 +5,7 @@ cd "$(dirname "$0")/../.."
 go=${GO:-go}
 
 if [ ! -e bin/waggle ]; then
-	echo "Building bin/waggle. The first build downloads and compiles its libraries: about 3 minutes on two cores." >&2
+	echo "Building bin/waggle. The first build downloads and compiles its libraries: 3 to 4 minutes on two cores." >&2
 fi
 
 # The packages that are not in Go's build cache. The main package is always among them.
