@@ -16,14 +16,15 @@ TOOL        = $(GO) run -modfile="$(CURDIR)/deploy/dev/lint/go.mod"
 STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck -checks inherit,SA9003
 
 # The runner has the lists of packages, and test/runner/suites has the table of suites.
-RUNNER = $(GO) run -C test ./runner -root '$(CURDIR)' -go '$(GO)' -compiler-flags '$(COMPILER_FLAGS)'
+RUNNER = $(GO) build -C test -buildvcs=false -o ../bin/ ./runner && \
+	exec bin/runner -root "$$PWD" -go '$(GO)' -compiler-flags '$(COMPILER_FLAGS)'
 
 # The PostgreSQL installations that the suite postgres covers.
 PG ?= $(patsubst %/bin/postgres,%,$(wildcard /usr/lib/postgresql/*/bin/postgres /usr/pgsql-*/bin/postgres))
 
 # $(call suite,NAME) runs a suite, or lists them all.
-suite = PG='$(PG)' $(RUNNER) -name '$1' -only '$(ONLY)' -program '$(abspath $(PROGRAM))' -count '$(COUNT)' \
-	-load '$(LOAD)' -packages '$(or $(PACKAGES),$(PG_PACKAGES))' suite $(ARGS)
+suite = $(RUNNER) -name '$1' -only '$(ONLY)' -program '$(abspath $(PROGRAM))' -count '$(COUNT)' -load '$(LOAD)' \
+	-postgres '$(PG)' -packages '$(or $(if $(filter postgres,$1),$(PG_PACKAGES)),$(PACKAGES))' suite $(ARGS)
 
 # By default, every process that is built with -race sleeps for a second before it exits.
 export GORACE ?= atexit_sleep_ms=0
@@ -31,7 +32,7 @@ export GORACE ?= atexit_sleep_ms=0
 comma := ,
 MAKEFLAGS += --no-print-directory
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test suite release-check check docs fuzz clean postgres
+.PHONY: always help build up image compose-roll test suite release-check check docs fuzz clean postgres
 .PHONY: bench bench-kafka-java bench-load bench-objects bench-peers bench-scale
 
 help:
@@ -65,7 +66,7 @@ suite: ## List the long test suites. NAME=kafka runs one.
 	@$(call suite,$(if $(filter command line,$(origin NAME)),$(NAME)))
 
 # `make test-kafka` is the same as `make suite NAME=kafka`.
-test-%:
+test-%: always
 	@$(call suite,$*)
 
 release-check: ## Run the API check and the upgrade, failover and restore suites.

@@ -5,10 +5,12 @@ WITH_BROKERS := $(CURDIR)/deploy/test/with-brokers.sh
 
 .PHONY: client-tools check-clients fuzz-clients bench-clients
 
-# After a source file was added or deleted, the build starts from nothing, so that no stale output stays.
+# If the list of source files has changed, the build starts from nothing, so that no stale output stays.
 client-tools:
 	@deploy/dev/ensure-clients.sh
-	@cd clients/typescript && if [ ! -d dist ] || [ -n "$$(find src -type d -newer dist)" ]; then rm -rf dist; fi
+	@find clients/typescript/src -type f | sort >bin/clients/sources.new
+	@cmp -s bin/clients/sources.new bin/clients/sources || rm -rf clients/typescript/dist
+	@mv bin/clients/sources.new bin/clients/sources
 	@cd clients/typescript && npm run --silent build
 
 check-clients: client-tools ### Check the TypeScript client with tsc and Biome, and the Python client with mypy and Ruff.

@@ -10,7 +10,8 @@ import (
 
 func TestQuickSecretsStillRefuseAWrongPassword(t *testing.T) {
 	t.Parallel()
-	database := New(t)
+	// Another checkout may have made the roles of the shared server.
+	database := New(t, On(NewServer(t, nil)), Empty())
 	const quick = "select starts_with(rolpassword, 'SCRAM-SHA-256$1:') from pg_authid where rolname = $1"
 
 	for _, address := range []string{database.URL, database.SuperURL} {

@@ -20,7 +20,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"waggle/test/runner/suites"
 )
@@ -37,7 +36,7 @@ type request struct {
 }
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := run(ctx)
 	stop()
 
@@ -61,6 +60,7 @@ func run(ctx context.Context) error {
 	flag.StringVar(&asked.Program, "program", "", "`path` of another build of waggle")
 	flag.BoolVar(&asked.full, "full", false, "include the slow tests and the race detector")
 	packages := flag.String("packages", "", "the `folders` to test")
+	installations := flag.String("postgres", "", "`folders` of the installations for the suite postgres")
 	count := flag.String("count", "", "`number` of runs in the suite stress (default 3)")
 	load := flag.String("load", "", "`number` of busy processes in the suite stress (default: one per CPU)")
 	flag.Parse()
@@ -72,6 +72,7 @@ func run(ctx context.Context) error {
 	r.testFlags = flag.Args()[1:]
 	asked.Root = r.root
 	asked.Packages = strings.Fields(*packages)
+	asked.Installations = strings.Fields(*installations)
 
 	var err error
 	asked.Count, err = parseNumber("COUNT", *count, 3, 1)
@@ -97,9 +98,6 @@ func run(ctx context.Context) error {
 		}
 		return r.runNamed(ctx, suites.All(asked.Options), asked.name)
 	case "release-check":
-		if asked.Only != "" || len(r.testFlags) > 0 {
-			return errors.New("a release check runs whole suites; to select tests, use `make suite` with ONLY or ARGS")
-		}
 		return r.runNamed(ctx, suites.All(asked.Options), suites.ReleaseCheck...)
 	}
 	return fmt.Errorf("unknown command %q; use test, suite or release-check", flag.Arg(0))
@@ -129,11 +127,6 @@ func (r *runner) runNamed(ctx context.Context, table []suites.Suite, names ...st
 	}
 
 	outcomes := r.runAll(ctx, chosen)
-	for i, o := range outcomes {
-		if o.isEmpty() && len(o.problems) == 0 {
-			outcomes[i].problems = []string{"no test ran; check ONLY and ARGS, and why the tests above were skipped"}
-		}
-	}
 	printOutcomes(r.output, outcomes)
 	return verdict(outcomes)
 }

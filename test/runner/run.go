@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,6 +51,9 @@ func (r *runner) runAll(ctx context.Context, chosen []suites.Suite) []outcome {
 		if err := r.runSuite(ctx, suite, &result); err != nil {
 			result.problems = append(result.problems, err.Error())
 		}
+		if result.isEmpty() && result.slow == 0 && len(result.problems) == 0 {
+			result.problems = []string{"no test ran; check ONLY and ARGS, and why any tests above were skipped"}
+		}
 		result.elapsed = time.Since(started)
 		outcomes = append(outcomes, result)
 	}
@@ -64,7 +68,7 @@ func (r *runner) runSuite(ctx context.Context, suite suites.Suite, result *outco
 	}
 	_, _ = fmt.Fprintf(r.output, "\n=== %s: %s\n", suite.Name, suite.Summary)
 
-	variables, err := r.setUp(ctx, suite)
+	variables, err := r.setUp(suite)
 	if err != nil {
 		return err
 	}
@@ -72,7 +76,7 @@ func (r *runner) runSuite(ctx context.Context, suite suites.Suite, result *outco
 		if step.Command == "" {
 			err = r.runTests(ctx, step, variables, result)
 		} else {
-			err = r.runCommand(ctx, step.Command, variables)
+			err = r.runCommand(step.Command, variables)
 		}
 		if ctx.Err() != nil {
 			return interrupted
@@ -85,17 +89,14 @@ func (r *runner) runSuite(ctx context.Context, suite suites.Suite, result *outco
 }
 
 // setUp returns the variables for the steps of the suite.
-func (r *runner) setUp(ctx context.Context, suite suites.Suite) ([]string, error) {
-	earlier, err := filepath.Glob(filepath.Join(r.root, resultsFolder, suite.Name+".*.json"))
-	if err != nil {
-		return nil, err
-	}
+func (r *runner) setUp(suite suites.Suite) ([]string, error) {
+	earlier, _ := fs.Glob(os.DirFS(r.root), resultsFolder+"/"+suite.Name+".*.json") // the pattern is well-formed
 	for _, file := range earlier {
-		_ = os.Remove(file) // another run may have been faster
+		_ = os.Remove(filepath.Join(r.root, file)) // another run may have been faster
 	}
 
 	for _, line := range suite.Setup {
-		if err := r.shell(ctx, line, nil).Run(); err != nil {
+		if err := r.shell(line, nil).Run(); err != nil {
 			return nil, fmt.Errorf("set-up: %s: %w", line, err)
 		}
 	}
@@ -103,7 +104,7 @@ func (r *runner) setUp(ctx context.Context, suite suites.Suite) ([]string, error
 		return nil, nil
 	}
 
-	install := r.shell(ctx, suite.Programs, nil)
+	install := r.shell(suite.Programs, nil)
 	install.Stdout = nil
 	folder, err := install.Output()
 	if err != nil {
@@ -112,9 +113,9 @@ func (r *runner) setUp(ctx context.Context, suite suites.Suite) ([]string, error
 	return []string{"PATH=" + strings.TrimSpace(string(folder)) + ":" + os.Getenv("PATH")}, nil
 }
 
-func (r *runner) runCommand(ctx context.Context, line string, variables []string) error {
+func (r *runner) runCommand(line string, variables []string) error {
 	_, _ = fmt.Fprintln(r.output, line)
-	if err := r.shell(ctx, line, variables).Run(); err != nil {
+	if err := r.shell(line, variables).Run(); err != nil {
 		return fmt.Errorf("%s: %w", line, err)
 	}
 	return nil
@@ -138,7 +139,7 @@ func (r *runner) runTests(ctx context.Context, step suites.Step, variables []str
 		if len(inModule) == 0 || ctx.Err() != nil {
 			continue
 		}
-		err := r.runRecorded(ctx, step, variables, r.testCommand(ctx, step, module, inModule), result)
+		err := r.runRecorded(step, variables, r.testCommand(step, module, inModule), result)
 		failures = errors.Join(failures, err)
 	}
 	return failures
@@ -157,14 +158,14 @@ func (r *runner) packagesOf(step suites.Step) (packageList, error) {
 }
 
 // testCommand returns the words of a `go test` command. Of two equal flags, the later one counts.
-func (r *runner) testCommand(ctx context.Context, step suites.Step, module string, folders packageList) []string {
+func (r *runner) testCommand(step suites.Step, module string, folders packageList) []string {
 	words := []string{r.goCommand, "test", "-C", module, "-json", "-vet=off"}
 	// A slow test may depend on what Go's cache of results does not see, such as the program that it builds.
 	if !slices.Contains(step.Flags, "-short") {
 		words = append(words, "-count=1")
 	}
 	if step.Race {
-		words = append(words, r.raceFlags(ctx)...)
+		words = append(words, r.raceFlags()...)
 	}
 	words = append(words, step.Flags...)
 	for _, folder := range folders {
@@ -174,8 +175,8 @@ func (r *runner) testCommand(ctx context.Context, step suites.Step, module strin
 }
 
 // raceFlags turns off the pointer checks of -race in libraries, some of which they make many times slower.
-func (r *runner) raceFlags(ctx context.Context) []string {
-	if r.shell(ctx, `command -v "$($GO env CC)" >/dev/null`, nil).Run() != nil {
+func (r *runner) raceFlags() []string {
+	if r.shell(`command -v "$($GO env CC)" >/dev/null`, nil).Run() != nil {
 		_, _ = fmt.Fprintln(r.output, "*** SKIPPED: the race detector, because there is no C compiler (install gcc)")
 		return nil
 	}
@@ -185,7 +186,7 @@ func (r *runner) raceFlags(ctx context.Context) []string {
 }
 
 // runRecorded runs a test command under gotestsum, and adds its events to the result.
-func (r *runner) runRecorded(ctx context.Context, step suites.Step, variables, test []string, result *outcome) error {
+func (r *runner) runRecorded(step suites.Step, variables, test []string, result *outcome) error {
 	folder := filepath.Join(r.root, resultsFolder)
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
@@ -196,7 +197,7 @@ func (r *runner) runRecorded(ctx context.Context, step suites.Step, variables, t
 	events := fmt.Sprintf("%s.%d", kept, os.Getpid())
 
 	format := "pkgname-and-test-fails"
-	if step.Verbose {
+	if step.Verbose || slices.Contains(r.testFlags, "-v") {
 		format = "standard-verbose"
 	}
 	// `go tool` would ignore GOFLAGS, and compile the standard library again.
@@ -204,7 +205,7 @@ func (r *runner) runRecorded(ctx context.Context, step suites.Step, variables, t
 		r.goCommand, "run", "-modfile=" + r.toolsModule, "gotest.tools/gotestsum",
 		"--format", format, "--hide-summary", "skipped", "--jsonfile", events, "--raw-command", "--",
 	}
-	runErr := r.shell(ctx, step.Wrapper+` "$@"`, variables, slices.Concat(gotestsum, test)...).Run()
+	runErr := r.shell(step.Wrapper+` "$@"`, variables, slices.Concat(gotestsum, test)...).Run()
 
 	failed, readErr := result.addFile(events)
 	result.problems = append(result.problems, failed...)
@@ -218,11 +219,9 @@ func (r *runner) runRecorded(ctx context.Context, step suites.Step, variables, t
 }
 
 // shell returns a command that starts in the repository root. It shares the runner's process group, so an interrupt
-// from the terminal reaches it and its children, which get a minute to clean up.
-func (r *runner) shell(ctx context.Context, line string, variables []string, arguments ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, "sh", append([]string{"-c", line, "sh"}, arguments...)...)
-	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }
-	command.WaitDelay = time.Minute
+// from the terminal reaches it and its children. The runner sends no second one, and waits while they clean up.
+func (r *runner) shell(line string, variables []string, arguments ...string) *exec.Cmd {
+	command := exec.Command("sh", append([]string{"-c", line, "sh"}, arguments...)...)
 	command.Dir = r.root
 	command.Env = slices.Concat(os.Environ(), []string{"GO=" + r.goCommand}, variables)
 	command.Stdout = r.output

@@ -82,15 +82,17 @@ func TestNothingStartsAfterAnInterruptOrWithAnUnknownName(t *testing.T) {
 func TestTheLastLinesSayWhatWasLeftOut(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t, map[string]string{
-		"slow/p_test.go":  testFile("if testing.Short() { t.Skip(\"slow test: run `make test FULL=1`\") }"),
-		"other/p_test.go": testFile(``),
+		"slow/p_test.go":          testFile("if testing.Short() { t.Skip(\"slow test: run `make test FULL=1`\") }"),
+		"other/p_test.go":         testFile(``),
+		"test/triptest/p_test.go": testFile(`t.Fail()`),
 	})
-	asked := request{Options: suites.Options{Packages: []string{"slow/"}}}
+	asked := request{Options: suites.Options{Packages: []string{"slow/", "./test/..."}}}
 
 	require.NoError(t, c.test(t.Context(), asked))
 	_, lines, _ := strings.Cut(c.printed.String(), "LEFT OUT")
 	require.Regexp(t, `1 slow test +make test FULL=1 PACKAGES="./slow"\n`, lines)
 	require.Regexp(t, `1 other package +make test PACKAGES=./other`, lines)
+	require.Regexp(t, `./test/triptest +make suite NAME=trips\n`, lines)
 	require.Contains(t, lines, "the race detector")
 
 	c.printed.Reset()
@@ -98,6 +100,9 @@ func TestTheLastLinesSayWhatWasLeftOut(t *testing.T) {
 	require.NoError(t, c.test(t.Context(), asked))
 	require.Regexp(t, `system +ok +\S+ +1 +0 +0\n`, c.printed.String())
 	require.NotContains(t, c.printed.String(), "slow test")
+
+	c.testFlags = []string{"-run", "Misspelt"}
+	require.ErrorIs(t, c.test(t.Context(), asked), errFailed)
 }
 
 func TestNumbersAreBounded(t *testing.T) {

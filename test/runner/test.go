@@ -52,21 +52,26 @@ func (r *runner) test(ctx context.Context, asked request) error {
 		return err
 	}
 
-	plan := quickPlan(chosen, len(asked.Packages) == 0)
+	inSuites := chosen.only(ownedBy(table)...)
+	chosen = chosen.without(inSuites...)
+
+	// The scenarios are selected by flags, which the user's must not replace.
+	withScenarios := len(asked.Packages) == 0 && len(r.testFlags) == 0
+	plan := quickPlan(chosen, withScenarios)
 	if asked.full {
 		plan, chosen, err = fullPlan(chosen, asked.part)
 		if err != nil {
 			return err
 		}
 	}
-	if err := r.shell(ctx, "deploy/dev/ensure-postgres.sh", nil).Run(); err != nil {
+	if err := r.shell("deploy/dev/ensure-postgres.sh", nil).Run(); err != nil {
 		return fmt.Errorf("set up PostgreSQL: %w", err)
 	}
 
 	outcomes := r.runAll(ctx, plan)
 	printOutcomes(r.output, outcomes)
 	others := r.packages.without(chosen...).without(ownedBy(table)...)
-	printTable(r.output, leftOut(outcomes, others, asked.full, len(table)))
+	printTable(r.output, leftOut(outcomes, others, inSuites, asked.full, table))
 	return verdict(outcomes)
 }
 
@@ -88,12 +93,10 @@ func (r *runner) choosePackages(ctx context.Context, asked request, table []suit
 	if err != nil {
 		return nil, err
 	}
-	runnable := chosen.without(ownedBy(table)...)
-	if len(runnable) > 0 {
-		return runnable, nil
+	if len(chosen.without(ownedBy(table)...)) == 0 {
+		return nil, fmt.Errorf("the tests of %s belong to a suite; run `%s`", chosen[0], commandFor(chosen[0], table))
 	}
-	owner := slices.IndexFunc(table, func(s suites.Suite) bool { return slices.Contains(s.Owns, chosen[0]) })
-	return nil, fmt.Errorf("the tests of %s belong to a suite; run `make suite NAME=%s`", chosen[0], table[owner].Name)
+	return chosen, nil
 }
 
 func ownedBy(table []suites.Suite) []string {
@@ -102,6 +105,12 @@ func ownedBy(table []suites.Suite) []string {
 		owned = append(owned, suite.Owns...)
 	}
 	return owned
+}
+
+// commandFor returns the command that runs a package which a suite owns.
+func commandFor(folder string, table []suites.Suite) string {
+	owner := slices.IndexFunc(table, func(s suites.Suite) bool { return slices.Contains(s.Owns, folder) })
+	return "make suite NAME=" + table[owner].Name
 }
 
 func quickPlan(chosen packageList, withScenarios bool) []suites.Suite {
@@ -155,12 +164,13 @@ func fullPlan(chosen packageList, part string) (plan []suites.Suite, included pa
 }
 
 // leftOut returns rows that say what has not run, and how to run it.
-func leftOut(outcomes []outcome, others packageList, full bool, suiteCount int) []string {
+func leftOut(outcomes []outcome, others, inSuites packageList, full bool, table []suites.Suite) []string {
 	rows := []string{"", "LEFT OUT\tRUN IT WITH"}
 	for _, o := range outcomes {
 		if o.slow > 0 {
 			selection := strings.Join(slices.Sorted(slices.Values(o.withSlow)), " ")
-			rows = append(rows, fmt.Sprintf("%s\tmake test FULL=1 PACKAGES=%q", countOf(o.slow, "slow test"), selection))
+			command := fmt.Sprintf("make test FULL=1 PACKAGES=%q", selection)
+			rows = append(rows, countOf(o.slow, "slow test")+"\t"+command)
 		}
 	}
 	if len(others) > 0 {
@@ -170,7 +180,10 @@ func leftOut(outcomes []outcome, others packageList, full bool, suiteCount int) 
 	if !full {
 		rows = append(rows, "the race detector\tmake test FULL=1")
 	}
-	return append(rows, fmt.Sprintf("%d suites, such as clients and upgrade\tmake suite", suiteCount))
+	for _, folder := range inSuites {
+		rows = append(rows, folder+"\t"+commandFor(folder, table))
+	}
+	return append(rows, fmt.Sprintf("%d suites, such as clients and upgrade\tmake suite", len(table)))
 }
 
 func countOf(count int, noun string) string {

@@ -22,7 +22,7 @@ func TestTheFullRunHasEveryPackageInOnePart(t *testing.T) {
 
 	inParts := ownedBy(table)
 	for _, part := range []string{"features", "system", "race"} {
-		plan, included, err := fullPlan(chosen, part)
+		plan, included, err := fullPlan(chosen.without(ownedBy(table)...), part)
 		require.NoError(t, err)
 		require.Len(t, plan, 1)
 		require.Equal(t, part == "race", plan[0].Steps[0].Race)

@@ -11,7 +11,7 @@
 //	  package: internal/feature/kv
 //	  test: TestTenantsAreIsolated
 //
-// The text in old must occur exactly once in the file. `make test` checks that, and that the test exists.
+// The text in old must occur exactly once in the file. `make test FULL=1` checks that, and that the test exists.
 //
 // `make test-guards` applies each change through the go command's -overlay flag, so the checkout is never modified. The
 // test must pass without the change and fail with it. A change that does not compile, or that makes a statement

@@ -17,8 +17,8 @@ type Suite struct {
 	Programs string
 	// Steps run in order. A failure does not keep the later ones from running.
 	Steps []Step
-	// Owns lists the packages whose tests all skip outside this suite. `make test` does not build them, so a test that
-	// must always run belongs in another package.
+	// Owns lists the packages whose tests all skip outside this suite. `make test` does not build them, so the suite must
+	// select all of their tests, and a test that CI must run belongs in another package.
 	Owns []string
 }
 
@@ -57,6 +57,8 @@ type Options struct {
 	Program string
 	// Packages replaces the packages of the suites stress and postgres (PACKAGES).
 	Packages []string
+	// Installations holds the folders of the PostgreSQL versions that the suite postgres covers (PG).
+	Installations []string
 	// Count is how often the suite stress runs each test (COUNT).
 	Count int
 	// Load is the number of busy processes beside the suite stress (LOAD).

@@ -7,13 +7,14 @@ import (
 )
 
 const (
-	postgres    = "deploy/dev/ensure-postgres.sh"
-	pgbouncer   = "deploy/dev/ensure-pgbouncer.sh"
-	seaweedFS   = "deploy/dev/ensure-seaweedfs.sh"
-	build       = "make build"
-	clientTools = "make client-tools"
-	withBrokers = "deploy/test/with-brokers.sh "
-	inPython    = "cd clients/python && ../../deploy/test/with-brokers.sh ../../bin/clients/"
+	postgres      = "deploy/dev/ensure-postgres.sh"
+	pgbouncer     = "deploy/dev/ensure-pgbouncer.sh"
+	seaweedFS     = "deploy/dev/ensure-seaweedfs.sh"
+	build         = "make build"
+	clientTools   = "make client-tools"
+	withBrokers   = "deploy/test/with-brokers.sh "
+	needsCompiler = `command -v "$($GO env CC)" >/dev/null || { echo 'install gcc or clang' >&2; exit 1; }`
+	inPython      = "cd clients/python && ../../deploy/test/with-brokers.sh ../../bin/clients/"
 )
 
 // ReleaseCheck names the suites of `make release-check`.
@@ -230,11 +231,7 @@ func All(o Options) []Suite {
 	}, {
 		Name:    "postgres",
 		Summary: `pg, broker and conformance on each installed PostgreSQL. PG="DIR ..."`,
-		Steps: []Step{{
-			Packages: o.packagesOr("./pg/... ./broker/... ./conformance"),
-			Flags:    []string{"-timeout=20m", "-p=2"},
-			Wrapper:  `deploy/dev/each-postgres.sh "$PG"`,
-		}},
+		Steps:   onEachInstallation(o),
 	}, {
 		Name:     "proxies",
 		Summary:  "The documented configurations of nginx, Apache, HAProxy, Caddy and Traefik, and Varnish",
@@ -249,7 +246,7 @@ func All(o Options) []Suite {
 		Name:    "race",
 		Summary: "All tests with the race detector. Needs a C compiler",
 		Usual:   72 * time.Minute,
-		Setup:   []string{postgres, `command -v "$($GO env CC)" >/dev/null || ! echo 'install gcc or clang' >&2`},
+		Setup:   []string{postgres, needsCompiler},
 		Steps: []Step{{
 			Packages: []string{"./..."},
 			Flags:    []string{"-timeout=30m", "-p=2", "-shuffle=on"},
@@ -264,7 +261,7 @@ func All(o Options) []Suite {
 		Steps: []Step{{
 			Packages:  []string{"./test/restoretest"},
 			Variables: []string{"WAGGLE_TEST_RESTORE=1", "WAGGLE_TEST_RESTORE_PROGRAM=" + o.Program},
-			Flags:     []string{"-timeout=60m", "-run=^TestRestore$/" + o.Only},
+			Flags:     []string{"-timeout=60m", "-run=/" + o.Only},
 			Verbose:   true,
 		}},
 		Owns: []string{"./test/restoretest"},
@@ -329,6 +326,24 @@ func All(o Options) []Suite {
 			Verbose:   true,
 		}},
 	}}
+}
+
+func onEachInstallation(o Options) []Step {
+	installations := o.Installations
+	if len(installations) == 0 {
+		installations = []string{""} // the script then says how to set PG
+	}
+
+	var steps []Step
+	for _, folder := range installations {
+		steps = append(steps, Step{
+			Packages:  o.packagesOr("./pg/... ./broker/... ./conformance"),
+			Variables: []string{"PG=" + folder},
+			Flags:     []string{"-timeout=20m", "-p=2"},
+			Wrapper:   `deploy/dev/each-postgres.sh "$PG"`,
+		})
+	}
+	return steps
 }
 
 // named returns the flag that runs the tests whose whole names match these patterns.
