@@ -25,7 +25,7 @@ func All(o Options) []Suite {
 	return []Suite{{
 		Name:    "api",
 		Summary: "Released names, commands, flags, variables and routes still exist",
-		Usual:   time.Minute,
+		Usual:   2 * time.Minute,
 		Steps:   []Step{{Command: "make check-api"}},
 	}, {
 		Name:    "client-guards",
@@ -73,6 +73,7 @@ func All(o Options) []Suite {
 	}, {
 		Name:    "failover",
 		Summary: "Audited load while a cut-off synchronous standby is promoted, and under Patroni",
+		Usual:   7 * time.Minute,
 		Setup:   []string{postgres, "deploy/patroni/ensure.sh"},
 		Steps: []Step{{
 			Packages:  []string{"./node"},
@@ -318,6 +319,7 @@ func All(o Options) []Suite {
 	}, {
 		Name:    "upgrade",
 		Summary: "Rolling upgrades from each release, and rollbacks, under load. ONLY=0.6.0",
+		Usual:   13 * time.Minute,
 		Setup:   []string{postgres},
 		Steps: []Step{{
 			Packages:  []string{"./node"},
