@@ -71,8 +71,7 @@ func (l packageList) choose(patterns []string) (packageList, error) {
 	for _, pattern := range patterns {
 		matching := l.only(pattern)
 		if len(matching) == 0 {
-			return nil, fmt.Errorf("no package with tests matches %q; name a folder such as ./broker or ./mesh/...",
-				pattern)
+			return nil, fmt.Errorf("no package with tests matches %q; use a form like ./mesh/... or ./api", pattern)
 		}
 		chosen = append(chosen, matching.without(chosen...)...)
 	}

@@ -53,7 +53,7 @@ func TestChangedFilesCountForTheNearestPackageWithTests(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(c.root, "deleted/data.txt")))
 	require.Equal(t, packageList{"./arrived", "./deleted", "./feature", "./moved", "./new", "./test/system"}, changed())
 
-	c.write("docs/page.md", "")
+	c.write("deploy/settings.yml", "")
 	require.Contains(t, changed(), repositoryChecks)
 }
 

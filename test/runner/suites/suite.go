@@ -17,8 +17,8 @@ type Suite struct {
 	Programs string
 	// Steps run in order. A failure does not keep the later ones from running.
 	Steps []Step
-	// Owns lists the packages whose tests all skip outside this suite. `make test` does not build them, so the suite must
-	// select all of their tests, and a test that CI must run belongs in another package.
+	// Owns lists the packages whose tests all skip outside this suite. `make test` does not build them, so the suite
+	// must select all of their tests, and a test that CI must run belongs in another package.
 	Owns []string
 }
 
