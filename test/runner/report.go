@@ -31,7 +31,7 @@ func printSuites(output io.Writer, table []suites.Suite) {
 	}
 	printTable(output, rows)
 	_, _ = fmt.Fprint(output, "\nRun one with `make suite NAME=kafka`. It installs what it needs, and ARGS passes "+
-		"flags to `go test`.\nThe minutes are those of two cores.\n")
+		"flags to `go test`.\nThe minutes are those of two cores; ? marks a suite that has not been timed.\n")
 }
 
 // printOutcomes prints a row for each suite, and then what has failed.

@@ -41,7 +41,7 @@ func All(o Options) []Suite {
 	}, {
 		Name:    "clients",
 		Summary: "The TypeScript and Python clients, their packages, and workers in all three languages",
-		Usual:   14 * time.Minute,
+		Usual:   12 * time.Minute,
 		Setup:   []string{build, postgres, clientTools},
 		Steps: []Step{
 			{Command: "cd clients/typescript && ../../deploy/test/with-brokers.sh npm test --silent"},
@@ -236,6 +236,7 @@ func All(o Options) []Suite {
 	}, {
 		Name:     "proxies",
 		Summary:  "The documented configurations of nginx, Apache, HAProxy, Caddy and Traefik, and Varnish",
+		Usual:    time.Minute,
 		Setup:    []string{postgres},
 		Programs: "deploy/dev/ensure-proxies.sh",
 		Steps: []Step{{
