@@ -182,6 +182,7 @@ func All(o Options) []Suite {
 	}, {
 		Name:    "manual",
 		Summary: "The tutorial and the recipes in Go, TypeScript and Python",
+		Usual:   2 * time.Minute,
 		Setup:   []string{postgres, clientTools},
 		Steps: []Step{{
 			Packages:  []string{"./test/repotest"},
@@ -282,6 +283,7 @@ func All(o Options) []Suite {
 	}, {
 		Name:    "sqs",
 		Summary: "Real SQS clients, and the snippets of their guide",
+		Usual:   3 * time.Minute,
 		Setup:   []string{postgres, "deploy/dev/ensure-sqs-clients.sh"},
 		Steps: []Step{{
 			Packages:  []string{"./internal/frontend/sqs/e2e"},
