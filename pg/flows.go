@@ -39,15 +39,18 @@ func (d *DB) resumeFlows(
 	return err
 }
 
-// refuseFlows keeps a group's mode while flows wait for its jobs, which they know by the group's ID.
+// refuseFlows keeps a group's mode while flows need it. It must run after the group has got its new ID: that waits for
+// the flows that are being submitted.
 func refuseFlows(ctx context.Context, tx Tx, queue, group int64) error {
-	var has bool
-	err := tx.QueryRow(ctx, statement("settings_had_flows"), group).Scan(&has)
-	if err == nil && has {
-		err = tx.QueryRow(ctx, statement("settings_has_flows"), queue, group).Scan(&has)
-	}
-	if err != nil || !has {
+	names, err := Collect(ctx, tx, pgx.RowTo[string], statement("settings_flows_possible"), group)
+	if len(names) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w: flows wait for jobs of the group; let them end, or cancel them", ErrDeliveryChange)
+
+	var has bool
+	if err := tx.QueryRow(ctx, statement("settings_has_flows"), queue, names[0]).Scan(&has); err != nil || !has {
+		return err
+	}
+	return fmt.Errorf("%w: running or failed flows have jobs for the group; let them complete, or cancel them",
+		ErrDeliveryChange)
 }

@@ -205,13 +205,15 @@ func convertGroup(ctx context.Context, tx pgx.Tx, queue int64, g Group) (id int6
 		return 0, err
 	}
 
-	if err := refuseFlows(ctx, tx, queue, g.ID); err != nil {
-		return 0, err
-	}
-
 	// The new ID locks the row exclusively, which waits for transactions that are creating cursors.
 	if err := tx.QueryRow(ctx, statement("convert_renumber"), g.ID).Scan(&id); err != nil {
 		return 0, fmt.Errorf("renumber group: %w", err)
+	}
+
+	if TracksMessages(g.ID) {
+		if err := refuseFlows(ctx, tx, queue, id); err != nil {
+			return 0, err
+		}
 	}
 
 	var leased, settledAhead int

@@ -369,6 +369,42 @@ func TestAGroupKeepsItsModeWhileFlowsWaitForIt(t *testing.T) {
 	f.must(f.env.Broker.ConfigureGroup(t.Context(), change))
 }
 
+func (f *fixture) changeToPartitions(queue string) error {
+	_, err := f.env.Broker.ConfigureGroup(f.t.Context(), broker.ConfigureGroupRequest{
+		Tenant: tenant, Queue: queue, Group: "tasks", Delivery: new(broker.PerPartition),
+	})
+	return err
+}
+
+func TestAGroupKeepsItsModeForLaterStagesAndReplays(t *testing.T) {
+	f := newFixture(t)
+	f.submit(planOf("a 1", "b 2"))
+	require.ErrorIs(t, f.changeToPartitions("b"), broker.ErrDeliveryChange, "its job waits")
+
+	f.deadLetter(f.pop("a", "1")...)
+	f.follow()
+	f.status(client.FlowFailed)
+	require.ErrorIs(t, f.changeToPartitions("a"), broker.ErrDeliveryChange, "a replay would resume the flow")
+	require.ErrorIs(t, f.changeToPartitions("b"), broker.ErrDeliveryChange)
+
+	f.must(store.Cancel(t.Context(), f.env.DB, f.row().Ref))
+	require.NoError(t, f.changeToPartitions("a"))
+	require.NoError(t, f.changeToPartitions("b"))
+}
+
+func TestASubmitNoticesAChangeOfModeAfterItHasFoundItsGroups(t *testing.T) {
+	f := newFixture(t)
+	u, err := newSubmission(tenant, "", planOf("a 1", "b 2"))
+	require.NoError(t, err)
+	require.NoError(t, f.requireGroups(t.Context(), u))
+	require.NoError(t, f.changeToPartitions("b"))
+
+	err = f.env.Transact(t.Context(), func(ctx context.Context, tx *pg.BundleTx) error {
+		return store.Insert(ctx, tx, &u.flow, nil, u.groups())
+	})
+	require.ErrorIs(t, err, store.ErrChanged)
+}
+
 func TestAPollPassesOverThePartitionsOfEndedJobs(t *testing.T) {
 	f := newFixture(t)
 	f.submit(planOf("a 1"))

@@ -191,7 +191,7 @@ func (s *Service) insert(ctx context.Context, u *submission) error {
 		if err := timer.RequireEncryption(ctx, tx.Tx(), packed...); err != nil {
 			return err
 		}
-		return store.Insert(ctx, tx, &u.flow, rowsOf(u.jobs))
+		return store.Insert(ctx, tx, &u.flow, rowsOf(u.jobs), u.groups())
 	}
 	if err := s.env.Broker.Append(ctx, request); err != nil {
 		return err
@@ -200,6 +200,16 @@ func (s *Service) insert(ctx context.Context, u *submission) error {
 	s.gate.Add(u.flow.Tenant, 1)
 	s.events.WithLabelValues("submitted").Inc()
 	return nil
+}
+
+// groups returns the IDs of the jobs' groups, in the order in which they are locked.
+func (u *submission) groups() []int64 {
+	ids := make([]int64, len(u.jobs))
+	for i, j := range u.jobs {
+		ids[i] = j.target.Group
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 func (s *Service) requireGroups(ctx context.Context, u *submission) error {

@@ -35,10 +35,11 @@ func placements(jobs []*Job, more ...any) []any {
 // EnableFlows makes a group's rounds record and report outcomes.
 func EnableFlows(tx *pg.BundleTx, group int64) { tx.Queue(sql("enable_flows"), group) }
 
-// Insert stores a flow with all its jobs. It returns ErrChanged if the ID is taken.
-func Insert(ctx context.Context, tx *pg.BundleTx, f *Flow, jobs []*Job) error {
+// Insert stores a flow with all its jobs. It returns ErrChanged if the ID is taken, or if one of the jobs' groups is
+// gone. Their IDs must be sorted and distinct.
+func Insert(ctx context.Context, tx *pg.BundleTx, f *Flow, jobs []*Job, groups []int64) error {
 	tag, err := tx.Tx().Exec(ctx, sql("insert_flow"), f.Ref, f.Tenant, f.Bytes, f.Stage, f.Running, f.Continues, f.ID,
-		f.Name, f.Owner, f.Queues, f.StageSizes, f.Singles)
+		f.Name, f.Owner, f.Queues, f.StageSizes, f.Singles, groups)
 	if err != nil {
 		return err
 	}
