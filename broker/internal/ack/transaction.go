@@ -32,6 +32,8 @@ type Tx struct {
 	// required are the leases that the transaction names. holding has the cached ones, by the cursors that they hold.
 	required requiredLeases
 	holding  map[leasecache.Place][]uuid.UUID
+	// burial is the cause that Bury has given, or empty.
+	burial string
 
 	// groups and downloads serve key and message delivery in the current attempt.
 	groups    bundleGroups
@@ -44,6 +46,10 @@ func (svc *Service) NewTx(tenant uuid.UUID, items []AckItem, groups, leases []st
 	required := requireLeases(leases)
 	return &Tx{svc: svc, tenant: tenant, acks: items, sets: ackSets(items, groups, required), required: required}
 }
+
+// Bury makes the history of key and message delivery report the completed messages as dead letters with this cause. It
+// stores no dead letter: the transaction must put them somewhere else.
+func (u *Tx) Bury(cause string) { u.burial = cause }
 
 // Queues returns the queue of each cursor, after Authorize.
 func (u *Tx) Queues() []*catalog.Queue {

@@ -71,7 +71,11 @@ func (g *bundleGroup) decide(ctx context.Context, u *Tx, tx *pg.BundleTx) error 
 	var acks []delivery.Ack
 	for _, s := range g.sets {
 		for _, i := range s.indexes {
-			acks = append(acks, s.deliveryAck(&u.acks[i]))
+			ack := s.deliveryAck(&u.acks[i])
+			if u.burial != "" {
+				ack.Buried, ack.Error = true, u.burial
+			}
+			acks = append(acks, ack)
 		}
 	}
 	outcomes, err := g.tx.Ack(acks, u.downloads)

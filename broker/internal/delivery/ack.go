@@ -47,6 +47,9 @@ type Ack struct {
 	OnlyWaiting bool
 	// Result is JSON text for the history, or empty.
 	Result string
+	// Buried says that a Completed ack only removes a message that has become a dead letter elsewhere, for the cause in
+	// Error.
+	Buried bool
 }
 
 var outcomes = [...]jobinfo.Outcome{
@@ -350,13 +353,17 @@ func (r *rules) openWaiting(record *Record, at *position) error {
 // completeOrSkip applies a Completed ack. If no handler holds the message, the ack may come from an operator or a copy,
 // so the history must not claim that the job has succeeded.
 func (r *rules) completeOrSkip(m *message, ack *Ack) {
-	if m.leased {
+	if m.leased && !ack.Buried {
 		r.complete(m, r.resultOf(ack))
 		return
 	}
 
 	skipped := r.ending(m, "")
 	skipped.State = jobinfo.Settled
+	if ack.Buried {
+		skipped.State = jobinfo.DeadLettered
+		skipped.errorText = ack.Error
+	}
 	r.record(skipped)
 
 	r.settle(m)

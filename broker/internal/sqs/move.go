@@ -54,6 +54,7 @@ func (svc *Service) MoveSQS(ctx context.Context, move SQSMove) (moved bool, err 
 	sealed := source.Options.EverEncrypted && svc.keys.CanSeal()
 	pushes := svc.commits.BatchPushes(place, commit.TxOptions{KeepDuplicates: true, AlwaysSealed: sealed})
 	deletions := svc.acks.NewTx(source.Tenant, acks, groups, nil)
+	deletions.Bury("the redrive policy has moved it to the queue " + move.Target)
 
 	err = deletions.Authorize(ctx)
 	if err == nil {

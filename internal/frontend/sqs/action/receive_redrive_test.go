@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/internal/frontend/sqs/protocol"
 	"waggle/internal/testkit/featuretest"
@@ -44,6 +45,29 @@ func TestAnOverdueMessageMovesWithItsIdentity(t *testing.T) {
 	const count = "select coalesce(sum(attempt), 0) from waggle.cursor where group_id < 0"
 	require.NoError(t, a.Env.DB.Pool().QueryRow(t.Context(), count).Scan(&open))
 	require.Equal(t, 2, open, "the source no longer holds the moved message")
+}
+
+// A job's status and its flow take their outcome from the history.
+func TestTheHistoryHasAMovedMessageAsADeadLetter(t *testing.T) {
+	t.Parallel()
+	a, _ := twoActors(t)
+	a.create("dead")
+	a.create("q", "RedrivePolicy", redriveAfterTwo("dead"))
+	_, err := a.Env.Broker.ConfigureGroup(t.Context(), broker.ConfigureGroupRequest{
+		Tenant: broker.DefaultTenant, Queue: "q", Group: "sqs", HistorySeconds: new(60),
+	})
+	require.NoError(t, err)
+
+	a.send("q", textMessage("job"))
+	a.receiveOne("q", 0)
+	a.receiveOne("q", 0)
+	require.Empty(t, a.receive("q", 0))
+
+	var state, body string
+	const ending = "select state, encode(body, 'escape') from waggle.message_history where state <> ''"
+	require.NoError(t, a.Env.DB.Pool().QueryRow(t.Context(), ending).Scan(&state, &body))
+	require.Equal(t, "dead_lettered", state)
+	require.Contains(t, body, "moved it to the queue dead")
 }
 
 func TestMovedFIFOMessagesKeepTheirOrderAndSkipDeduplication(t *testing.T) {
