@@ -213,10 +213,8 @@ func (c *Catalog) store(history pg.History, row pg.Queue, generation uint64) *Qu
 		if len(c.queues) >= maxCatalog {
 			c.forgetQueues()
 		}
-		if c.unknown != generation {
-			return q
-		}
-		slot = &queueSlot{generation: generation}
+		// Without a slot, the invalidation of any queue refuses the row. With one, the next read can be cached.
+		slot = &queueSlot{generation: c.unknown}
 		c.queues[q.QueueKey] = slot
 		if c.byName[q.Name] == nil {
 			c.byName[q.Name] = map[QueueKey]struct{}{}

@@ -51,6 +51,21 @@ func TestAReadFromBeforeAnInvalidationIsNotKept(t *testing.T) {
 	require.Nil(t, c.Cached(key))
 }
 
+// Pushes find their default partition in the cache, and fail after some attempts without it.
+func TestAQueueIsCachedWhileOthersKeepChanging(t *testing.T) {
+	t.Parallel()
+	c := idleCatalog(t)
+	key := QueueKey{contract.DefaultTenant, "q"}
+	row := pg.Queue{ID: 7, Tenant: key.Tenant, Name: key.Name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
+
+	for range 2 {
+		before := c.generation(key)
+		c.Invalidate(QueueKey{contract.DefaultTenant, "other"})
+		c.store(0, row, before)
+	}
+	require.NotNil(t, c.Cached(key))
+}
+
 func TestAnAlarmRingsOnceAMinuteAndQueue(t *testing.T) {
 	t.Parallel()
 	var a Alarms
