@@ -26,6 +26,7 @@ var repairedColumns = map[string][]string{
 	},
 	"kafka_transactions": {"kafka_transaction.changed_at"},
 	"timers":             {"timer.due_at", "timer.stamp"},
+	"ticks":              {"timer.created_at"},
 	"timer_retries":      {"timer.updated_at"},
 	"kv":                 {"kv.expires_at", "kv.updated_at"},
 	"archives":           {"archive.held_until", "archive.stamp"},
@@ -82,7 +83,7 @@ var otherColumns = map[string][]string{
 		"leader.backend_start", "leader.since", "message_history.started_at", "message_history.ended_at",
 		"open_message.first_delivered_at", "open_message.redelivered_at", "outbox.created_at", "queue.created_at",
 		"schema_step.applied_at", "setting.changed_at", "statistics_pass.pass_at", "stream_query.created_at",
-		"stream_query.updated_at", "stream_state.updated_at", "timer.created_at", "flow.created_at",
+		"stream_query.updated_at", "stream_state.updated_at", "flow.created_at",
 	},
 }
 

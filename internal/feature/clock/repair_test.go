@@ -60,6 +60,12 @@ var repairCases = []struct {
 		ended: "due_at <= now() from waggle.timer where timer_key = 'after'",
 	},
 	{
+		name: "ticks", atOnce: true,
+		insert: strings.Replace(fmt.Sprintf(timerRow, "schedule:s:1", "at, at, at, null, null"),
+			"updated_at,", "updated_at, created_at,", 1),
+		ended: "due_at <= now() from waggle.timer where timer_key = 'schedule:s:1'",
+	},
+	{
 		name: "timer_retries", insert: fmt.Sprintf(timerRow, "failed", "now() - interval '1 day', ends, null, 'error'"),
 		ended: "due_at <= now() from waggle.timer where timer_key = 'failed'",
 	},
@@ -166,6 +172,16 @@ func TestRepairsEndAWaitOnlyAfterItsDuration(t *testing.T) {
 		require.Nil(t, repair(c.name, 61*time.Second), "%s has nothing left to do", c.name)
 	}
 	require.True(t, holds("due_at > now() + interval '7 hours' from waggle.timer where timer_key = 'named'"))
+
+	testkit.RunSQL(t, conn, before+fmt.Sprintf(timerRow, "no delay", "at, at, at, null"))
+	repair("timers", 0)
+	require.True(t, holds("due_at <= now() + interval '1 s' from waggle.timer where timer_key = 'no delay'"))
+
+	testkit.RunSQL(t, conn, before+`, g as (insert into waggle.consumer_group (id, queue_id, name) overriding system value
+		values (-2, 1, 'history is off') returning id)
+		insert into waggle.message_history select id, 1, 0, 1, 1, at, at, at, 1, false, '', '', '', '' from g, t`)
+	repair("job_history", time.Second)
+	require.True(t, holds("recorded_at <= now() from waggle.message_history where group_id = -2"))
 
 	const stamp = "update waggle.cursor set stamp = %s, lease_expires_at = ends from t"
 	testkit.RunSQL(t, conn, before+fmt.Sprintf(stamp, "now()"))

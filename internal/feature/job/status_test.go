@@ -154,6 +154,7 @@ func TestTheLeaderDeletesOnlyWhatIsNoLongerNeeded(t *testing.T) {
 	f.cancel("new", jobinfo.Cancelled)
 	expire(1, 1, 0)
 
+	f.exec("update waggle.message_history set recorded_at = now() + interval '8 hours'") // by a clock that was ahead
 	f.exec("delete from waggle.consumer_group")
 	expire(0, 0, 0)
 }

@@ -36,6 +36,7 @@ var Repairs = []Repair{
 	{Name: "kafka_groups", migration: 18},
 	{Name: "kafka_transactions", migration: migration.KafkaTransactions},
 	{Name: "timers", migration: migration.Stamps},
+	{Name: "ticks", migration: 13},
 	{Name: "timer_retries", migration: 13},
 	{Name: "kv", migration: 13},
 	{Name: "archives", migration: migration.Stamps},

@@ -21,8 +21,8 @@ with recursive swept as materialized (
     select h.ctid from page r
     cross join lateral (
       select h.ctid from waggle.message_history h
-      where h.group_id = r.group_id and h.recorded_at <= now() - interval '1 second' * coalesce((
-        select g.history_seconds from waggle.consumer_group g where g.id = r.group_id), 0)
+      where h.group_id = r.group_id and h.recorded_at <= coalesce((
+        select now() - interval '1 second' * g.history_seconds from waggle.consumer_group g where g.id = r.group_id), 'infinity')
         and h.recorded_at >= coalesce(($2::jsonb ->> r.group_id::text)::timestamptz, '-infinity')
         /*flows*/
       order by h.recorded_at limit $1::int for update skip locked
