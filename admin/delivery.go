@@ -327,6 +327,13 @@ func (r *Reader) locate(ctx context.Context, p *pg.DeliveryPartition, transactio
 	if !ok || place.Partition != p.ID || place.Offset >= p.End {
 		return nil, nil
 	}
+
+	// After a restore, another message can have taken the place.
+	stored, isStored, err := r.db.SegmentAt(ctx, p.ID, place.Offset)
+	hasExactTime := isStored && (stored.Body != nil || len(stored.IDs) > 0)
+	if err != nil || hasExactTime && stored.CreatedAt.UnixMilli() != place.Millis {
+		return nil, err
+	}
 	return &DeliveryMessage{Offset: place.Offset, PushedAt: Moment(time.UnixMilli(place.Millis)), Removed: place.Offset < p.Start}, nil
 }
 

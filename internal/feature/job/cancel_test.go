@@ -157,4 +157,9 @@ func TestAnIDFromBeforeAFailoverNamesNoOtherJob(t *testing.T) {
 	id := f.push("new")
 	id[5]++ // the same place at another time
 	f.requireMissing(Name{Tenant: f.tenant, Queue: "q", Group: "g", ID: &id})
+
+	f.ack(with(f.pop("new")["new"], "1"))
+	f.exec("update waggle.segment set body = null") // as retention leaves it
+	f.requireMissing(Name{Tenant: f.tenant, Queue: "q", Group: "g", ID: &id})
+	f.status("new", jobinfo.Completed)
 }
