@@ -257,6 +257,9 @@ func (d *DB) configure(ctx context.Context, queue NewQueue, lockGate bool,
 		if out, err = merge(ConfigureTx{tx, rows[0].ID, lockGate}, rows[0], tag.RowsAffected() == 1); err != nil {
 			return err
 		}
+		if err := d.protectKafkaBacklog(ctx, tx, out.ID, rows[0].Options, out.Options); err != nil {
+			return err
+		}
 		return tx.QueryRow(ctx, statement("configure_write"), out.ID, out.Options, out.Namespace, out.Task).Scan(&out.Version)
 	})
 	if errors.Is(err, errQueueVanished) {

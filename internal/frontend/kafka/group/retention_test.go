@@ -49,3 +49,24 @@ func TestAssignmentDoesNotCompleteTheBacklog(t *testing.T) {
 	require.EqualValues(t, -1, f.offset(0).Offset)
 	require.EqualValues(t, 9, f.cursor("1"), "the other group's cursor decides, as it did before")
 }
+
+func TestRetentionThatComesAfterTheAssignmentKeepsTheBacklog(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.produce(0, 10)
+	f.produce(1, 10)
+	other := f.member()
+	request := other.commitRequest(1, 3, "")
+	request.Group = "other"
+	other.Send(request)
+	require.Zero(t, other.committed())
+	f.stable(1)
+	require.EqualValues(t, 9, f.cursor("0"))
+
+	options := map[string]any{"retentionEnabled": true, "completedRetentionSeconds": 60}
+	_, err := f.broker.Configure(t.Context(), broker.ConfigureRequest{Tenant: f.tenant, Queue: topic, Options: options})
+	require.NoError(t, err)
+	require.EqualValues(t, -1, f.cursor("0"))
+	require.EqualValues(t, -1, f.offset(0).Offset)
+	require.EqualValues(t, 9, f.cursor("1"), "the other group's cursor decides")
+}

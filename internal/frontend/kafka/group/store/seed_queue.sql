@@ -1,2 +1,2 @@
--- Seed, first: keeps queue $1 and its partitions from being deleted.
-select from waggle.queue q where q.id = $1 for key share
+-- Seed, first: keeps queue $1 and its partitions from being deleted, and its retention from changing.
+select from waggle.queue q where q.id = $1 for share
