@@ -96,6 +96,8 @@ type GroupPartition struct {
 	Lag         int64
 	TimeLag     time.Duration
 	LeaseActive bool
+	// Uncommitted says that a Kafka group has no committed offset, so that Consumed is only where its lag begins.
+	Uncommitted bool
 }
 
 // Depth is what a group has before it in a queue. Pending is all that it has not consumed, Processing the part of it that
@@ -214,6 +216,7 @@ func (r *Reader) Group(ctx context.Context, tenant uuid.UUID, name string) ([]Gr
 		q := &queues[len(queues)-1]
 		q.Partitions = append(q.Partitions, GroupPartition{
 			Partition: *row.Partition, Consumed: row.Consumed, Lag: row.Records, TimeLag: seconds(row.Seconds), LeaseActive: row.Leased,
+			Uncommitted: row.Uncommitted,
 		})
 	}
 	if err := r.addKafkaGroup(ctx, tenant, storable(name), queues); err != nil {

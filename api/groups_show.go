@@ -162,6 +162,9 @@ func appendGroupPartition(dst []byte, at *admin.GroupPartition) []byte {
 	dst = appendCount(dst, `,"workerId":null,"lastConsumedAt":null,"totalConsumed":`, at.Consumed)
 	dst = appendCount(dst, `,"offsetLag":`, at.Lag)
 	dst = appendCount(dst, `,"timeLagSeconds":`, wholeSeconds(at.TimeLag))
+	if at.Uncommitted {
+		dst = append(dst, `,"uncommitted":true`...)
+	}
 	dst = append(dst, `,"leaseActive":`...)
 	return append(strconv.AppendBool(dst, at.LeaseActive), '}')
 }

@@ -77,6 +77,9 @@ type GroupPartition struct {
 	OffsetLag      int64   `json:"offsetLag"`
 	TimeLagSeconds float64 `json:"timeLagSeconds"`
 	LeaseActive    bool    `json:"leaseActive"`
+	// Uncommitted says that a Kafka group has no committed offset here. TotalConsumed is then only where its lag
+	// begins. Brokers before 0.7.0 do not report it.
+	Uncommitted bool `json:"uncommitted,omitempty"`
 }
 
 // GroupQueue is a group on one queue.

@@ -79,6 +79,8 @@ type GroupPlace struct {
 	Records    int64
 	Seconds    float64
 	Leased     bool
+	// Uncommitted says that a Kafka assignment has set the position, and no member has committed since.
+	Uncommitted bool
 	ListedSettings
 }
 

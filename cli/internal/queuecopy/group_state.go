@@ -61,7 +61,9 @@ func (r groupReader) read(ctx context.Context) (groupState, error) {
 
 	state := groupState{settings: queues[r.queue].Settings, partitions: map[string]progress{}, cancelled: cancelled}
 	for _, p := range queues[r.queue].Partitions {
-		state.partitions[p.Partition] = progress{next: p.TotalConsumed}
+		if !p.Uncommitted {
+			state.partitions[p.Partition] = progress{next: p.TotalConsumed}
+		}
 	}
 	if !state.leasesMessages() {
 		return state, nil

@@ -306,3 +306,18 @@ func cancelledJobsDoNotRunAtTheTarget(p pair) {
 	require.NoError(p, err)
 	require.Equal(p, client.JobSettled, status.State, "the job was cancelled at the source")
 }
+
+func TestAKafkaGroupWithoutACommitSkipsNothingAtTheTarget(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t, pgtest.Finalized())
+	p := pair{t, openEngineOn(t, database), openEngine(t), "topic"}
+	p.pushNumbers(p.source, "0", 0, 3, noKey)
+
+	// An assignment puts the cursor at the end of the log, with the offset -1.
+	_, err := p.source.Client().Seek(t.Context(), client.SeekRequest{Queue: p.queue, Group: p.queue})
+	require.NoError(t, err)
+	database.Administer(t, "update waggle.cursor set kafka_committed = committed, kafka_offset = -1")
+
+	p.complete(p.newCopy())
+	require.Equal(t, []int{0, 1, 2}, p.work(p.target, among()))
+}

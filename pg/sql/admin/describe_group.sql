@@ -2,6 +2,7 @@
 -- most $3 rows. A queue without partitions is a row without one. Four index probes a partition; locks nothing.
 -- Key and message delivery are counted as in measure_lag.sql, and the settings are read as in list_groups.sql.
 -- The topics and the filter can be long, so only the first row of a queue has them.
+-- The columns for Kafka are read through JSON, because a later schema step adds them.
 -- $4 limits the queues; see grant.Inspectable.
 with groups as materialized (
   select g.id, g.queue_id, q.name as queue_name, g.conflation, g.registered_at,
@@ -25,6 +26,7 @@ select g.queue_name, g.conflation, p.name, coalesce(c.committed, -1) + 1,
        case when coalesce(n.next, 0) > a.first then greatest(extract(epoch from clock_timestamp() - o.created_at), 0) else 0 end::float8,
        coalesce(case when g.id < 0 then c.retry > 0 else c.lease <> '00000000-0000-0000-0000-000000000000' end
                 and c.lease_expires_at > clock_timestamp(), false),
+       coalesce(to_jsonb(c) @> jsonb_build_object('kafka_offset', -1, 'kafka_committed', c.committed), false),
        g.delivery, g.max_in_flight, g.rate, g.paused,
        case when lag(g.id) over listing is distinct from g.id then g.topics end,
        case when lag(g.id) over listing is distinct from g.id then g.filter else '' end,
