@@ -16,9 +16,9 @@ func TestAHealthyLeaderOutlivesACutMesh(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t).URL
 	var c testkit.Cluster
-	var relays []*relay
+	var relays []*testkit.Relay
 	for _, name := range []string{"left", "right"} {
-		r, settings := startRelay(t)
+		r, settings := testkit.StartRelay(t)
 		m := testkit.NewMember(t, name, database, settings...)
 		m.Launch(t)
 		relays, c = append(relays, r), append(c, m)
@@ -30,7 +30,7 @@ func TestAHealthyLeaderOutlivesACutMesh(t *testing.T) {
 	leader, epoch, _ := c.AwaitLeader(t, c[0], 0)
 	follower := c.Others(leader)[0]
 	for _, r := range relays {
-		r.cut(true)
+		r.Cut(true)
 	}
 	testkit.Eventually(t, "the follower takes the leader for dead", func() bool {
 		return follower.Metric(t, `waggle_mesh_peers{state="dead"}`) == 1
@@ -47,7 +47,7 @@ func TestAHealthyLeaderOutlivesACutMesh(t *testing.T) {
 	require.Equal(t, 1.0, follower.Metric(t, `waggle_mesh_peers{state="dead"}`), "it was taken for dead all the time")
 	require.NotContains(t, follower.Log.String(), "WG0208")
 	for _, r := range relays {
-		r.cut(false)
+		r.Cut(false)
 	}
 	c.AwaitMesh(t)
 }

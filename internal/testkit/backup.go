@@ -36,10 +36,15 @@ func (b *Backup) Restore() (string, error) {
 	return b.run(b.documented("pg_restore --clean "))
 }
 
-// RestoreWithErrors runs a plain `pg_restore --clean` over the database, which must fail to drop something.
+// RestorePlainly runs a plain `pg_restore --clean` over the database, which continues after errors.
+func (b *Backup) RestorePlainly(options string) (string, error) {
+	return b.run(`pg_restore --clean --dbname="$WAGGLE_DATABASE_URL" ` + options + " waggle.dump")
+}
+
+// RestoreWithErrors is RestorePlainly for a restore that must fail to drop something.
 func (b *Backup) RestoreWithErrors(options string) {
 	b.t.Helper()
-	output, err := b.run(`pg_restore --clean --dbname="$WAGGLE_DATABASE_URL" ` + options + " waggle.dump")
+	output, err := b.RestorePlainly(options)
 	require.Error(b.t, err)
 	require.Contains(b.t, output, "cannot drop")
 }

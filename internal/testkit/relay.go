@@ -1,20 +1,19 @@
-package node_test
+package testkit
 
 import (
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"waggle/internal/testkit"
 )
 
-// relay stands in front of a broker's mesh: the address that the broker advertises. Others reach it there by UDP and TCP
-// until the relay is cut; the broker reaches others at their own relays.
-type relay struct {
+// Relay forwards UDP and TCP from the mesh address that a broker advertises to the one on which it listens, so that a
+// test can disturb what the broker receives.
+type Relay struct {
 	target  string
 	packets *net.UDPConn
 	streams net.Listener
@@ -22,14 +21,15 @@ type relay struct {
 
 	mu    sync.Mutex // guards what follows
 	apart bool
+	loss  float64
 	open  map[net.Conn]struct{}
 }
 
-// startRelay returns a relay, and the settings of the broker behind it.
-func startRelay(t *testing.T) (*relay, []string) {
+// StartRelay returns a relay, and the settings of the broker behind it.
+func StartRelay(t testing.TB) (*Relay, []string) {
 	t.Helper()
-	r := &relay{target: testkit.FreeAddress(t), open: map[net.Conn]struct{}{}}
-	address := testkit.FreeAddress(t)
+	r := &Relay{target: FreeAddress(t), open: map[net.Conn]struct{}{}}
+	address := FreeAddress(t)
 	at, err := net.ResolveUDPAddr("udp", address)
 	require.NoError(t, err)
 	r.packets, err = net.ListenUDP("udp", at)
@@ -41,14 +41,14 @@ func startRelay(t *testing.T) (*relay, []string) {
 	t.Cleanup(func() {
 		_ = r.packets.Close()
 		_ = r.streams.Close()
-		r.cut(true)
+		r.Cut(true)
 		r.running.Wait()
 	})
 	return r, []string{"WAGGLE_MESH_LISTEN=" + r.target, "WAGGLE_MESH_ADVERTISE=" + address}
 }
 
-// cut lets nothing through any more, or lets everything through again.
-func (r *relay) cut(apart bool) {
+// Cut lets nothing through any more, or lets everything through again.
+func (r *Relay) Cut(apart bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.apart = apart
@@ -59,13 +59,20 @@ func (r *relay) cut(apart bool) {
 	}
 }
 
-func (r *relay) isCut() bool {
+// Lose drops this share of the datagrams from now on.
+func (r *Relay) Lose(share float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.apart
+	r.loss = share
 }
 
-func (r *relay) forwardPackets() {
+func (r *Relay) dropsDatagram() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.apart || rand.Float64() < r.loss
+}
+
+func (r *Relay) forwardPackets() {
 	target, err := net.ResolveUDPAddr("udp", r.target)
 	if err != nil {
 		return
@@ -76,13 +83,13 @@ func (r *relay) forwardPackets() {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err == nil && !r.isCut() {
+		if err == nil && !r.dropsDatagram() {
 			_, _ = r.packets.WriteToUDP(buffer[:n], target) // as lossy as any network
 		}
 	}
 }
 
-func (r *relay) forwardStreams() {
+func (r *Relay) forwardStreams() {
 	for {
 		client, err := r.streams.Accept()
 		if err != nil {
@@ -90,7 +97,7 @@ func (r *relay) forwardStreams() {
 		}
 		r.running.Go(func() {
 			defer r.drop(client)
-			server, err := net.DialTimeout("tcp", r.target, testkit.Timeout)
+			server, err := net.DialTimeout("tcp", r.target, Timeout)
 			if err != nil {
 				return
 			}
@@ -111,14 +118,14 @@ func (r *relay) forwardStreams() {
 	}
 }
 
-func (r *relay) keep(conn net.Conn) bool {
+func (r *Relay) keep(conn net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.open[conn] = struct{}{}
 	return !r.apart
 }
 
-func (r *relay) drop(conn net.Conn) {
+func (r *Relay) drop(conn net.Conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.open, conn)
