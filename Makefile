@@ -32,7 +32,7 @@ export GORACE ?= atexit_sleep_ms=0
 comma := ,
 MAKEFLAGS += --no-print-directory
 .DEFAULT_GOAL := help
-.PHONY: always help build up image compose-roll test suite release-check check docs fuzz clean postgres
+.PHONY: always help build up image compose-roll test suite explore release-check check docs fuzz clean postgres
 .PHONY: bench bench-kafka-java bench-load bench-objects bench-peers bench-scale
 
 help:
@@ -69,7 +69,10 @@ suite: ## List the long test suites. NAME=kafka runs one.
 test-%: always
 	@$(call suite,$*)
 
-release-check: ## Run the API check and the upgrade, failover and restore suites.
+explore: ## Search for faults between features, for MINUTES (20). SEED, ONLY, PLAN and PROGRAM: see docs/internals/explorer.md.
+	@$(call suite,explore)
+
+release-check: ## Run the API check, and the upgrade, failover, restore and explore suites.
 	@$(RUNNER) release-check
 
 # The analyzers spend much of their time on garbage collection. The limit applies to each process.

@@ -75,6 +75,8 @@ var mayImport = map[string][]string{
 	"test": nil,
 	// The message paths that two suites share.
 	workloads: {"client", "internal/testkit", kafkaFixture, sqsFixture},
+	// The generated test uses what a user has, and the fixtures.
+	explorer: {"client", "internal/testkit", sqsFixture, "pg"},
 	// Its Go program uses only the SDK, as an application does.
 	"test/clienttest": {"client"},
 	// These judge what is deployed, and are modules of their own.
@@ -86,6 +88,8 @@ var mayImport = map[string][]string{
 const changeFeed = "internal/changefeed"
 
 const workloads = "test/workload"
+
+const explorer = "test/explorer"
 
 const kafkaFixture = "internal/frontend/kafka/kafkatest"
 
@@ -111,7 +115,7 @@ func onlyForTests(folder string) bool {
 	top, _ := room(folder)
 	return top == "internal/testkit" || top == kafkaFixture || top == sqsFixture || top == tenantLedger ||
 		top == javaFixture || folder == "pg/pgtest" || folder == "mesh/meshtest" ||
-		folder == "broker/internal/fixture" || top == workloads
+		folder == "broker/internal/fixture" || top == workloads || top == explorer
 }
 
 // meaningless are names that say nothing of what a package holds.

@@ -18,7 +18,7 @@ const (
 )
 
 // ReleaseCheck names the suites of `make release-check`.
-var ReleaseCheck = []string{"api", "upgrade", "failover", "restore"}
+var ReleaseCheck = []string{"api", "upgrade", "failover", "restore", "explore"}
 
 // All returns the suites, sorted by name.
 func All(o Options) []Suite {
@@ -70,6 +70,15 @@ func All(o Options) []Suite {
 		Usual:   8 * time.Minute,
 		Setup:   []string{build},
 		Steps:   []Step{{Command: "deploy/test/deploy.sh"}},
+	}, {
+		Name:     "explore",
+		Summary:  "Generated work, administration and faults. MINUTES=20 SEED=1 ONLY=flow PLAN=FILE PROGRAM=PATH",
+		Usual:    21 * time.Minute,
+		Setup:    []string{postgres},
+		Programs: pgbouncer,
+		// Without a list of packages, the go command passes the progress on at once.
+		Steps: []Step{{Command: `$GO test -C test/explorer -vet=off -timeout=0 -run='^TestExplore$' ` +
+			`-minutes="${MINUTES:-20}" -seed="${SEED:-0}" -only="${ONLY:-}" -plan="${PLAN:-}" -program="${PROGRAM:-}"`}},
 	}, {
 		Name:    "failover",
 		Summary: "Audited load while a cut-off synchronous standby is promoted, and under Patroni",

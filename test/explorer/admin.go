@@ -1,0 +1,162 @@
+package explorer
+
+import (
+	"slices"
+	"time"
+
+	"waggle/client"
+)
+
+// adminRows are what an operator can do to a queue, a group or a job.
+var adminRows = slices.Concat(optionRows, settingRows, commandRows)
+
+// optionRows set queue options.
+var optionRows = []*row{
+	option("paused", list("true", "false")),
+	option("leaseTime", list("1", "3")),
+	option("retryLimit", list("0", "5")),
+	option("retryBackoffMs", list("0", "1000")).with("retryBackoffMaxMs", "1500"),
+	option("delayedProcessing", list("1", "0")),
+	option("windowBuffer", list("1", "0")),
+	option("minPopWaitTime", list("300", "0")),
+	option("defaultPartition", list(`"1"`)),
+	storageRow(),
+	option("completedRetentionSeconds", list("1")).with("retentionEnabled", "true"),
+	option("maxBytes", list("2000", "0")).
+		with("whenFull", `"reject"`).with("retentionEnabled", "true").with("completedRetentionSeconds", "1"),
+
+	option("encryptionEnabled", list("true", "true", "true", "false"),
+		permit{variant: "true", effects: encrypts}, permit{variant: "false", effects: reveals}),
+	option("keyPartitions", list("3"), permit{effects: reorders, lasting: true}),
+	option("deliveryLimit", list("2"), permit{effects: buries, lasting: true}),
+	option("dedupWindowSeconds", list("0", "1"), permit{effects: duplicates, lasting: true, only: resentJobs}),
+	option("deadLetterRetentionSeconds", list("1"), permit{effects: discards, lasting: true}),
+	option("deadLetterQueue", list("false"), permit{effects: loses | forgets, lasting: true, only: failedJobs}).
+		with("dlqAfterMaxRetries", "false"),
+	option("retentionSeconds", list("1"), permit{effects: loses, reason: "retention", lasting: true}).
+		with("retentionEnabled", "true"),
+	option("maxWaitTimeSeconds", list("1"), permit{effects: loses, reason: "retention", lasting: true}),
+	option("whenFull", list(`"dropOldest"`), permit{effects: loses, reason: "size_limit", lasting: true}).
+		with("maxBytes", "2000"),
+	option("compaction", list("true", "true", "false"),
+		permit{variant: "true", effects: loses | forgets, reason: "compacted", lasting: true, only: supersededJobs}).
+		with("compactionDelaySeconds", "0").with("tombstoneSeconds", "0"),
+}
+
+func storageRow() *row {
+	r := option("storage", list(`"tiered"`, `"direct"`, `"direct"`, `"database"`)).with("tierAfterSeconds", "1")
+	r.isCommon, r.companions = true, list("push-large")
+	return r
+}
+
+// settingRows change the group's settings.
+var settingRows = []*row{
+	setting("paused", leases, list("true", "false")),
+	setting("ratePerSecond", leases, list("4", "0")),
+	setting("fair", jobs, list("true", "false")),
+	setting("maxInFlight", jobs, list("1", "0")),
+	setting("maxInFlightPerPartition", jobs, list("1", "0")),
+	setting("maxOpen", jobs, list("1", "2")),
+	setting("historySeconds", jobs, list("3600", "3600", "1", "0")),
+	setting("delivery", anyMode, list(`"partition"`, `"key"`, `"message"`),
+		permit{effects: forgets, lasting: true}, permit{variant: `"message"`, effects: reorders, lasting: true}),
+	setting("filter", leases, list(evenFilter, `""`), filtersOddJobs(evenFilter)),
+	setting("topics", leases, list(evenTopics, `[]`), filtersOddJobs(evenTopics)),
+}
+
+const evenFilter, evenTopics = `"@.headers['waggle-topic']!='job.odd'"`, `["job.even"]`
+
+func filtersOddJobs(variant string) permit {
+	return permit{variant: variant, effects: loses | forgets, reason: "filtered", lasting: true, only: oddJobs}
+}
+
+// deletionEffects are those of deleting the queue. A repeated send then finds no duplicate.
+const deletionEffects = loses | forgets | discards | duplicates | reorders | reveals
+
+// commandRows are all other administration.
+var commandRows = []*row{
+	{name: "consumer", variants: list("stop", "stop", "start"), do: switchConsumer},
+	{name: "other-group", needs: leases, do: popAsOtherGroup},
+	{name: "replace-options", covers: list(post("/configure")), permits: []permit{{effects: reveals}}, do: replaceOptions},
+	{name: "apply", variants: list("file", "export"), covers: list(post("/configure/preview")), do: apply},
+	{name: "copy", covers: list(post("/fetch"), post("/partitions/changed")), do: copyQueue},
+	{name: "record-format", variants: list("up", "down"), do: changeRecordFormat},
+	{name: "unmark", covers: list(post("/unmark")), do: func(t *turn) error {
+		_, err := t.client.UnmarkQueue(t.ctx, t.queue)
+		return err
+	}},
+
+	{
+		name: "purge", covers: list(post("/purge")), permits: []permit{{effects: loses, reason: "purged"}},
+		do: func(t *turn) error {
+			_, err := t.client.PurgeQueue(t.ctx, t.queue)
+			return err
+		},
+	},
+	{name: "sqs-purge", needs: viaSQS, permits: []permit{{effects: loses, reason: "purged"}}, do: purgeSQS},
+	{name: "sqs-redrive", needs: viaSQS, permits: []permit{{effects: buries, lasting: true}}, do: setRedrivePolicy},
+	{name: "delete-records", permits: []permit{{effects: loses, reason: "records_deleted"}}, do: deleteRecords},
+	{
+		name: "delete-queue", variants: list("all", "new"), do: deleteQueue,
+		covers:  list(remove("/resources/queues/{queue}")),
+		permits: []permit{{effects: deletionEffects, reason: "queue_deleted"}},
+	},
+	{
+		name: "delete-group", needs: leases, variants: list("all", "new"), do: deleteGroup,
+		covers: list(remove(groupRoute)),
+		permits: []permit{
+			{effects: discards | repeats | forgets},
+			{variant: "new", effects: loses},
+			{variant: "all", effects: loses, only: jobsThatNeedTheirGroup},
+		},
+	},
+	{name: "delete-cursors", needs: leases, permits: []permit{{effects: repeats | forgets}}, do: deleteCursors},
+
+	{
+		name: "seek-end", covers: list(post(groupRoute + "/seek")),
+		permits: []permit{{effects: loses, reason: "seek"}},
+		do:      func(t *turn) error { return t.seek(client.SeekRequest{}) },
+	},
+	{
+		name: "seek-start", permits: []permit{{effects: repeats | forgets}},
+		do: func(t *turn) error { return t.seek(client.SeekRequest{To: new(time.Unix(0, 0))}) },
+	},
+	{
+		name: "seek-offset", covers: list(post(groupRoute + "/partitions/{partition}/seek")),
+		permits: []permit{{effects: loses | repeats | forgets, reason: "seek"}},
+		do:      func(t *turn) error { return t.seek(client.SeekRequest{Partition: "0", Offset: new(int64(2))}) },
+	},
+
+	{
+		name: "replay", needs: deadLetters, variants: list("group", "queue"), do: replayAll,
+		covers: list(post("/dlq/replay")), companions: list("reject"), isCommon: true,
+		permits: []permit{{effects: revives, only: deadJobs}, {variant: "queue", effects: duplicates, only: deadJobs}},
+	},
+	{
+		name: "replay-one", needs: deadLetters, do: replayOne,
+		variants: list("group", "queue", "partition", "message", "other-queue"),
+		covers: list(
+			post("/dlq/{id}/replay"), post("/dlq/{id}/replay/group"), post("/messages/{partitionId}/{transactionId}/retry"),
+		),
+		companions: list("reject"),
+		permits:    []permit{{effects: revives | duplicates, only: deadJobs}, {variant: "other-queue", effects: discards}},
+	},
+	{
+		name: "discard", needs: deadLetters, variants: list("all", "one", "message"), do: discard,
+		covers:  list(remove("/dlq"), remove("/dlq/{id}"), remove("/messages/{partitionId}/{transactionId}")),
+		permits: []permit{{effects: discards}}, companions: list("reject"),
+	},
+
+	{
+		name: "retry-now", needs: jobs, covers: list(post(groupRoute + "/messages/retry")), companions: list("snooze"),
+		do: func(t *turn) error { return t.withOpenMessage(client.OpenRetryWait, t.client.RetryOpenMessage) },
+	},
+	{
+		name: "dead-letter", needs: jobs, covers: list(post(groupRoute + "/messages/dead-letter")),
+		permits: []permit{{effects: buries}}, companions: list("snooze"),
+		do: func(t *turn) error { return t.withOpenMessage("", t.client.DeadLetterOpenMessage) },
+	},
+	{name: "cancel", needs: jobs, do: cancelLatest, covers: list(
+		post(groupRoute+"/messages/cancel"), post("/flows/{id}/cancel"), remove("/timers/{queue}/{timerKey}"),
+	)},
+}

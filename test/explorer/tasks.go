@@ -1,0 +1,258 @@
+package explorer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"waggle/client"
+	"waggle/client/task"
+	"waggle/client/worker"
+)
+
+// submit sends a job of the task "run" through the SDK.
+func (t *turn) submit(j *job, options ...task.SendOption) (duplicate bool, _ error) {
+	j.resent = true
+	options = append(options, task.WithHeader("waggle-topic", j.topic()))
+	if j.key != "" {
+		options = append(options, task.WithKey(j.key))
+	}
+
+	app := task.NewApp(t.name, task.Config{Client: t.client, Logger: silent})
+	handle, err := task.Remote[arguments, string](app, "run").Submit(t.ctx, j.arguments(smallPayload), options...)
+	if err != nil {
+		return false, err
+	}
+
+	restored, err := t.client.Job(handle.String())
+	if err != nil {
+		return false, partly(err)
+	}
+	j.ref = new(restored.Ref())
+	// Only the handle of a delayed or spooled job needs the message ID beside the transaction ID.
+	j.spooled = !j.late && j.ref.MessageID != ""
+	j.late = j.late || j.spooled
+	return handle.Duplicate, nil
+}
+
+func submitTask(t *turn) error {
+	_, err := t.submit(t.newJob(theKey))
+	return err
+}
+
+func submitDelayedTask(t *turn) error {
+	j := t.newJob("")
+	j.late = true
+	_, err := t.submit(j, task.WithDelay(delay))
+	return err
+}
+
+func submitUrgentTask(t *turn) error {
+	j := t.newJob("")
+	j.elsewhere = true
+	_, err := t.submit(j, task.WithPriority(task.High))
+	return err
+}
+
+const uniqueValue = "only one"
+
+func submitUnique(t *turn) error {
+	j := t.newJob("")
+	j.unique = true
+	duplicate, err := t.submit(j, task.WithUnique(uniqueValue))
+	if duplicate {
+		j.outcome, j.ref = refused, nil
+	}
+	return err
+}
+
+func submitDebounced(t *turn) error {
+	j := t.newJob("")
+	j.late = true
+	_, err := t.submit(j, task.WithUnique("debounced"), task.WithDebounce(delay))
+	j.ref = nil // several jobs share the handle
+	return err
+}
+
+func declareCron(t *turn) error {
+	_, err := t.client.DeclareApp(t.ctx, t.name, client.TaskSchedule{Task: "tick", Cron: "@every 1s"})
+	return err
+}
+
+// newFlow adds a flow of three stages to the history. The step's handler runs one job in each of the first two.
+func (t *turn) newFlow() *flow {
+	f := &flow{}
+	f.stages = [][]*job{{t.newJob(""), t.newJob(theKey)}, {t.newJob(theKey)}, {t.newJob("")}}
+	f.stages[1][0].handler = f.stages[0][0].handler
+
+	for _, j := range slices.Concat(f.stages...) {
+		j.flow, j.late = f, true
+	}
+	t.locked(func() { t.flows = append(t.flows, f) })
+	return f
+}
+
+func submitStoppingFlow(t *turn) error { return t.submitFlow(t.newFlow()) }
+
+func submitContinuingFlow(t *turn) error {
+	f := t.newFlow()
+	f.continues = true
+	return t.submitFlow(f)
+}
+
+// submitFlowOfTwoQueues begins in the side queue, so that the sequence's own queue has only jobs that wait.
+func submitFlowOfTwoQueues(t *turn) error {
+	f := t.newFlow()
+	for _, j := range f.stages[0] {
+		j.elsewhere, j.key = true, ""
+	}
+	return t.submitFlow(f)
+}
+
+func (t *turn) submitFlow(f *flow) error {
+	f.id = "flow-" + f.stages[0][0].transactionID()
+
+	planned := client.FlowPlan{ID: f.id}
+	if f.continues {
+		planned.OnFailure = "continue"
+	}
+	for _, jobs := range f.stages {
+		var stage client.PlannedStage
+		for _, j := range jobs {
+			queue := t.queue
+			if j.elsewhere {
+				queue = t.sideQueue()
+			}
+			stage.Jobs = append(stage.Jobs, client.PlannedJob{
+				Queue: queue, Group: t.group, Key: j.key, Headers: j.headers(), Payload: j.payload(),
+			})
+		}
+		planned.Stages = append(planned.Stages, stage)
+	}
+
+	_, _, err := t.client.SubmitFlow(t.ctx, planned)
+	return err
+}
+
+// submitParent sends a job whose handler submits a flow in each attempt. The flow must start once.
+func submitParent(t *turn) error {
+	parent := t.newJob("")
+	parent.child = t.newFlow()
+	t.sending = t.sending[:1]
+
+	_, err := t.submit(parent)
+	return err
+}
+
+// taskWorker is one process of an app's worker.
+type taskWorker struct {
+	*sequence
+	app  *task.App
+	run  *task.Task[arguments, string]
+	idle *task.Task[task.None, task.None]
+	// crash ends the worker without another request.
+	crash func()
+}
+
+func consumeTasks(ctx context.Context, q *sequence) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	network := &watcher{sequence: q}
+	c := q.access.connect(q.access.token, &http.Client{Transport: network}, q.site.urls...)
+
+	w := &taskWorker{sequence: q, crash: func() {
+		network.crashed.Store(true)
+		cancel()
+	}}
+	w.app = task.NewApp(q.name, task.Config{
+		Client: c, Concurrency: 4, Lease: leaseTime, StopTimeout: 100 * time.Millisecond, Logger: silent,
+	})
+	w.run = task.Define(w.app, "run", w.handle, task.Timeout(leaseTime))
+	w.idle = task.Define(w.app, "idle", func(context.Context, task.None) (task.None, error) { return task.None{}, nil })
+	task.Define(w.app, "tick", w.tick)
+
+	if err := w.app.Run(ctx); err != nil {
+		q.note("the worker has ended: %v", err)
+	}
+}
+
+var errHandler = errors.New("the handler has failed")
+
+func (w *taskWorker) handle(ctx context.Context, args arguments) (string, error) {
+	delivery := task.Current(ctx)
+	j, r := w.receive([]byte(args.Marker), run{messageID: delivery.ID})
+	if j.child != nil {
+		if err := w.submitChild(ctx, j.child); err != nil {
+			w.revise(r, fail)
+			return "", err
+		}
+	}
+
+	switch r.verdict {
+	case fail:
+		return "", errHandler
+	case reject:
+		return "", worker.DeadLetter(errHandler)
+	case snooze:
+		return "", worker.Snooze(snoozeTime)
+	case extend:
+		_ = delivery.Progress(j.result()) // it fails only for an invalid value
+		wait(ctx, leaseTime/2)
+	case hang:
+		w.revise(r, fail)
+		<-ctx.Done()
+		return "", ctx.Err()
+	case crash:
+		w.crash()
+		return "", errHandler
+	}
+	return j.result(), nil
+}
+
+func (w *taskWorker) submitChild(ctx context.Context, f *flow) error {
+	var stages []task.Jobs[string]
+	for _, jobs := range f.stages {
+		var stage task.Jobs[string]
+		for _, j := range jobs {
+			options := []task.SendOption{task.WithHeader("waggle-topic", j.topic())}
+			if j.key != "" {
+				options = append(options, task.WithKey(j.key))
+			}
+			stage = append(stage, w.run.Job(j.arguments(0), options...))
+		}
+		stages = append(stages, stage)
+	}
+	planned := task.NewFlow(w.app, stages[0])
+	for _, stage := range stages[1:] {
+		planned = task.Then(planned, stage)
+	}
+
+	handle, err := planned.Submit(ctx)
+	if err != nil {
+		return fmt.Errorf("submit the flow: %w", err)
+	}
+	w.locked(func() {
+		f.id = handle.String()
+		w.settle(slices.Concat(f.stages...), accepted)
+	})
+	return nil
+}
+
+// tick submits an equal flow for each tick. Only a retry of the same tick may find it.
+func (w *taskWorker) tick(ctx context.Context, _ task.None) (task.None, error) {
+	id := task.Current(ctx).ID
+	var isRetry bool
+	w.locked(func() {
+		isRetry = w.tickJobs[id]
+		w.tickJobs[id] = true
+	})
+
+	handle, err := task.NewFlow(w.app, w.idle.Job(task.None{})).Submit(ctx)
+	if err == nil && handle.Duplicate && !isRetry {
+		w.locked(func() { w.duplicateTicks = append(w.duplicateTicks, id) })
+	}
+	return task.None{}, err
+}
