@@ -11,13 +11,10 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
-	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"waggle/client"
 	"waggle/internal/frontend/sqs/sqstest"
@@ -58,25 +55,6 @@ func (a *access) connect(token string, through *http.Client, urls ...string) *cl
 }
 
 func (a *access) anyBroker() int { return rand.IntN(len(a.clients)) }
-
-// kafka returns a client that closes when the step ends. Nothing else ends the retries of an idempotent producer.
-func (t *turn) kafka(options ...kgo.Opt) (*kgo.Client, error) {
-	c, err := t.access.newKafkaClient(options...)
-	if err == nil {
-		context.AfterFunc(t.ctx, c.Close)
-	}
-	return c, err
-}
-
-func (a *access) newKafkaClient(options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options,
-		kgo.SeedBrokers(a.site.kafkaAddresses...),
-		kgo.SASL(saslplain.Auth{User: "explorer", Pass: a.token}.AsMechanism()),
-		kgo.AllowAutoTopicCreation(),
-		kgo.MetadataMinAge(250*time.Millisecond),
-		kgo.DisableClientMetrics(),
-	)...)
-}
 
 // request calls a route for which the SDK has no method. The response may be nil.
 func (a *access) request(ctx context.Context, broker int, method, path, body string, response any) error {

@@ -77,7 +77,10 @@ const deletionEffects = loses | forgets | discards | duplicates | reorders | rev
 var commandRows = []*row{
 	{name: "consumer", variants: list("stop", "stop", "start"), do: switchConsumer},
 	{name: "other-group", needs: leases, do: popAsOtherGroup},
-	{name: "replace-options", covers: list(post("/configure")), permits: []permit{{effects: reveals}}, do: replaceOptions},
+	{
+		name: "replace-options", covers: list(post("/configure")), do: replaceOptions,
+		permits: []permit{{effects: reveals}},
+	},
 	{name: "apply", variants: list("file", "export"), covers: list(post("/configure/preview")), do: apply},
 	{name: "copy", covers: list(post("/fetch"), post("/partitions/changed")), do: copyQueue},
 	{name: "record-format", variants: list("up", "down"), do: changeRecordFormat},
@@ -136,10 +139,14 @@ var commandRows = []*row{
 		name: "replay-one", needs: deadLetters, do: replayOne,
 		variants: list("group", "queue", "partition", "message", "other-queue"),
 		covers: list(
-			post("/dlq/{id}/replay"), post("/dlq/{id}/replay/group"), post("/messages/{partitionId}/{transactionId}/retry"),
+			post("/dlq/{id}/replay"), post("/dlq/{id}/replay/group"),
+			post("/messages/{partitionId}/{transactionId}/retry"),
 		),
 		companions: list("reject"),
-		permits:    []permit{{effects: revives | duplicates, only: deadJobs}, {variant: "other-queue", effects: discards}},
+		permits: []permit{
+			{effects: revives | duplicates, only: deadJobs},
+			{variant: "other-queue", effects: discards},
+		},
 	},
 	{
 		name: "discard", needs: deadLetters, variants: list("all", "one", "message"), do: discard,

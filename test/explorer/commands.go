@@ -9,10 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/sqs"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"waggle/client"
 )
 
@@ -165,53 +161,6 @@ func (q *sequence) takeAll(ctx context.Context, c *client.Client, queue string) 
 	}
 }
 
-func purgeSQS(t *turn) error {
-	_, err := t.access.sqs[t.broker].PurgeQueue(t.ctx, &sqs.PurgeQueueInput{QueueUrl: sqsURL(t.queue)})
-	return err
-}
-
-// redriveQueue is the dead-letter queue of an SQS consumer.
-func (q *sequence) redriveQueue() string { return strings.Replace(q.queue, q.name, q.name+"-dead", 1) }
-
-func setRedrivePolicy(t *turn) error {
-	c := t.access.sqs[t.broker]
-	target := &sqs.CreateQueueInput{QueueName: aws.String(t.redriveQueue())}
-	if isFIFO(t.queue) {
-		target.Attributes = map[string]string{"FifoQueue": "true"}
-	}
-	if _, err := c.CreateQueue(t.ctx, target); err != nil {
-		return err
-	}
-
-	const policy = `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:%s","maxReceiveCount":1}`
-	_, err := c.SetQueueAttributes(t.ctx, &sqs.SetQueueAttributesInput{
-		QueueUrl: sqsURL(t.queue), Attributes: map[string]string{"RedrivePolicy": fmt.Sprintf(policy, t.redriveQueue())},
-	})
-	return err
-}
-
-// deleteRecords empties the first partition through Kafka.
-func deleteRecords(t *turn) error {
-	c, err := t.kafka()
-	if err != nil {
-		return err
-	}
-
-	const highWatermark = -1
-	request := kmsg.NewPtrDeleteRecordsRequest()
-	request.Topics = []kmsg.DeleteRecordsRequestTopic{{
-		Topic: t.queue, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: highWatermark}},
-	}}
-	response, err := request.RequestWith(t.ctx, c)
-	if err != nil {
-		return err
-	}
-	if code := response.Topics[0].Partitions[0].ErrorCode; code != 0 {
-		return fmt.Errorf("the error code is %d", code)
-	}
-	return nil
-}
-
 // deleteQueue creates the queue again. As with Kafka itself, a group's members must not outlive their topic.
 func deleteQueue(t *turn) error {
 	if !t.has(leases) && t.stopConsumer != nil {
@@ -312,12 +261,16 @@ func (t *turn) withOpenMessage(state client.OpenState, act func(context.Context,
 	})
 }
 
+func canBeCancelled(j *job) bool {
+	return j.ref != nil || j.work == "timer" || j.flow != nil && j.flow.id != ""
+}
+
 // cancelLatest cancels the latest job, flow or timer that has a name.
 func cancelLatest(t *turn) error {
 	var j *job
 	var flowID string
 	t.locked(func() {
-		j = lastOf(t.jobs, func(j *job) bool { return j.ref != nil || j.work == "timer" || j.flow != nil && j.flow.id != "" })
+		j = lastOf(t.jobs, canBeCancelled)
 		if j != nil && j.flow != nil {
 			flowID = j.flow.id
 		}

@@ -2,16 +2,9 @@ package explorer
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/sqs"
-	sqstypes "github.com/aws/aws-sdk-go-v2/service/sqs/types"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/client"
 )
@@ -197,7 +190,8 @@ func (q *sequence) popOnce(ctx context.Context, queue string, send acker) error 
 	}
 
 	for _, message := range popped.Messages {
-		j, r := q.receive(message.Bytes(), run{messageID: message.ID, transactionID: message.TransactionID, asked: asked})
+		delivery := run{messageID: message.ID, transactionID: message.TransactionID, asked: asked}
+		j, r := q.receive(message.Bytes(), delivery)
 		if r.verdict == crash {
 			return nil
 		}
@@ -248,112 +242,4 @@ func act(ctx context.Context, c *client.Client, message client.Message, j *job, 
 		ack.Result = &result
 	}
 	return ack
-}
-
-// consumeKafka is one member of a group. It leaves without a commit when a handler fails, and after any error.
-func consumeKafka(ctx context.Context, q *sequence) {
-	options := []kgo.Opt{
-		kgo.ConsumerGroup(q.group), kgo.ConsumeTopics(q.queue), kgo.DisableAutoCommit(),
-		kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(3 * leaseTime), kgo.HeartbeatInterval(time.Second),
-		kgo.FetchMaxWait(time.Second), kgo.MetadataMaxAge(3 * time.Second),
-	}
-	joined := q.site.now()
-	member, err := q.access.newKafkaClient(options...)
-	if err != nil {
-		return
-	}
-	defer member.CloseAllowingRebalance()
-
-	for ctx.Err() == nil {
-		fetches := member.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			q.note("the member leaves: %v", err)
-			return
-		}
-
-		var handled []*run
-		for record := range fetches.RecordsAll() {
-			place := fmt.Sprintf("%d/%d", record.Partition, record.Offset)
-			_, r := q.receive(record.Value, run{messageID: place, asked: joined})
-			handled = append(handled, r)
-			if r.verdict == hang {
-				wait(ctx, leaseTime)
-			}
-			if !r.verdict.completes() {
-				return
-			}
-		}
-		if err := member.CommitUncommittedOffsets(ctx); err != nil {
-			q.note("the member leaves: %v", err)
-			return
-		}
-		q.noteSettled(handled...)
-		member.AllowRebalance()
-	}
-}
-
-// receiveSQS handles one batch.
-func receiveSQS(ctx context.Context, q *sequence) error {
-	c, asked := q.access.sqs[q.access.anyBroker()], q.site.now()
-	polling, cancel := context.WithTimeout(ctx, pollTime+stepTimeout)
-	defer cancel()
-	received, err := c.ReceiveMessage(polling, &sqs.ReceiveMessageInput{
-		QueueUrl: sqsURL(q.queue), MaxNumberOfMessages: 3, WaitTimeSeconds: int32(pollTime.Seconds()),
-	})
-	if err != nil {
-		return err
-	}
-
-	for _, message := range received.Messages {
-		j, r := q.receive(bodyOf(message), run{messageID: *message.MessageId, asked: asked})
-		err := q.actSQS(ctx, message, r.verdict)
-		q.note("%s: the response to its handler: %v", j.marker, err)
-		if err != nil || !r.verdict.completes() {
-			return err // a FIFO group must stay in order
-		}
-		if isFIFO(q.queue) { // a standard queue also accepts the delete of an outdated handle
-			q.noteSettled(r)
-		}
-	}
-	return nil
-}
-
-// bodyOf reverses the JSON form in which SQS consumers get a binary payload.
-func bodyOf(message sqstypes.Message) []byte {
-	body := []byte(aws.ToString(message.Body))
-	var binary struct{ Base64 []byte }
-	if json.Unmarshal(body, &binary) == nil && binary.Base64 != nil {
-		return binary.Base64
-	}
-	return body
-}
-
-// actSQS carries out a verdict.
-func (q *sequence) actSQS(ctx context.Context, message sqstypes.Message, v verdict) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*stepTimeout)
-	defer cancel()
-	c := q.access.sqs[q.access.anyBroker()]
-	hide := func(duration time.Duration) error {
-		_, err := c.ChangeMessageVisibility(ctx, &sqs.ChangeMessageVisibilityInput{
-			QueueUrl: sqsURL(q.queue), ReceiptHandle: message.ReceiptHandle, VisibilityTimeout: int32(duration.Seconds()),
-		})
-		return err
-	}
-
-	switch v {
-	case crash:
-		return nil
-	case fail, reject:
-		return hide(0)
-	case snooze:
-		return hide(snoozeTime)
-	case extend:
-		_ = hide(2 * leaseTime) // after a failure, the delete comes too late
-		wait(ctx, leaseTime+leaseTime/4)
-	case hang:
-		wait(ctx, leaseTime+leaseTime/4)
-	}
-	input := &sqs.DeleteMessageInput{QueueUrl: sqsURL(q.queue), ReceiptHandle: message.ReceiptHandle}
-	_, err := c.DeleteMessage(ctx, input)
-	return err
 }

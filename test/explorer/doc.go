@@ -16,9 +16,10 @@
 //
 // # The end of a round
 //
-// The faults are undone, pauses and limits are lifted, and the consumers drain their queues (drain.go). The explorer then
-// reads the dead letters, statuses and flows, and checks the properties: those of a sequence in judge.go and
-// judge_flow.go, and those of the cluster in checks.go and secrets.go. A failure is reduced in further rounds (reduce.go).
+// The faults are undone, pauses and limits are lifted, and the consumers drain their queues (drain.go). The explorer
+// then reads the dead letters, statuses and flows (observe.go), and checks the properties: those of a sequence in
+// judge.go and judge_flow.go, and those of the cluster in health.go, secrets.go and leaks.go. A failure is reduced in
+// further rounds (reduce.go).
 //
 // # Time
 //

@@ -145,7 +145,8 @@ func (e *explorer) reduceFailures() {
 	for number, failed := range e.failures {
 		fmt.Printf("\nReducing %q from %s\n", failed.rule, failed.folder)
 		folder := filepath.Join(failed.folder, fmt.Sprintf("reduced-%d", number+1))
-		r := reducer{roundsLeft: reductionRounds, failing: func(p plan) []int { return e.failing(p, failed.rule, folder) }}
+		failing := func(p plan) []int { return e.failing(p, failed.rule, folder) }
+		r := reducer{roundsLeft: reductionRounds, failing: failing}
 		reduced, hasRecurred := r.reduce(failed.plan, failed.sequence)
 
 		e.write(folder, "plan.txt", fmt.Sprintf("# %s\n%s", failed.rule, reduced))

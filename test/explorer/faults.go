@@ -41,8 +41,9 @@ var faultRows = []*row{
 		prepare: func(c *setup) { c.needsPrevious, c.startsOnPrevious = true, true },
 	},
 	{
-		name: "rollback", family: "release", outage: true, prepare: func(c *setup) { c.needsPrevious = true },
-		begin: func(s *site, at step) { s.replace(s.brokers[at.broker], s.previous()) },
+		name: "rollback", family: "release", outage: true, isCommon: true,
+		prepare: func(c *setup) { c.needsPrevious = true },
+		begin:   func(s *site, at step) { s.replace(s.brokers[at.broker], s.previous()) },
 	},
 	{name: "finalize", begin: func(s *site, _ step) { _ = s.finalize() }},
 
@@ -77,9 +78,9 @@ var faultRows = []*row{
 
 	{
 		name: "clock", variants: list("8h", "-8h", "4s", "-4s"), prepare: func(c *setup) { c.wrongClock = true },
-		permits: []permit{{effects: duplicates, only: idempotentJobs}},
-		begin:   func(s *site, at step) { s.clock.SetClock(s.t, s.durationOf(at)) },
-		end:     func(s *site, _ step) { s.clock.SetClock(s.t, 0) },
+		permits: []permit{{effects: duplicates, only: idempotentJobs}}, isCommon: true,
+		begin: func(s *site, at step) { s.clock.SetClock(s.t, s.durationOf(at)) },
+		end:   func(s *site, _ step) { s.clock.SetClock(s.t, 0) },
 	},
 	{
 		name: "store", variants: list("outage", "errors"), begin: disturbStore,

@@ -17,8 +17,8 @@ const (
 	faultTicks = 5
 )
 
-// generate returns the plan of a seed. Consecutive seeds take consecutive faults and pairs from fixed lists, so a run
-// tries all of them before it repeats one. Everything else is random.
+// generate returns the plan of a seed. Consecutive seeds take consecutive faults and pairs from lists, so a run goes
+// through all of them in turn. Everything else is random.
 //
 // If only is set, each sequence or each round has a row whose name matches it.
 func generate(seed uint64, only *regexp.Regexp) plan {
@@ -34,7 +34,7 @@ func generate(seed uint64, only *regexp.Regexp) plan {
 
 	faults := append(inTurn(filter(faultRows, isWanted), seed, 1), inTurn(faultRows, seed, 2)...)
 	for range 1 + random.IntN(2) {
-		faults = append(faults, pick(random, faultRows))
+		faults = append(faults, pick(random, weighted(faultRows)))
 	}
 	for _, fault := range faults {
 		if p.admits(fault) {
@@ -53,19 +53,25 @@ func generate(seed uint64, only *regexp.Regexp) plan {
 	return p
 }
 
-// inTurn returns a seed's share of a list, in an order that is the same for all seeds.
-func inTurn[T any](all []T, seed uint64, count int) []T {
-	if len(all) == 0 {
+// inTurn returns a seed's share of a list. Each pass through the list has another order.
+func inTurn[T any](all []T, seed uint64, count uint64) []T {
+	size := uint64(len(all))
+	if size == 0 {
 		return nil
 	}
-	order := rand.New(rand.NewPCG(0, 0)).Perm(len(all))
-	first := int(seed%uint64(len(all))) * count
 
 	share := make([]T, count)
-	for i := range share {
-		share[i] = all[order[(first+i)%len(all)]]
+	for i := range count {
+		position := seed*count + i
+		order := rand.New(rand.NewPCG(position/size, 0)).Perm(len(all))
+		share[i] = all[order[position%size]]
 	}
 	return share
+}
+
+// weighted returns the rows to pick from, with the common ones four times.
+func weighted(rows []*row) []*row {
+	return slices.Concat(rows, slices.Repeat(filter(rows, func(r *row) bool { return r.isCommon }), 3))
 }
 
 func (p plan) admits(candidate *row) bool {
@@ -83,9 +89,8 @@ func (p plan) scriptFor(random *rand.Rand, wanted pair) script {
 		chosen := filter(suitable, func(r *row) bool { return r == wanted.feature || r == wanted.action })
 		chosen = append(chosen, filter(suitable, func(r *row) bool { return slices.Contains(companions, r.name) })...)
 
-		suitable = append(suitable, slices.Repeat(filter(suitable, func(r *row) bool { return r.isCommon }), 3)...)
 		for range extra {
-			chosen = append(chosen, pick(random, suitable))
+			chosen = append(chosen, pick(random, weighted(suitable)))
 		}
 		for _, r := range chosen {
 			companions = append(companions, r.companions...)

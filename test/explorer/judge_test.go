@@ -24,8 +24,8 @@ func newSample() *sample {
 	s := &sample{history: history{keepsOrder: true}}
 	for n := range moment(4) {
 		j := &job{marker: markerOf(0, int(n)), outcome: accepted, sent: span{10 * n, 10*n + 1}}
-		j.runs = []*run{{messageID: j.marker, asked: 99 + 10*n, began: 100 + 10*n, verdict: succeed, confirmed: 101 + 10*n}}
-		j.runs[0].settled = j.runs[0].confirmed
+		j.runs = []*run{{messageID: j.marker, asked: 99 + 10*n, began: 100 + 10*n, verdict: succeed}}
+		j.runs[0].confirmed, j.runs[0].settled = 101+10*n, 101+10*n
 		s.jobs = append(s.jobs, j)
 	}
 	s.first, s.second, s.early, s.late = s.jobs[0], s.jobs[1], s.jobs[2], s.jobs[3]

@@ -67,6 +67,7 @@ func (c *coverage) print(to io.Writer) {
 		text += "\n"
 	}
 
-	text += fmt.Sprintf("%d of %d possible pairs were exercised (%.1f%%).\n", len(c.exercised), len(c.possible), c.percent())
+	text += fmt.Sprintf("%d of %d possible pairs were exercised (%.1f%%).\n",
+		len(c.exercised), len(c.possible), c.percent())
 	_, _ = io.WriteString(to, text)
 }

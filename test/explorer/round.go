@@ -177,6 +177,12 @@ func (r *round) heal() {
 		r.outages = append(r.outages, outage{span: span{began, r.now()}})
 		r.eventually(failedCommand, r.finalize)
 	}
+
+	// No restore needs the objects any more. A short delay also makes the leader look for unused ones more often.
+	r.eventually(failedCommand, func() error {
+		_, err := r.operate("objects", "delete-delay", "10s")
+		return err
+	})
 	r.isHealed.Store(true)
 	r.note("the faults have ended")
 }

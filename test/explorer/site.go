@@ -194,7 +194,8 @@ func (s *site) command(ctx context.Context, environ []string, input string, argu
 	process.Stdin, process.Stdout, process.Stderr = strings.NewReader(input), &output, &complaints
 
 	if err := process.Run(); err != nil {
-		return output.String(), fmt.Errorf("waggle %s: %w: %s", arguments[0], err, strings.TrimSpace(complaints.String()))
+		cause := strings.TrimSpace(complaints.String())
+		return output.String(), fmt.Errorf("waggle %s: %w: %s", arguments[0], err, cause)
 	}
 	return output.String(), nil
 }

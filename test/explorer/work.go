@@ -9,11 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/sqs"
-	sqstypes "github.com/aws/aws-sdk-go-v2/service/sqs/types"
 	"github.com/jackc/pgx/v5"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/client"
 	"waggle/client/outbox"
@@ -266,73 +262,4 @@ func sendThroughOutbox(t *turn) error {
 	}
 	_ = send(rolledBack, errors.New("roll back"))
 	return send(committed, nil)
-}
-
-func (t *turn) newRecord() *kgo.Record {
-	j := t.newJob(theKey)
-	record := &kgo.Record{Topic: t.queue, Key: []byte(j.key), Value: j.payload()}
-	for name, value := range j.headers() {
-		record.Headers = append(record.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
-	}
-	return record
-}
-
-func produce(t *turn) error {
-	producer, err := t.kafka()
-	if err != nil {
-		return err
-	}
-	return producer.ProduceSync(t.ctx, t.newRecord(), t.newRecord()).FirstErr()
-}
-
-// produceInTransactions aborts one record, and commits another.
-func produceInTransactions(t *turn) error {
-	committed, aborted := t.newRecord(), t.newRecord()
-	t.sending[1].outcome = refused
-	producer, err := t.kafka(kgo.TransactionalID(t.name), kgo.TransactionTimeout(stepTimeout))
-	if err != nil {
-		return err
-	}
-
-	transact := func(record *kgo.Record, ending kgo.TransactionEndTry) error {
-		if err := producer.BeginTransaction(); err != nil {
-			return err
-		}
-		if err := producer.ProduceSync(t.ctx, record).FirstErr(); err != nil {
-			return err
-		}
-		return producer.EndTransaction(t.ctx, ending)
-	}
-	if err := transact(aborted, kgo.TryAbort); err != nil {
-		return err
-	}
-	return transact(committed, kgo.TryCommit)
-}
-
-// sqsURL needs no real host, because brokers read only the name.
-func sqsURL(queue string) *string { return aws.String("http://127.0.0.1/000000000000/" + queue) }
-
-func isFIFO(queue string) bool { return strings.HasSuffix(queue, ".fifo") }
-
-func (t *turn) sendSQS(delaySeconds int32) error {
-	if isFIFO(t.queue) && delaySeconds > 0 {
-		return errNothingToDo // such a queue has one delay for all messages
-	}
-
-	input := &sqs.SendMessageInput{QueueUrl: sqsURL(t.queue), DelaySeconds: delaySeconds}
-	if isFIFO(t.queue) {
-		input.MessageGroupId = aws.String(theKey)
-	}
-	j := t.newJob(aws.ToString(input.MessageGroupId))
-	j.late = delaySeconds > 0
-	if isFIFO(t.queue) {
-		input.MessageDeduplicationId = aws.String(j.transactionID())
-	}
-
-	input.MessageBody = aws.String(string(j.payload()))
-	input.MessageAttributes = map[string]sqstypes.MessageAttributeValue{
-		"waggle-topic": {DataType: aws.String("String"), StringValue: aws.String(j.topic())},
-	}
-	_, err := t.access.sqs[t.broker].SendMessage(t.ctx, input)
-	return err
 }

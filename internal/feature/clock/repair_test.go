@@ -177,8 +177,8 @@ func TestRepairsEndAWaitOnlyAfterItsDuration(t *testing.T) {
 	repair("timers", 0)
 	require.True(t, holds("due_at <= now() + interval '1 s' from waggle.timer where timer_key = 'no delay'"))
 
-	testkit.RunSQL(t, conn, before+`, g as (insert into waggle.consumer_group (id, queue_id, name) overriding system value
-		values (-2, 1, 'history is off') returning id)
+	testkit.RunSQL(t, conn, before+`, g as (insert into waggle.consumer_group (id, queue_id, name)
+		overriding system value values (-2, 1, 'history is off') returning id)
 		insert into waggle.message_history select id, 1, 0, 1, 1, at, at, at, 1, false, '', '', '', '' from g, t`)
 	repair("job_history", time.Second)
 	require.True(t, holds("recorded_at <= now() from waggle.message_history where group_id = -2"))

@@ -78,7 +78,8 @@ func All(o Options) []Suite {
 		Programs: pgbouncer,
 		// Without a list of packages, the go command passes the progress on at once.
 		Steps: []Step{{Command: `$GO test -C test/explorer -vet=off -timeout=0 -run='^TestExplore$' ` +
-			`-minutes="${MINUTES:-20}" -seed="${SEED:-0}" -only="${ONLY:-}" -plan="${PLAN:-}" -program="${PROGRAM:-}"`}},
+			`-minutes="${MINUTES:-20}" -seed="${SEED:-0}" ` +
+			`-only="${ONLY:-}" -plan="${PLAN:-}" -program="${PROGRAM:-}"`}},
 	}, {
 		Name:    "failover",
 		Summary: "Audited load while a cut-off synchronous standby is promoted, and under Patroni",
