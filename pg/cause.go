@@ -51,6 +51,8 @@ func CauseOf(err error) fault.Cause {
 var sqlstateReasons = map[string]string{
 	"08":    fault.DatabaseUnreachable,
 	"25006": fault.DatabaseReadOnly,
+	"25P03": fault.DatabaseTimeout,
+	"25P04": fault.DatabaseTimeout,
 	"28":    fault.DatabaseAuthentication,
 	"40":    fault.Contention,
 	"42501": fault.DatabasePermission,

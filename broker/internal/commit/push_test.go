@@ -88,7 +88,8 @@ func TestCauseOf(t *testing.T) {
 		},
 		fault.DatabaseDiskFull: {sqlstate("53100")},
 		fault.DatabaseTimeout: {
-			sqlstate("57014"), context.DeadlineExceeded, contract.Unavailable(contract.ErrTimeout),
+			sqlstate("57014"), sqlstate("25P03"), sqlstate("25P04"), context.DeadlineExceeded,
+			contract.Unavailable(contract.ErrTimeout),
 		},
 		fault.DatabaseError:  {sqlstate("XX001"), sqlstate("")},
 		fault.Contention:     {sqlstate("40P01"), sqlstate("55P03"), contract.ErrRegistering},
