@@ -79,8 +79,10 @@ var faultRows = []*row{
 	{
 		name: "clock", variants: list("8h", "-8h", "4s", "-4s"), prepare: func(c *setup) { c.wrongClock = true },
 		permits: []permit{{effects: duplicates, only: idempotentJobs}}, isCommon: true,
-		begin: func(s *site, at step) { s.clock.SetClock(s.t, s.durationOf(at)) },
-		end:   func(s *site, _ step) { s.clock.SetClock(s.t, 0) },
+		// A step forward also ends PostgreSQL's own timeouts early.
+		outage: true,
+		begin:  func(s *site, at step) { s.clock.SetClock(s.t, s.durationOf(at)) },
+		end:    func(s *site, _ step) { s.clock.SetClock(s.t, 0) },
 	},
 	{
 		name: "store", variants: list("outage", "errors"), begin: disturbStore,

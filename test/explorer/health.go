@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -70,7 +71,7 @@ var trueFindings = []string{
 
 // findingsOfFaults are those that are true for a while after a fault.
 var findingsOfFaults = map[string][]string{
-	"clock":            {"clock-step"},
+	"clock":            {"clock-step", "flow-outlived-log"},
 	"kill":             {"broker-lost"},
 	"mesh-lossy":       {"split-mesh"},
 	"restore":          findingsOfRewinds,
@@ -158,7 +159,8 @@ func (e errorResponse) isExplained(outages []outage) bool {
 
 func (r *round) checkServerErrors() {
 	for _, e := range r.errors {
-		isKnown := r.setup.needsPrevious && slices.Contains(knownErrors[r.builds.previousVersion], e.reason())
+		hasText := func(text string) bool { return bytes.Contains(e.body, []byte(text)) }
+		isKnown := r.setup.needsPrevious && slices.ContainsFunc(knownErrors[r.builds.previousVersion], hasText)
 		if !isKnown && !e.isExplained(r.outages) {
 			r.sequences[e.sequence].report(serverError, "at %.3f, %s: %s", e.end.Seconds(), e.request, e.body)
 		}

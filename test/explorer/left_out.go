@@ -24,8 +24,8 @@ var knownFaults = map[string][]knownFault{
 	},
 }
 
-// knownErrors has the reasons of the status 500 that a release gives without a cause.
-var knownErrors = map[string][]string{"0.6.0": {"contention"}}
+// knownErrors has texts of the responses with the status 500 that a release gives without a cause, or misclassifies.
+var knownErrors = map[string][]string{"0.6.0": {`"contention"`, "SQLSTATE 25P03"}}
 
 // withoutRow has the changing routes, options and settings that no row covers, by the reason for that.
 var withoutRow = map[string][]string{
