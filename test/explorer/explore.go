@@ -94,7 +94,7 @@ func (e *explorer) keep(folder string, r *round) {
 	require.NoError(e.t, os.RemoveAll(testkit.Path(e.t, folder)))
 	e.write(folder, "plan.txt", r.plan.String())
 	e.write(folder, "findings.txt", r.describe())
-	e.write(folder, "database.sql", string(r.dump))
+	e.write(folder, "database.txt", string(r.dump))
 	e.write(folder, "postgres.log", string(r.serverLog))
 
 	for name, logs := range r.logs {
