@@ -88,6 +88,9 @@ func (r *rules) dropFor(m *message, reason jobinfo.Reason) {
 	r.noteDropped(m, reason)
 	ended := r.ending(m, "")
 	ended.State = jobinfo.Dropped
+	if reason != "" { // a seek back deletes the dropped range, and a replay has none
+		ended.errorText = reason.Explain()
+	}
 	r.record(ended)
 
 	r.settle(m)

@@ -169,6 +169,18 @@ func TestANewFilterDropsAnOpenJob(t *testing.T) {
 	f.requireDropped("filtered", "a")
 }
 
+func TestAFilterRemainsTheReasonAfterASeekBack(t *testing.T) {
+	f := newFixture(t, broker.ConfigureGroupRequest{HistorySeconds: new(3600)})
+	f.push("a")
+	f.reject(f.pop("a")["a"], broker.AckRetry, "", 0)
+	require.NoError(t, f.configure(broker.ConfigureGroupRequest{Topics: &[]string{"other"}}))
+	f.pop()
+
+	f.seekTo(0)
+	f.pop()
+	f.requireDropped("filtered", "a")
+}
+
 func TestRetentionLocksNoGroupOfAPartitionThatItSkips(t *testing.T) {
 	f := newFixture(t, broker.ConfigureGroupRequest{})
 	f.push("a")

@@ -180,6 +180,9 @@ func (s *Service) addHistory(ctx context.Context, job jobinfo.Place, status *Sta
 		}
 		if i == len(rows)-1 && status.State == jobinfo.Settled && row.State != "" {
 			status.State, status.Result = row.State, value
+			if row.State == jobinfo.Dropped && row.Attempt == 0 && errorText == jobinfo.ReasonFiltered.Explain() {
+				status.Reason = jobinfo.ReasonFiltered
+			}
 		}
 	}
 
