@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -82,6 +83,10 @@ var findingsOfFaults = map[string][]string{
 // findingsOfRewinds follow from a database that has missed a broker's shutdown, or a beacon in the object store.
 var findingsOfRewinds = []string{"broker-lost", "spool-orphaned", "object-deletion-stopped"}
 
+// findingsOfSteps has a part of the text of findings that a sequence causes: it cannot lower the record format of
+// binary payloads, and it leaves its dead-letter queue unconsumed, which counts as hours after a step of the clock.
+var findingsOfSteps = map[string]string{"job-failing": "segment holds binary payloads", "group-behind": "-dead"}
+
 // checkDoctor requires every warning and problem to pass, or to have a cause in the round.
 func (r *round) checkDoctor() {
 	explained := slices.Clone(trueFindings)
@@ -103,7 +108,9 @@ func (r *round) checkDoctor() {
 
 		var unexplained error
 		for _, found := range report.Findings {
-			if found.Severity != "remark" && !slices.Contains(explained, found.Name) {
+			cause, canHaveCause := findingsOfSteps[found.Name]
+			hasCause := canHaveCause && strings.Contains(found.Text, cause)
+			if found.Severity != "remark" && !slices.Contains(explained, found.Name) && !hasCause {
 				unexplained = errors.Join(unexplained, fmt.Errorf("%s: %s", found.Name, found.Text))
 			}
 		}
