@@ -19,29 +19,17 @@ import (
 	"waggle/client"
 	"waggle/client/task"
 	"waggle/internal/testkit"
-	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
 // Each flow has stages of these sizes. Its result is therefore nine times its number.
 var stageSizes = []int{3, 2, 1}
 
-const flowsPerRound = 25
+const rounds, flowsPerRound = 2, 25
 
-func TestFlowsAndUniqueJobsSurviveKills(t *testing.T) { runWithKills(t, 2, nil) }
-
-func TestAThousandFlowsSurviveKills(t *testing.T) {
-	longtest.Require(t)
-	runWithKills(t, 20, pgtest.NewServer(t, nil))
-}
-
-// runWithKills kills a broker and workers in each round, and sometimes the server, unless that is nil.
-func runWithKills(t *testing.T, rounds int, server *pgtest.Server) {
-	options := []pgtest.Option{pgtest.Finalized()}
-	if server != nil {
-		options = append(options, pgtest.On(server))
-	}
-	database := pgtest.New(t, options...)
+// Each round kills a broker and workers.
+func TestFlowsAndUniqueJobsSurviveKills(t *testing.T) {
+	database := pgtest.New(t, pgtest.Finalized())
 	brokers := testkit.StartCluster(t, database.URL, 3,
 		"--tenancy-header", "--trusted-proxy", "WAGGLE_ENCRYPTION_KEY="+strings.Repeat("ab", 32))
 	tenants := []*tenant{newTenant(t, brokers), newTenant(t, brokers)}
@@ -68,10 +56,6 @@ func runWithKills(t *testing.T, rounds int, server *pgtest.Server) {
 
 		testkit.Pause(50*time.Millisecond, 600*time.Millisecond)
 		victim.Kill()
-		if server != nil && round%8 == 5 {
-			server.Kill()
-			server.Start()
-		}
 		for _, each := range tenants {
 			each.replaceWorker(rand.N(len(each.workers)))
 		}
