@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
@@ -337,4 +338,38 @@ func TestStatisticsEndThoughManyPartitionsAreLeased(t *testing.T) {
 		live[i].Oldest = nil
 	}
 	require.ElementsMatch(t, live, kept, "what is shown where counting takes too long")
+}
+
+func TestAQueueThatIsDeletedDuringItsFirstCountLeavesNoCounters(t *testing.T) {
+	t.Parallel()
+	b := newLog(t, "{}")
+	b.segment(0)
+	var name pg.QueueName
+	b.queryRow("select tenant, name from waggle.queue", []any{&name.Tenant, &name.Name})
+
+	// The deletion stops at its last statement, when it has removed the counters of the partitions.
+	b.exec(fmt.Sprintf("insert into waggle.consumer_group (queue_id, name) values (%d, 'held')", b.queue))
+	holder := b.begin()
+	_, err := holder.Exec(b.ctx, "select from waggle.consumer_group for update")
+	require.NoError(t, err)
+	var work errgroup.Group
+	work.Go(func() error {
+		_, err := b.db.DeleteQueue(b.ctx, name)
+		return err
+	})
+	deleter := pgtest.AwaitBlocked(t, b.url, holder.Conn().PgConn().PID())
+
+	work.Go(func() error {
+		_, err := b.db.Statistics().Refresh(b.ctx)
+		return err
+	})
+	require.Eventually(t, func() bool {
+		isWaiting := b.count(fmt.Sprintf("from pg_locks where %d = any (pg_blocking_pids(pid))", deleter)) > 0
+		return isWaiting || b.count("from waggle.queue_stat") > 0
+	}, time.Minute, time.Millisecond)
+	require.NoError(t, holder.Rollback(b.ctx))
+	require.NoError(t, work.Wait())
+
+	require.Zero(t, b.count("from waggle.queue_stat"))
+	require.Zero(t, b.count("from waggle.partition_stat"))
 }

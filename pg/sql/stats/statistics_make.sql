@@ -1,7 +1,9 @@
--- Statistics.Pass, before statistics_lock: makes the rows of partitions $1 that have none, in id order.
+-- Statistics.Pass, before statistics_lock: makes the rows of partitions $1 that have none, in id order. It locks those
+-- partitions against a deletion, which could not see the new rows.
 insert into waggle.partition_stat (partition_id, queue_id)
 select p.id, p.queue_id
 from waggle.partition p
 where p.id = any ($1::bigint[]) and not exists (select from waggle.partition_stat s where s.partition_id = p.id)
 order by p.id
+for key share of p
 on conflict (partition_id) do nothing
