@@ -99,6 +99,12 @@ func changeRecordFormat(t *turn) error {
 	return err
 }
 
+// raiseRecordFormat ends a downgrade, which keeps binary payloads in the spool and fails on those that are stored.
+func (q *sequence) raiseRecordFormat(context.Context, *client.Client) error {
+	_, err := q.site.operate("migrate", "queue", "up", q.queue, "--tenant", q.tenant)
+	return err
+}
+
 // copyQueue copies the queue to another tenant, and records what its group receives there.
 func copyQueue(t *turn) error {
 	token := t.site.token(copyTenants[t.tenant])

@@ -41,6 +41,9 @@ func (q *sequence) release() {
 		_, err := q.unblock(ctx, c, q.queue)
 		return err
 	})
+	if q.script.uses("record-format") {
+		q.persist("raise the record format", q.raiseRecordFormat)
+	}
 	q.start()
 
 	for _, name := range q.schedules() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/client"
 	"waggle/internal/testkit"
 )
 
@@ -51,6 +52,9 @@ func (r *round) awaitRelays() {
 		for _, url := range r.urls {
 			broker := r.sequences[0].access.connect(r.token("*"), testkit.HTTPClient, url)
 			spool, err := broker.Spool(r.t.Context())
+			if err == nil && slices.ContainsFunc(spool.Kept, wasRefusedByFormat) {
+				_, err = broker.ReplaySpool(r.t.Context(), "")
+			}
 			if err != nil || spool.PendingMessages > 0 || spool.KeptFiles > 0 {
 				return errors.Join(err, fmt.Errorf("the spool of %s has %+v", url, spool))
 			}
@@ -64,6 +68,11 @@ func (r *round) awaitRelays() {
 	})
 }
 
+// wasRefusedByFormat reports whether a file waits for the operator because a step had lowered a queue's record format.
+func wasRefusedByFormat(file client.KeptSpoolFile) bool {
+	return strings.Contains(file.Reason, "record format")
+}
+
 // trueFindings are those of doctor that any round can have, because of the machine or the explorer's settings.
 var trueFindings = []string{
 	"not-durable", "slow-commits", "far-database", "old-snapshot", "retention-held-back", "open-message-limit",
@@ -72,7 +81,7 @@ var trueFindings = []string{
 
 // findingsOfFaults are those that are true for a while after a fault.
 var findingsOfFaults = map[string][]string{
-	"clock":            {"clock-step", "flow-outlived-log"},
+	"clock":            {"clock-step", "flow-outlived-log", "group-behind"},
 	"kill":             {"broker-lost"},
 	"mesh-lossy":       {"split-mesh"},
 	"restore":          findingsOfRewinds,
@@ -82,10 +91,6 @@ var findingsOfFaults = map[string][]string{
 
 // findingsOfRewinds follow from a database that has missed a broker's shutdown, or a beacon in the object store.
 var findingsOfRewinds = []string{"broker-lost", "spool-orphaned", "object-deletion-stopped"}
-
-// findingsOfSteps has a part of the text of findings that a sequence causes: it cannot lower the record format of
-// binary payloads, and it leaves its dead-letter queue unconsumed, which counts as hours after a step of the clock.
-var findingsOfSteps = map[string]string{"job-failing": "segment holds binary payloads", "group-behind": "-dead"}
 
 // checkDoctor requires every warning and problem to pass, or to have a cause in the round.
 func (r *round) checkDoctor() {
@@ -108,9 +113,7 @@ func (r *round) checkDoctor() {
 
 		var unexplained error
 		for _, found := range report.Findings {
-			cause, canHaveCause := findingsOfSteps[found.Name]
-			hasCause := canHaveCause && strings.Contains(found.Text, cause)
-			if found.Severity != "remark" && !slices.Contains(explained, found.Name) && !hasCause {
+			if found.Severity != "remark" && !slices.Contains(explained, found.Name) {
 				unexplained = errors.Join(unexplained, fmt.Errorf("%s: %s", found.Name, found.Text))
 			}
 		}

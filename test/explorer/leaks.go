@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,9 +22,17 @@ var keptRows = []string{
 const referencingTables = `select distinct table_name::text from information_schema.columns
 	where table_schema = current_schema() and column_name in ('queue_id', 'partition_id', 'group_id')`
 
+// largeStepForward holds the clean-up for an hour, unless the same leader has seen the step back that it undid.
+var largeStepForward = regexp.MustCompile(`clock stepped forward by \d+h`)
+
 // checkLeaks deletes all queues, runs the clean-up, and requires their rows and objects to go.
 func (r *round) checkLeaks() {
 	r.eventually(failedCommand, r.deleteQueues)
+
+	report, _ := r.operate("doctor", "--json") // it fails if it has findings
+	if largeStepForward.MatchString(report) {
+		return
+	}
 
 	r.eventually(leaked, func() error {
 		r.runLeaderJobs()

@@ -57,10 +57,9 @@ var withoutRow = map[string][]string{
 	"It needs a connectors file, or a row that cannot be relayed; the features' own packages test those": {
 		"POST /inbox/{source}", post("/system/outboxes/{name}/replay"), post("/system/outboxes/{name}/retry"),
 	},
-	"It needs a damaged spool or a lost disk, after which messages may be lost": {
-		post("/system/spool/forget"), post("/system/spool/replay"),
-	},
-	"A disabled job only delays what the properties wait for": {post("/system/cluster/leader/jobs/{job}")},
+	"It needs a lost disk, after which messages may be lost":   {post("/system/spool/forget")},
+	"A round ends with it if a queue has refused spooled jobs": {post("/system/spool/replay")},
+	"A disabled job only delays what the properties wait for":  {post("/system/cluster/leader/jobs/{job}")},
 	"The explorer's tokens are JWTs, which have the same roles and grants; test/granttest has the keys": {
 		post("/api-keys"), remove("/api-keys/{name}"), post("/api-keys/{name}/rotate"),
 	},
