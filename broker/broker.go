@@ -12,12 +12,15 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/giveback"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/manage"
+	"waggle/broker/internal/outcomes"
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
+	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/sqs"
 	"waggle/broker/internal/tail"
 	"waggle/broker/internal/topic"
@@ -53,6 +56,9 @@ type Broker struct {
 	codec        *codec.Codec
 	leases       *leasecache.Cache
 	delivery     *delivery.Engine
+	sweeper      *rounds.Sweeper
+	outcomes     *outcomes.Counters
+	giveBack     *giveback.Service
 	commits      *commit.Service
 	produces     *produce.Service
 	dispatcher   *dispatch.Dispatcher

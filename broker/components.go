@@ -7,8 +7,10 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/giveback"
 	"waggle/broker/internal/leasecache"
 	"waggle/broker/internal/manage"
+	"waggle/broker/internal/outcomes"
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
@@ -104,28 +106,48 @@ func (b *Broker) startDelivery(hasMesh bool) {
 		DB: b.db, Keys: config.Keys, Objects: config.Objects, Tasks: b.tasks, Slots: b.slots, Clock: b.clock,
 		Segments: b.tail, Codec: b.codec, FloorRaised: config.FloorRaised, Metrics: b.metrics,
 		CacheBytes: config.OpenMessageBytes, TrimInterval: rounds.DefaultTrimInterval,
-		RoundEnded: func(event *delivery.Event) {
-			b.dispatcher.RoundEnded(event)
-			if notify := b.settled.Load(); notify != nil && len(event.Settled) > 0 {
-				(*notify)(event.Settled)
-			}
+		RoundEnded: b.roundEnded,
+	})
+	b.sweeper = rounds.NewSweeper(b.db, b.tasks, b.delivery)
+	b.outcomes = outcomes.New(b.metrics)
+	b.giveBack = giveback.New(giveback.Config{
+		DB: b.db, Logger: config.Logger, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
+		Activities: b.activities, Leases: b.leases, Delivery: b.delivery, Metrics: b.metrics,
+		Offer: func(p leasecache.Part) {
+			b.dispatcher.Released(p.Queue, p.Partition, p.GroupID, p.Generation, p.Acked, true)
 		},
 	})
 	b.dispatcher = dispatch.New(dispatch.Config{
-		DB: b.db, Logger: config.Logger, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
-		Clock: b.clock, Activities: b.activities, Touched: b.touched, Tally: b.tally, Spans: b.spans,
-		Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases, Delivery: b.delivery,
-		Interested: config.Interested, HasMesh: hasMesh, Reserves: config.WakePushed != nil,
+		DB: b.db, Logger: config.Logger, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots, Clock: b.clock,
+		Spans: b.spans, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Delivery: b.delivery,
+		GiveBack: b.giveBack, Interested: config.Interested, HasMesh: hasMesh, Reserves: config.WakePushed != nil,
 		Autopilot: config.Autopilot, AnswerBytes: config.AnswerBytes, Timing: b.timing.dispatch, Metrics: b.metrics,
 	})
 	b.commits = commit.New(commit.Config{
 		DB: b.db, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
 		Clock: b.clock, Activities: b.activities, Spans: b.spans, Catalog: b.catalog, Segments: b.tail,
-		Codec: b.codec, Dispatcher: b.dispatcher, PushesFailFast: config.PushesFailFast,
+		Codec: b.codec, Dispatcher: b.dispatcher.Flushes(), PushesFailFast: config.PushesFailFast,
 		FloorRaised: config.FloorRaised, WakePushed: config.WakePushed, WakeTraced: config.WakeTraced,
 		Timing: b.timing.commit, Metrics: b.metrics, Lanes: config.Lanes, DedupBytes: config.DedupBytes,
 		PushBytes: config.PushBytes, Uploader: config.Uploads,
 	})
+}
+
+// roundEnded counts what a round has done, and tells the pops and the jobs' observer.
+func (b *Broker) roundEnded(event *delivery.Event) {
+	for _, id := range event.Partitions {
+		b.touched.Add(id)
+	}
+	if counts := event.Counts; counts != (delivery.Counts{}) {
+		b.outcomes.Add(b.activities.Of(event.Group.Queue), counts)
+		group := tally.Group{Queue: event.Group.Queue, Name: event.Group.Name}
+		b.tally.Add(group, tally.Counts{Failed: int64(counts.Failed)})
+	}
+
+	b.dispatcher.RoundEnded(event)
+	if notify := b.settled.Load(); notify != nil && len(event.Settled) > 0 {
+		(*notify)(event.Settled)
+	}
 }
 
 func (b *Broker) createServices(hasMesh bool) {
@@ -138,14 +160,14 @@ func (b *Broker) createServices(hasMesh bool) {
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints,
 		Tasks: b.tasks, Slots: b.slots, Activities: b.activities, Touched: b.touched, Tally: b.tally, Spans: b.spans,
 		Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases, Delivery: b.delivery,
-		Commits: b.commits, Dispatcher: b.dispatcher, Timing: b.timing.ack, Metrics: b.metrics,
+		Commits: b.commits, Dispatcher: b.dispatcher, Outcomes: b.outcomes, Timing: b.timing.ack, Metrics: b.metrics,
 	})
 	b.pops = pop.New(pop.Config{
 		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.tasks, Slots: b.slots,
 		Clock: b.clock, Touched: b.touched, Tally: b.tally, Spans: b.spans, Limits: b.limits, Alarms: b.alarms,
 		Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases, Delivery: b.delivery,
 		Dispatcher: b.dispatcher, Acks: b.acks, SubscriptionMode: config.SubscriptionMode, Timing: b.timing.pop,
-		Metrics: b.metrics,
+		GiveBack: b.giveBack, Outcomes: b.outcomes, Metrics: b.metrics,
 	})
 	b.transactions = txn.New(txn.Config{
 		DB: b.db, Logger: config.Logger, Slots: b.slots, Clock: b.clock, Activities: b.activities, Spans: b.spans,
@@ -156,14 +178,14 @@ func (b *Broker) createServices(hasMesh bool) {
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints, Slots: b.slots,
 		Activities: b.activities, Limits: b.limits, Catalog: b.catalog, Codec: b.codec, Delivery: b.delivery,
 		Commits: b.commits, Dispatcher: b.dispatcher, Pops: b.pops, Transactions: b.transactions,
-		Timing: b.timing.manage,
+		Sweeper: b.sweeper, Timing: b.timing.manage,
 	})
 	b.topics = topic.New(topic.Config{
 		DB: b.db, IDs: config.IDs, Logger: config.Logger, Hints: config.Hints, Slots: b.slots,
 		Activities: b.activities, Limits: b.limits, Alarms: b.alarms, Catalog: b.catalog, Codec: b.codec,
 		Segments: b.tail, Objects: config.Objects, FetchBytes: config.FetchBytes, HasMesh: hasMesh,
 		Commits: b.commits, Produces: b.produces, Dispatcher: b.dispatcher, Manager: b.manage,
-		SafeFloor: config.SafeFloor, Timing: b.timing.topic,
+		Sweeper: b.sweeper, SafeFloor: config.SafeFloor, Timing: b.timing.topic,
 	})
 	b.sqs = sqs.New(sqs.Config{
 		DB: b.db, IDs: config.IDs, Keys: config.Keys, Slots: b.slots, Tally: b.tally, Limits: b.limits,

@@ -62,5 +62,5 @@ func (b *Broker) PopsPaused() bool {
 // FilterVersion returns a text that changes with the filter of a pop's group. It is a hint from the caches that the pop
 // has used. It is empty without a filter, and for destinations, which check their filters themselves.
 func (b *Broker) FilterVersion(req *PopRequest) string {
-	return b.dispatcher.FilterVersion(req)
+	return b.pops.FilterVersion(req)
 }

@@ -62,12 +62,12 @@ func TestAQuietPartitionIsAppendedToWithoutALookup(t *testing.T) {
 
 	j.sendVia(1, "p", "a")
 	j.poll()
-	require.EqualValues(t, 1, b.dispatcher.NewestOffset(p, longWait))
+	require.EqualValues(t, 1, b.dispatcher.Flushes().NewestOffset(p, longWait))
 
 	j.sendVia(1, "p", strings.Repeat("-", 256))
 	j.poll()
-	require.EqualValues(t, 257, b.dispatcher.NewestOffset(p, longWait))
-	require.EqualValues(t, -1, b.dispatcher.NewestOffset(p, -time.Second), "the poll is too old")
+	require.EqualValues(t, 257, b.dispatcher.Flushes().NewestOffset(p, longWait))
+	require.EqualValues(t, -1, b.dispatcher.Flushes().NewestOffset(p, -time.Second), "the poll is too old")
 }
 
 func TestAnOverlappingFlushGivesUpOnALockedGroup(t *testing.T) {

@@ -383,7 +383,7 @@ func TestNewsReachOnlyThePopsOfTheirPartition(t *testing.T) {
 
 	q, err := b.catalog.Find(t.Context(), catalog.QueueKey{Tenant: DefaultTenant, Name: "jobs"})
 	require.NoError(t, err)
-	require.False(t, b.dispatcher.Notified(b.dispatcher.Find(q, "workers"), "b"))
+	require.False(t, b.dispatcher.Find(q, "workers").Notified("b"))
 
 	j.sendTo("b", "k")
 	require.Equal(t, numbered(2), payloads(<-parked["b"]))

@@ -199,7 +199,7 @@ func TestAWidenedClaimThatIsGivenBackCountsNoDelivery(t *testing.T) {
 	j.sendWanted("p", "xxx")
 
 	outcome := j.claim(b, j.request(1))
-	b.dispatcher.GiveBackClaim(outcome.Claim, outcome.Results)
+	outcome.Claim.GiveBack(outcome.Results)
 	j.testBundle.await("the lease to end", func() bool {
 		return j.number("select count(*) from waggle.cursor where lease is null") == 1
 	})

@@ -62,7 +62,7 @@ func (b *Broker) TakeActivity() []QueueActivity {
 func (b *Broker) NoteRemoved(queue, expired, completed, evicted, steps int64) {
 	b.activities.Of(queue).CountRemoved(expired, completed, evicted, steps)
 	if expired+evicted > 0 {
-		b.dispatcher.DropRemovedSoon(queue)
+		b.sweeper.DropRemovedSoon(queue)
 	}
 }
 
@@ -78,7 +78,7 @@ func (b *Broker) HighestMaxOpen() int { return b.delivery.HighestMaxOpen() }
 
 // ParkedByName counts the waiting pops by queue name, over all tenants.
 func (b *Broker) ParkedByName() map[string]int64 {
-	return b.dispatcher.ParkedByName()
+	return b.dispatcher.WaitingByName()
 }
 
 // Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last

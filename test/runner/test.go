@@ -15,7 +15,7 @@ import (
 var core = []string{
 	"./broker", "./conformance", "./leader", "./mesh", "./client/task", "./api/auth",
 	"./broker/internal/commit", "./broker/internal/delivery", "./broker/internal/dispatch",
-	"./broker/internal/ackrule", "./broker/segment", "./broker/seal",
+	"./broker/internal/dispatch/readyset", "./broker/internal/ackrule", "./broker/segment", "./broker/seal",
 }
 
 // scenarios are the tests with broker processes that `make test` runs, although they count as slow.

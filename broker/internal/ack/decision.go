@@ -41,10 +41,10 @@ func applyDecision(d *ackrule.Decision, tx *pg.BundleTx, at int) {
 // countDecision updates the metrics for a committed decision.
 func (svc *Service) countDecision(q *catalog.Queue, d *ackrule.Decision) {
 	if d.Bury >= 0 || d.ReplayBuried {
-		svc.dispatcher.Count(q.Activity, delivery.Counts{DeadLetters: 1})
+		svc.outcomes.Add(q.Activity, delivery.Counts{DeadLetters: 1})
 	}
 	if d.Delay > 0 {
-		svc.dispatcher.Count(q.Activity, delivery.Counts{Delayed: 1})
+		svc.outcomes.Add(q.Activity, delivery.Counts{Delayed: 1})
 	}
 }
 

@@ -85,7 +85,7 @@ func (svc *Service) ReviewRedelivery(
 		c.Last, c.Attempt = c.First, attempt
 	case v == DeadLetter:
 		c.Outcome = pg.Empty
-		svc.dispatcher.Count(q.Activity, delivery.Counts{Poisoned: 1})
+		svc.outcomes.Add(q.Activity, delivery.Counts{Poisoned: 1})
 		svc.tally.Add(q.TallyGroup(held.GroupName), tally.Counts{Failed: 1})
 		svc.touched.Add(p.ID)
 		svc.finishSlow(set, cursor, d, nil)

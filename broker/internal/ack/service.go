@@ -10,6 +10,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/leasecache"
+	"waggle/broker/internal/outcomes"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
@@ -56,6 +57,8 @@ type Config struct {
 	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
+	// Outcomes counts dead letters and the like.
+	Outcomes *outcomes.Counters
 	// Timing is usually DefaultTiming().
 	Timing *Timing
 	// Metrics registers the package's metrics.
@@ -82,6 +85,7 @@ type Service struct {
 	delivery   *delivery.Engine
 	commits    *commit.Service
 	dispatcher *dispatch.Dispatcher
+	outcomes   *outcomes.Counters
 	timing     *Timing
 
 	metrics *metrics
@@ -110,6 +114,7 @@ func New(config Config) *Service {
 		delivery:   config.Delivery,
 		commits:    config.Commits,
 		dispatcher: config.Dispatcher,
+		outcomes:   config.Outcomes,
 		timing:     config.Timing,
 
 		metrics: newMetrics(config.Metrics),

@@ -30,10 +30,10 @@ type Dispatcher interface {
 	// follows.
 	ReleaseLost(claims []Claim)
 
-	// ExpectsRiders reports whether Riders may return any for the queue by the time that a flush commits.
-	ExpectsRiders(q *catalog.Queue) bool
-	// Riders returns up to limit claims for a segment that is appended but not committed.
-	Riders(q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int) []Rider
+	// MayAttachClaims reports whether AttachClaims may return any for the queue by the time that a flush commits.
+	MayAttachClaims(q *catalog.Queue) bool
+	// AttachClaims returns up to limit claims for a segment that is appended but not committed.
+	AttachClaims(q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int) []AttachedClaim
 
 	// Appended announces the committed offsets from first to newest. claimed has the IDs of the groups that have taken
 	// them already. The result adds the groups for which this broker will claim them.
@@ -52,8 +52,8 @@ type Claim interface {
 	Abandoned() bool
 }
 
-// Rider is a claim with key or message delivery that is sent with the commit of a flush.
-type Rider interface {
+// AttachedClaim is a claim with key or message delivery that is sent with the commit of a flush.
+type AttachedClaim interface {
 	// Queue adds the claim's statement to the commit's batch. With wait, it may wait for its group's lock.
 	Queue(batch *pgx.Batch, wait bool)
 	// End takes the result of the flush. It returns the group's ID, and whether that has leased the messages.

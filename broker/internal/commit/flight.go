@@ -17,13 +17,13 @@ import (
 
 // flight is what one flush carries and where its answers go.
 type flight struct {
-	l      *lane
-	groups []*Batch
-	parts  []*part
-	acks   []*Ack
-	claims []Claim
-	riders []ridingClaim
-	flush  pg.Flush
+	l        *lane
+	groups   []*Batch
+	parts    []*part
+	acks     []*Ack
+	claims   []Claim
+	attached []partClaim
+	flush    pg.Flush
 	// solo flights carry one partition that was taken aside, and wait for its lock.
 	solo bool
 	// apart flights carry one item of a flush that was refused: no claim shall ride with it.
@@ -158,8 +158,8 @@ func (f *flight) assemble() {
 	if !f.apart {
 		f.claims = append(f.claims, f.l.svc.dispatcher.ClaimsForAcks(f.acks, flushClaims)...)
 	}
-	if !f.apart && f.expectsRiders() {
-		f.flush.BeforeCommit = f.queueRiders
+	if !f.apart && f.mayAttachClaims() {
+		f.flush.BeforeCommit = f.attachClaims
 	}
 	durable := len(f.parts) > 0 || len(f.acks) > 0
 	for _, j := range f.acks {

@@ -337,7 +337,7 @@ func (l *lane) deliver(f *flight) {
 	result, err := l.svc.db.Flush(context.WithoutCancel(ctx), &f.flush)
 	l.svc.spans.EndFlush(span, err)
 	l.svc.metrics.flushed(f, time.Since(started), err)
-	f.endRiders(result, err)
+	f.endAttachedClaims(result, err)
 	if err == nil {
 		l.failing.Store(false)
 		l.noteDuration(time.Since(started))

@@ -108,7 +108,7 @@ func (noConsumers) ClaimsForAcks([]*Ack, int) []Claim { return nil }
 
 func (noConsumers) DropAbandoned([]Claim) []Claim { return nil }
 
-func (noConsumers) ExpectsRiders(*catalog.Queue) bool { return false }
+func (noConsumers) MayAttachClaims(*catalog.Queue) bool { return false }
 
 func (noConsumers) Appended(*catalog.Queue, *catalog.Partition, int64, int64, []int64) []int64 {
 	return nil

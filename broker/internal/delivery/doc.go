@@ -17,8 +17,8 @@
 // decision, so it can be evicted at any time. A transaction that does not commit undoes its changes to the cache.
 //
 // A direct round sends conditional writes with the lock and the commit, and reads the changes afterwards. It serves
-// claims of this broker's own appends, and acks that complete leased messages. A Rider is such a claim within the
-// transaction of its append.
+// claims of this broker's own appends, and acks that complete leased messages. An AttachedClaim is such a claim
+// within the transaction of its append.
 //
 // A push-and-ack transaction takes part through a Tx, which runs the same steps inside it.
 //
@@ -62,7 +62,7 @@
 //	load.go                       filling that cache
 //	request*.go                   what callers ask of a round
 //	direct.go direct_plan.go      direct rounds
-//	rider.go                      claims within a push
+//	attached_claim.go             claims within a push
 //	shared_acks.go                acks of several groups in one commit
 //	poll.go                       what other brokers have changed
 //	event.go                      what the broker learns from a transaction

@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/dispatch/readyset"
 )
 
 // The autopilot chooses how many partitions a pop of a named group takes, where the request did not say. Many sparse
@@ -33,107 +34,77 @@ type Piloted struct {
 // pilotBatch is the batch of the autopilot's choice; partitions are what it varies.
 const pilotBatch = 200
 
-// hold notes that the entry is leased to the claim; become ends that.
-func (e *readyEntry) hold(j *Claim) {
-	e.holder = j
-	e.set.held++
-	if j.held++; j.held == 1 {
-		e.set.holders++
-	}
-}
-
-func (e *readyEntry) letGo() {
-	if j := e.holder; j != nil {
-		e.holder = nil
-		e.set.held--
-		if j.held--; j.held == 0 {
-			e.set.holders--
-		}
-	}
-}
-
-// share is how many partitions one of the set's consumers may take now: everything that is ready or at work, divided
-// by those who wait and those who are at work. Of the latter, those that other brokers serve are known only by what
-// they hold.
-func (s *ReadySet) share() int {
-	taken := len(s.leased) + len(s.claiming)
-	foreign := len(s.leased) - s.held
-	consumers := s.parked.Len() + s.holders + int(float64(foreign)/s.pace.Width()+0.5)
-	consumers = s.pace.Peak(max(consumers, 1), time.Now())
-	return min(max((s.ready.Len()+s.suspects.Len()+taken)/consumers, 1), maxCandidates)
-}
-
-// pilot returns the choice for a pop of the set: as many partitions as fill the batch, within the consumer's share.
-// Called with Dispatcher.mu held.
-func (s *ReadySet) pilot(batch int) (partitions int) { return max(s.filling(batch, s.share()), 1) }
-
-// filling is how many of the partitions that come first fill the batch, by what is known of them, and no more than
-// most.
-func (s *ReadySet) filling(batch, most int) (partitions int) {
-	filled := 0.0
-	source := s.ready
-	if source.Len() == 0 {
-		source = s.suspects
-	}
-	for el := source.Front(); el != nil && partitions < most && filled < float64(batch); el = el.Next() {
-		switch e := el.Value.(*readyEntry); {
-		case s.group.Conflation: // each gives one, however much it has
-			filled++
-		case e.next >= 0 && e.newest >= e.next:
-			filled += float64(e.newest - e.next + 1)
-		default:
-			filled += s.pace.Backlog()
-		}
-		partitions++
-	}
-	return partitions
-}
-
-// asksPilot says that the call leaves something to the autopilot, in a mode in which it has a say.
-func (c *Call) asksPilot(mode AutopilotMode) bool {
-	return mode != AutopilotOff && c.req.Autopilot && !c.req.Pinned && !c.req.Discovery &&
+// usesAutopilot reports whether the call leaves a choice to the autopilot.
+func (m *partitionMode) usesAutopilot(c *Call) bool {
+	return m.d.partitions.autopilot != AutopilotOff && c.req.Autopilot && !c.req.Pinned && !c.req.Discovery &&
 		c.req.Group != contract.QueueMode
 }
 
-// steer lets the autopilot choose for the call, right before its claim is made; called with mu held.
-func (d *Dispatcher) steer(s *ReadySet, c *Call) {
-	mode := d.autopilot
-	if !c.asksPilot(mode) {
+// steer lets the autopilot choose for the call, just before its claim is made.
+func (m *partitionMode) steer(c *Call) {
+	if !m.usesAutopilot(c) {
 		return
 	}
-	c.piloted = nil
-	choice := &Piloted{Partitions: c.partitions(s), Batch: c.req.Batch}
+
+	s := m.set
+	c.partition.piloted = nil
+	choice := &Piloted{Partitions: m.partitionLimit(c), Batch: c.req.Batch}
 	if c.req.BatchDefault {
 		choice.Batch = pilotBatch
 	}
 	if c.req.PartitionsDefault && !s.group.Conflation {
-		choice.Partitions = s.pilot(choice.Batch)
+		choice.Partitions = max(m.partitionsToFill(choice.Batch, m.fairShare()), 1)
 	}
 	if c.req.Wait && choice.Batch > 1 {
 		choice.FillWait = time.Duration(s.queue.Options.MinPopWaitTime) * time.Millisecond
 	}
-	if mode == AutopilotOn {
-		c.piloted = choice
+
+	setting := m.d.partitions.autopilot
+	if setting == AutopilotOn {
+		c.partition.piloted = choice
 	} else {
-		d.log.Debug("autopilot would choose", zap.String("queue", s.queue.Name), zap.String("group", s.name),
+		m.d.log.Debug("autopilot would choose", zap.String("queue", s.queue.Name), zap.String("group", s.name),
 			zap.Int("partitions", choice.Partitions), zap.Int("batch", choice.Batch))
 	}
-	d.metrics.piloted(mode, choice)
+	m.d.metrics.pilots[string(setting)].Inc()
+	m.d.metrics.pilotWidth.Observe(float64(choice.Partitions))
 }
 
-// batch is how many messages one claim may give the call.
-func (c *Call) batch() int {
-	batch := c.req.Batch
-	if c.piloted != nil {
-		batch = c.piloted.Batch
-	}
-	if c.allowance > 0 {
-		return min(batch, c.allowance)
-	}
-	return batch
+// fairShare divides the partitions that are offered or taken among the consumers that wait or hold a lease. Those of
+// other brokers are known only by the partitions that they hold.
+func (m *partitionMode) fairShare() int {
+	partitions := m.set.partitions
+	leased := partitions.Count(readyset.Leased)
+	ownLeases, ownLeased := partitions.OwnLeases()
+	peerLeases := int(float64(leased-ownLeased)/m.pace.Width() + 0.5)
+	consumers := m.pace.Peak(max(m.set.waiters.unpinned.Len()+ownLeases+peerLeases, 1), time.Now())
+
+	active := partitions.Offers() + leased + partitions.Count(readyset.Claiming)
+	return min(max(active/consumers, 1), maxCandidates)
 }
 
-func (m *metrics) piloted(mode AutopilotMode, choice *Piloted) {
-	m.pilots[string(mode)].Inc()
-	m.pilotWidth.Observe(float64(choice.Partitions))
+// partitionsToFill estimates how many of the first offers fill the batch, up to the limit.
+func (m *partitionMode) partitionsToFill(batch, limit int) (count int) {
+	source := readyset.Ready
+	if m.set.partitions.Count(source) == 0 {
+		source = readyset.Suspect
+	}
+
+	filled := 0.0
+	for e := range m.set.partitions.In(source) {
+		if count == limit || filled >= float64(batch) {
+			break
+		}
+
+		count++
+		switch {
+		case m.set.group.Conflation: // each partition gives one message
+			filled++
+		case e.Backlog() > 0:
+			filled += float64(e.Backlog())
+		default:
+			filled += m.pace.Backlog()
+		}
+	}
+	return count
 }

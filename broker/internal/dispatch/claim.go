@@ -2,10 +2,10 @@ package dispatch
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/google/uuid"
-	"go.opentelemetry.io/otel/trace"
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
@@ -37,61 +37,87 @@ type Claim struct {
 	// Skips says that the claim may hold more records than that, because some will be skipped.
 	Skips bool
 
-	// entries and claims have an element for each partition to try.
-	entries []*readyEntry
-	claims  []pg.Claim
-	// held counts the entries that the lease holds, as far as this broker knows. It is guarded by Dispatcher.mu.
-	held int
-	// recalled has the cached segments that the claim takes from each entry, or is nil. It is cleared with the result,
-	// so that a long lease does not keep them in memory.
-	recalled []recalled
-	// generation is the group's, as far as it was known when the claim was made.
-	generation int64
-	// messages replaces entries and claims with key or message delivery.
-	messages *messageClaim
+	lease uuid.UUID
+	// whole is the *partitionClaim or *messageClaim of which this is a part.
+	whole claimer
 }
 
-// Rows implements commit.Claim.
-func (j *Claim) Rows() []pg.Claim { return j.claims }
+// claimer is a claim of either mode.
+type claimer interface {
+	// submit sends the claim to the database. It is called without Dispatcher.mu, which the result needs.
+	submit()
+	// giveBack releases what the claim has leased, in the background. It may be called with Dispatcher.mu held.
+	giveBack(results []pg.Claiming)
+}
 
-// Span implements commit.Claim.
-func (j *Claim) Span() trace.Span { return j.Call.span }
+// beginClaim returns the part of a new claim that does not depend on the mode.
+func (c *Call) beginClaim(s *ReadySet) Claim {
+	c.apply(claimBegan)
+	s.usedAt = time.Now()
+	return Claim{Call: c, Set: s, Queue: s.queue, Waited: s.usedAt.Sub(c.arrived)}
+}
 
-// Abandoned implements commit.Claim.
-func (j *Claim) Abandoned() bool { return j.Call.gone.Load() }
+// failClaim ends the call because its claim has failed.
+func (c *Call) failClaim(err error) {
+	c.finish(Outcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})
+}
 
 // Lease returns the ID of the lease. It is meaningless unless Leased is set.
-func (j *Claim) Lease() uuid.UUID {
-	if j.messages != nil {
-		return j.messages.claim.Lease
+func (c *Claim) Lease() uuid.UUID { return c.lease }
+
+// GiveBack releases, in the background, all that the claim has leased. The delivery does not count.
+func (c *Claim) GiveBack(results []pg.Claiming) {
+	if c.Leased {
+		c.whole.giveBack(results)
 	}
-	return j.claims[0].Lease
 }
 
-// LeaseTime returns the duration of a lease with partition delivery.
-func (j *Claim) LeaseTime() time.Duration {
-	return time.Duration(j.claims[0].LeaseSeconds) * time.Second
+// Messages returns the result of a claim with key or message delivery, and nil with partition delivery.
+func (c *Claim) Messages() *delivery.Claimed {
+	if claim, isMessageClaim := c.whole.(*messageClaim); isMessageClaim {
+		return &claim.result
+	}
+	return nil
+}
+
+// The remaining methods are only for partition delivery.
+
+func (c *Claim) ofPartitions() *partitionClaim { return c.whole.(*partitionClaim) }
+
+// LeaseTime returns the duration of the lease.
+func (c *Claim) LeaseTime() time.Duration {
+	return time.Duration(c.ofPartitions().rows[0].LeaseSeconds) * time.Second
 }
 
 // Partition returns the partition of the result at the index.
-func (j *Claim) Partition(index int) *catalog.Partition { return j.entries[index].partition }
-
-// Messages returns the result of a claim with key or message delivery, and nil with partition delivery.
-func (j *Claim) Messages() *delivery.Claimed {
-	if j.messages == nil {
-		return nil
-	}
-	return &j.messages.claimed
+func (c *Claim) Partition(index int) *catalog.Partition {
+	return c.ofPartitions().entries[index].Partition()
 }
 
-// Held describes what the lease holds by the i-th result, without its transaction IDs.
-func (j *Claim) Held(i int, c *pg.Claiming) leasecache.Part {
+// Held describes what the lease holds by the result at the index, without its transaction IDs.
+func (c *Claim) Held(index int, result *pg.Claiming) leasecache.Part {
 	return leasecache.Part{
-		Partition: j.entries[i].partition, Queue: j.Queue, GroupID: j.Set.key.group, Generation: j.generation,
-		GroupName: j.Set.name,
-		Conflates: j.NewestOnly, Cursor: c.Cursor, First: c.First, Last: c.Last, Acked: c.First - 1,
-		Widened: j.Skips, Repeated: c.Repeated,
+		Partition: c.Partition(index), Queue: c.Queue, GroupID: c.Set.key.group, GroupName: c.Set.name,
+		Generation: c.ofPartitions().generation, Conflates: c.NewestOnly, Widened: c.Skips,
+		Cursor: result.Cursor, First: result.First, Last: result.Last, Acked: result.First - 1,
+		Repeated: result.Repeated,
 	}
+}
+
+// Scanned notes how many records the claim has read, and how many of them it delivers.
+func (c *Claim) Scanned(read, delivered int64) {
+	m := c.ofPartitions().mode
+	m.d.mu.Lock()
+	defer m.d.unlock()
+	m.stride.Learn(read, delivered)
+}
+
+// OverRate notes that the group's rate limit has refused the claim.
+func (c *Claim) OverRate() {
+	m := c.ofPartitions().mode
+	m.d.mu.Lock()
+	defer m.d.unlock()
+	m.rate.allowance = 0
 }
 
 // Outcome is the result of a call. The zero value means that there were no messages.
@@ -99,20 +125,26 @@ type Outcome struct {
 	// Claim has committed, unless it is nil.
 	Claim *Claim
 	// Results has an element for each partition that a claim with partition delivery has tried.
-	Results  []pg.Claiming
-	recalled []recalled
-	err      error
+	Results []pg.Claiming
+
+	err error
+	// hasAbandonedClaim says that the call gave up on a claim that has committed, or may still commit.
+	hasAbandonedClaim bool
 }
 
 // Cached returns the segments of the result at the index if the claim was made from the cache, and otherwise nil.
 func (o Outcome) Cached(index int) []*tail.Entry {
-	if o.recalled == nil {
-		return nil
+	if runs := o.Claim.ofPartitions().cached; runs != nil {
+		return runs[index].segments
 	}
-	return o.recalled[index].segments
+	return nil
 }
 
 // mayHaveClaimed reports whether a claim has committed, or has an unknown outcome.
 func (o Outcome) mayHaveClaimed() bool {
-	return o.Claim != nil || errors.Is(o.err, contract.ErrResponseLost) || errors.Is(o.err, pg.ErrUnknownOutcome)
+	return o.Claim != nil || o.hasAbandonedClaim || mayHaveCommitted(o.err)
+}
+
+func mayHaveCommitted(err error) bool {
+	return errors.Is(err, contract.ErrResponseLost) || errors.Is(err, pg.ErrUnknownOutcome)
 }

@@ -3,7 +3,6 @@ package dispatch
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,12 +13,11 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
-	"waggle/broker/internal/leasecache"
+	"waggle/broker/internal/dispatch/poller"
+	"waggle/broker/internal/giveback"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/process"
-	"waggle/broker/internal/safepoint"
 	"waggle/broker/internal/tail"
-	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
 
@@ -37,24 +35,18 @@ type Config struct {
 	Slots *process.Slots
 	// Clock has the database's time.
 	Clock *process.Clock
-	// Activities counts work by queue.
-	Activities *process.Activities
-	// Touched collects the partitions whose cursors move.
-	Touched *process.Touched
-	// Tally counts jobs and workers by group.
-	Tally *tally.Sheet
 	// Spans is nil without tracing.
 	Spans *process.Spans
 	// Catalog finds queues and partitions.
 	Catalog *catalog.Catalog
 	// Segments caches decoded segments.
 	Segments *tail.Cache
-	// Codec decodes and decrypts stored data.
+	// Codec reports unreadable data.
 	Codec *codec.Codec
-	// Leases caches the leases that this broker has granted.
-	Leases *leasecache.Cache
 	// Delivery serves key and message delivery.
 	Delivery *delivery.Engine
+	// GiveBack releases the leases that reach no consumer.
+	GiveBack *giveback.Service
 	// Interested is nil, or is called when a queue's wakes begin to matter here.
 	Interested func(tenant uuid.UUID, queue string)
 	// HasMesh says that Hints reaches the peers.
@@ -73,128 +65,61 @@ type Config struct {
 
 // Dispatcher matches waiting pops with partitions that may have messages. It is safe for concurrent use.
 type Dispatcher struct {
-	db          *pg.DB
-	log         *zap.Logger
-	hints       contract.Hints
-	tasks       *process.Tasks
-	slots       *process.Slots
-	clock       *process.Clock
-	activities  *process.Activities
-	touched     *process.Touched
-	tally       *tally.Sheet
-	spans       *process.Spans
-	catalog     *catalog.Catalog
-	tail        *tail.Cache
-	codec       *codec.Codec
-	leases      *leasecache.Cache
-	delivery    *delivery.Engine
-	onInterest  func(tenant uuid.UUID, queue string)
-	hasMesh     bool
-	reserves    bool
-	autopilot   AutopilotMode
-	answerBytes int
-	timing      *Timing
+	db       *pg.DB
+	log      *zap.Logger
+	hints    contract.Hints
+	tasks    *process.Tasks
+	catalog  *catalog.Catalog
+	codec    *codec.Codec
+	delivery *delivery.Engine
+	giveBack *giveback.Service
+	timing   *Timing
+	metrics  *metrics
 
-	metrics *metrics
-	// submit sends a claim to a flush.
-	submit func(commit.Claim)
-	// logs serves the reads by offset.
+	poller *poller.Poller
+	loader *loader
+	wakes  *Wakes
+	// logs serves the reads by offset, which wait for the same appends as pops.
 	logs *logread.Reader
-	// building bounds the concurrent reads of ready set pages: on a cold disk, one can take a minute.
-	building chan struct{}
-	// smallSets and pollStarts let sets that are created together share their first reads.
-	smallSets  *process.Batcher[setKey, pg.ReadySet]
-	pollStarts *process.Batcher[struct{}, struct{}]
-	// firstClaims spreads the loading of groups with key or message delivery.
-	firstClaims firstClaims
-	// unknown bounds the concurrent lookups of partitions that wakes have named.
-	unknown chan struct{}
 
-	mu      sync.Mutex // guards everything below, and all ready sets and calls
-	sets    map[setKey]*ReadySet
-	byQueue map[int64][]*ReadySet
-	named   map[namedSet]*ReadySet
-	// hintable finds the queues that have sets for hints: by id, and more than one where a queue was made anew.
-	hintable catalog.NameIndex[[]int64]
-
-	seq     uint64
-	waiting int // calls that wait
-	// missing are the pinned pops whose queue does not exist; discoveries the pops that take any queue of a namespace
-	// or task, newest the youngest queue whose first write made them look for others.
-	missing     *catalog.Missing
-	discoveries map[*Call]struct{}
-	newest      int64
-	// expecting are the pops that have looked for queues and would take from others, parked or not, until EndExpecting
-	// forgets them.
-	expecting map[*Call]struct{}
-
-	draining bool
-	drained  chan struct{} // closed when draining begins
-	// paused keeps every pop empty, and changes with mu held; pauseMoved is closed when it does.
-	paused     atomic.Bool
-	pauseMoved chan struct{}
-	// answering is the size of the answers that clients have not taken yet.
-	answering int64
-	// cachedClaims is Stats.CachedClaims.
-	cachedClaims int
-
-	pending *look
-	running *look
-	soon    bool      // somebody would like a look
-	looked  time.Time // when the last successful poll for all sets began
-	began   time.Time // when the last poll for all sets began
-	failing bool      // the last look failed
-	signal  chan struct{}
-	// onDemand turns the periodic polls off, and leaves those that a pop or a hint asks for.
-	onDemand bool
-
-	// since bounds the next look at the log; zero until the first set.
-	since time.Time
-	late  safepoint.LateWriters
+	mu sync.Mutex // guards everything below, and all ready sets and calls
+	// unsent are the claims that unlock will submit.
+	unsent []claimer
+	sets   setIndex
+	// partitions and messages have what the sets of each kind of delivery share.
+	partitions partitionShared
+	messages   messageShared
+	// sequence orders the arrivals of calls, the claims and the news.
+	sequence uint64
+	// waiting counts the pops that wait: at ready sets, for a queue, or for the end of a pause.
+	waiting   int
+	newQueues newQueues
+	gate      gate
+	// responseRoom is what the unwritten responses leave of Config.AnswerBytes.
+	responseRoom int64
 }
 
 // New returns a dispatcher without ready sets. Call Start before the first pop.
 func New(config Config) *Dispatcher {
 	d := &Dispatcher{
-		db:          config.DB,
-		log:         config.Logger,
-		hints:       config.Hints,
-		tasks:       config.Tasks,
-		slots:       config.Slots,
-		clock:       config.Clock,
-		activities:  config.Activities,
-		touched:     config.Touched,
-		tally:       config.Tally,
-		spans:       config.Spans,
-		catalog:     config.Catalog,
-		tail:        config.Segments,
-		codec:       config.Codec,
-		leases:      config.Leases,
-		delivery:    config.Delivery,
-		onInterest:  config.Interested,
-		hasMesh:     config.HasMesh,
-		reserves:    config.Reserves,
-		autopilot:   config.Autopilot,
-		answerBytes: config.AnswerBytes,
-		timing:      config.Timing,
+		db: config.DB, log: config.Logger, hints: config.Hints, tasks: config.Tasks, catalog: config.Catalog,
+		codec: config.Codec, delivery: config.Delivery, giveBack: config.GiveBack, timing: config.Timing,
+		metrics: newMetrics(config.Metrics),
 
-		metrics:     newMetrics(config.Metrics),
-		building:    make(chan struct{}, 2),
-		unknown:     make(chan struct{}, maxUnknown),
-		sets:        map[setKey]*ReadySet{},
-		byQueue:     map[int64][]*ReadySet{},
-		named:       map[namedSet]*ReadySet{},
-		hintable:    catalog.NewNameIndex[[]int64](),
-		missing:     catalog.NewMissing(),
-		discoveries: map[*Call]struct{}{},
-		expecting:   map[*Call]struct{}{},
-		drained:     make(chan struct{}),
-		pauseMoved:  make(chan struct{}),
-		signal:      make(chan struct{}, 1),
+		sets: newSetIndex(),
+		partitions: partitionShared{
+			clock: config.Clock, segments: config.Segments, slots: config.Slots, autopilot: config.Autopilot,
+		},
+		messages:     messageShared{hasMesh: config.HasMesh, reserves: config.Reserves},
+		newQueues:    newNewQueues(),
+		gate:         gate{drained: make(chan struct{}), pauseChanged: make(chan struct{})},
+		responseRoom: int64(config.AnswerBytes),
 	}
-	d.smallSets = process.NewBatcher(d.readSmallSets)
-	d.pollStarts = process.NewBatcher(func(ctx context.Context, sets []struct{}) ([]struct{}, error) {
-		return sets, d.readPollPoint(ctx)
+	d.loader = newLoader(d)
+	d.wakes = newWakes(d, config)
+	d.poller = poller.New(poller.Config{
+		DB: config.DB, Logger: config.Logger, Target: pollTarget{d}, Timing: &config.Timing.Timing,
+		Metrics: config.Metrics,
 	})
 
 	config.Metrics.Gauge("parked_pops", "Waiting long polls.", d.Waiting)
@@ -207,23 +132,100 @@ func New(config Config) *Dispatcher {
 // logs hears of the same appends and wakes as the ready sets.
 func (d *Dispatcher) Start(submit func(commit.Claim), logs *logread.Reader) {
 	d.logs = logs
-	d.submit = submit
-	d.tasks.Go(d.run)
+	d.partitions.submit = submit
+
+	d.tasks.Go(func() {
+		d.poller.Run(d.tasks.Context())
+		d.stop()
+	})
 	d.tasks.Go(func() { logs.Poll(d.tasks.Context()) })
 }
 
-// LimitWait returns how long a fetch may wait, and a channel that closes if Drain is called meanwhile.
-func (d *Dispatcher) LimitWait(wanted time.Duration) (time.Duration, <-chan struct{}) {
-	if d.Draining() {
-		return min(wanted, d.timing.DrainingWait), nil
+func (d *Dispatcher) stop() {
+	d.mu.Lock()
+	defer d.unlock()
+	for _, s := range d.sets.byKey {
+		s.drop(contract.ErrClosed)
 	}
-	return wanted, d.drained
+	for c := range d.newQueues.discoveries {
+		c.interrupt(contract.ErrClosed)
+	}
 }
 
 // Reset drops every ready set after the database's history has changed. Waiting pops and fetches start again.
 func (d *Dispatcher) Reset() {
-	d.forget()
+	d.mu.Lock()
+	for _, s := range d.sets.byKey {
+		s.drop(contract.ErrGone)
+	}
+	d.newQueues.newest = 0
+	d.unlock()
+
 	for _, name := range d.logs.Queues() {
 		d.logs.Hint(&name.Tenant, name.Queue, "")
+	}
+}
+
+// Wakes returns the part of the dispatcher that exchanges hints with the peers.
+func (d *Dispatcher) Wakes() *Wakes { return d.wakes }
+
+// Flushes returns the part of the dispatcher that group commits call.
+func (d *Dispatcher) Flushes() commit.Dispatcher { return flushes{d} }
+
+// StartPolling makes sure that polls find everything that is written from now on. It must precede the first claim in
+// a set of pinned pops.
+func (d *Dispatcher) StartPolling(ctx context.Context) error { return d.poller.Begin(ctx) }
+
+// ReserveResponse counts a response against Config.AnswerBytes. No claim is made while those are used up.
+func (d *Dispatcher) ReserveResponse(bytes int64) {
+	d.mu.Lock()
+	defer d.unlock()
+	d.responseRoom -= bytes
+}
+
+// ReleaseResponse undoes ReserveResponse, and resumes the claims that waited for it.
+func (d *Dispatcher) ReleaseResponse(bytes int64) {
+	d.mu.Lock()
+	defer d.unlock()
+	wasFull := d.isFull()
+	d.responseRoom += bytes
+	if wasFull && !d.isFull() {
+		for _, s := range d.sets.byKey {
+			s.dispatch()
+		}
+	}
+}
+
+// unlock releases mu, and then submits the claims that were made under it. Always use it instead of mu.Unlock.
+func (d *Dispatcher) unlock() {
+	claims := d.unsent
+	d.unsent = nil
+	d.mu.Unlock()
+
+	for _, claim := range claims {
+		claim.submit()
+	}
+}
+
+// after calls work with mu held, once the time has passed.
+func (d *Dispatcher) after(wait time.Duration, work func()) *time.Timer {
+	return time.AfterFunc(wait, func() {
+		d.mu.Lock()
+		defer d.unlock()
+		work()
+	})
+}
+
+func (d *Dispatcher) isFull() bool { return d.responseRoom <= 0 }
+
+func (d *Dispatcher) nextSequence() uint64 {
+	d.sequence++
+	return d.sequence
+}
+
+// pollSoon requests a poll if any pop waits. A later pop requests its own.
+func (d *Dispatcher) pollSoon() {
+	if d.waiting > 0 {
+		d.poller.PollSoon()
 	}
 }

@@ -1,49 +1,49 @@
-// Package dispatch decides which waiting pop claims which partitions, and when.
+// Package dispatch decides which waiting pop claims messages, and when.
 //
 //	set, err := dispatcher.Open(queue, name, group)
 //	...
 //	outcome, err := dispatcher.Serve(ctx, call, []*dispatch.ReadySet{set}, deadline)
 //
-// A [ReadySet] loads on first use, in pages, and is dropped when it is idle. It is only an estimate: the database
-// decides each [Claim] under a row lock. A waiting [Call] holds no connection. Concurrent calls get disjoint
-// partitions, because they may share a transaction, and SKIP LOCKED does not skip a transaction's own locks.
+// A [Call] is one attempt of a pop. It waits in the [ReadySet] of its group, and holds no connection. The set knows
+// which partitions may have messages (package readyset). Whenever that changes, it makes a [Claim] for the oldest
+// calls. The database decides each claim under a row lock, so everything here is an estimate and can be dropped.
 //
-// # States of a partition
+// A set loads on first use, in pages, and is dropped when it is idle. It hears of messages from this broker's commits
+// (flushes.go), from the peers ([Wakes]), and from polls (package poller), which cover the wakes that are lost.
 //
-//	idle      -> ready     an append, a wake or a poll has found messages
-//	ready     -> claiming  a call takes it; suspect ones are taken if none is ready
-//	claiming  -> idle      it was empty, or autoAck has consumed it
-//	          -> leased    this claim or another consumer holds it
-//	          -> delayed   its messages are not visible yet
-//	          -> blocked   it was locked, lacks a cursor, or the claim failed or had outdated options
-//	leased    -> ready     the lease has ended here with messages left, or has expired
-//	          -> suspect   it may have ended on another broker
-//	          -> stalled   the pop could not download its next body
+// # Phases of a call
 //
-// Timers and background reads make delayed, blocked and stalled partitions ready. News that arrives during a claim is
-// kept, because the claim's result may be older. With key or message delivery, the set passes ready partitions to the
-// group's feed, and calls to its rounds (package delivery).
+//	created -> waiting <-> claiming
+//	              |           |            its time is over, or it does not wait
+//	           overdue <-> overdueClaiming
 //
-// If this broker's own cached appends fill a batch, the claim only verifies the cursor. After a mismatch, the set's
-// next 64 claims read the log.
+// A claim with messages leads to finished, and so does a failure that the call cannot wait out. A pause or a drain ends
+// the call too, but one with a claim in flight is first leaving, and ends with that claim. So is an autoAck call whose
+// set is dropped or whose client has left. phase.go has the table.
 //
-// # Polls
+// An overdue call ends empty only after a poll that began after it arrived, and after the claims that follow from that.
+// It therefore sees every push that any broker had acknowledged by then. The exception is a call that has run out of
+// time to skip filtered messages.
 //
-// Wakes may be lost, so one goroutine polls: for appends since the safe point, moved cursors, new options and open
-// messages. Private names call a poll a look. Unless it is paused, drained or out of scan time, a call ends empty only
-// after a poll that began after it arrived, so it sees every push that any broker had acknowledged by then. A poll for
-// such calls reads only their sets. A periodic one covers all sets, but reads only those that are new, that may have
-// open messages, or whose queues package pollscope selects. [Timing] has the intervals.
+// # Modes
+//
+// The kinds of delivery differ in who chooses the messages. Each implements the interface in mode.go.
+//
+//	partition_*.go  The set chooses partitions for each call, and a flush leases them.
+//	message_*.go    The set hands its partitions to the group's rounds (package delivery), which choose the messages.
+//
+// In both, a claim can share the transaction of the append that it takes.
 //
 // # Failures
 //
 // A failed claim or poll fails only the calls that cannot wait any longer, or whose autoAck claim may have committed.
-// When a set is dropped, its calls end with contract.ErrGone and start again. A lease whose call has left is given
+// When a set is dropped, its calls end with contract.ErrGone and start again. A lease whose call has finished is given
 // back. An autoAck claim cannot be, so its call always waits for the result.
 //
 // # Locks
 //
-// Dispatcher.mu guards all sets and calls. The locks of the catalog, the segment cache and a delivery group may be
-// acquired under it. It is never held during a statement, or while a claim is submitted: methods collect claims under
-// the mutex, and send them after unlocking.
+// Dispatcher.mu guards all sets and calls. Exported methods take it, and the others need it unless they say otherwise.
+// The locks of the poller, the catalog, the segment cache, a delivery group and package process may be acquired under
+// it. It is never held during a statement, or while a claim is submitted: claims collect in the dispatcher, and unlock
+// submits them.
 package dispatch

@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"cmp"
-	"errors"
 	"time"
 
 	"github.com/google/uuid"
@@ -10,8 +9,10 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
-	"waggle/broker/internal/process"
 )
+
+// MaxBatch is the most messages of one pop.
+const MaxBatch = 10000
 
 // Request is a pop with the state that lasts over all its attempts.
 type Request struct {
@@ -48,9 +49,6 @@ func (r *Request) Conflicts(stored bool) bool {
 	return r.Conflation != nil && *r.Conflation != stored
 }
 
-// ErrQueueAppeared restarts a pop because a queue that it could take from has been created.
-var ErrQueueAppeared = errors.New("queue was created during the pop")
-
 // discovery is pg.Discovery in a form that can be compared.
 type discovery struct {
 	tenant          uuid.UUID
@@ -67,41 +65,13 @@ func (r *Request) discovery() discovery {
 	return discovery{r.Tenant, text(r.Namespace), text(r.Task)}
 }
 
-// covers tells whether the pop would take from the queue.
+// covers reports whether the pop would take from the queue.
 func (r *Request) covers(q *catalog.Queue) bool {
 	if !r.Discovery {
 		return q.QueueKey == catalog.QueueKey{Tenant: r.Tenant, Name: r.Queue}
 	}
 	return r.Tenant == q.Tenant && (r.Namespace == nil || *r.Namespace == q.Namespace) &&
 		(r.Task == nil || *r.Task == q.Task)
-}
-
-// leftOut is a queue that a discovery did not wait for, and how many registrations had ended there.
-type leftOut struct {
-	activity      *process.Activity
-	registrations int64
-}
-
-// expects tells whether a call that takes from the queue came before it.
-func (c *Call) expects(q *catalog.Queue, partition string, timing *Timing) bool {
-	return q.CreatedAt.After(c.arrived.Add(-timing.LateQueue)) &&
-		(partition == "" || !c.req.Pinned || c.req.Partition == partition)
-}
-
-// maxConflated bounds the partitions of a conflated pop that names no number of its own.
-const maxConflated = maxCandidates
-
-// partitions is how many partitions of the set one claim may give the call, 0 for no cap; called with mu held.
-func (c *Call) partitions(s *ReadySet) int {
-	switch {
-	case c.piloted != nil:
-		return max(c.piloted.Partitions, 0)
-	case c.req.Pinned:
-		return 1
-	case s.group.Conflation && c.req.PartitionsDefault:
-		return min(c.req.Batch, maxConflated)
-	}
-	return max(c.req.Partitions, 0)
 }
 
 // shape adds the terms of the receive to its claim. It may be called on nil.

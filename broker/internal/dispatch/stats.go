@@ -7,34 +7,66 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/dispatch/readyset"
 )
 
-// ParkedByName counts the waiting pops by queue name, over all tenants.
-func (d *Dispatcher) ParkedByName() map[string]int64 {
-	out := map[string]int64{}
-	parked := d.WaitingByQueue()
+// Waiting counts the waiting pops.
+func (d *Dispatcher) Waiting() int {
+	d.mu.Lock()
+	defer d.unlock()
+	return d.waiting
+}
 
-	for id, n := range parked {
-		if q := d.catalog.CachedByID(id); q != nil {
-			out[q.Name] += n
+// WaitingByQueue counts the waiting pops by queue ID.
+func (d *Dispatcher) WaitingByQueue() map[int64]int64 {
+	d.mu.Lock()
+	defer d.unlock()
+	counts := map[int64]int64{}
+	for _, s := range d.sets.byKey {
+		if s.waiters.count > 0 {
+			counts[s.key.queue] += int64(s.waiters.count)
 		}
 	}
-	return out
+	return counts
+}
+
+// WaitingByName counts the waiting pops by queue name, over all tenants.
+func (d *Dispatcher) WaitingByName() map[string]int64 {
+	counts := map[string]int64{}
+	for id, count := range d.WaitingByQueue() {
+		if q := d.catalog.CachedByID(id); q != nil {
+			counts[q.Name] += count
+		}
+	}
+	return counts
 }
 
 // Consumers returns how many pops of a group are waiting on this broker, and whether it has popped here in the last
 // minute.
 func (d *Dispatcher) Consumers(
 	ctx context.Context, tenant uuid.UUID, queue, group string,
-) (parked int, popped bool, err error) {
-	// A configure has just made it forgotten.
-	q, err := d.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: queue})
+) (waiting int, hasPopped bool, err error) {
+	q, err := d.catalog.Find(ctx, catalog.QueueKey{Tenant: tenant, Name: queue}) // new options may have evicted it
 	if q == nil {
 		return 0, false, err
 	}
-	parked, popped = d.waitersOf(namedSet{q.ID, group})
-	return parked, popped, nil
+
+	d.mu.Lock()
+	defer d.unlock()
+	s := d.sets.byName[setName{q.ID, group}]
+	if s == nil {
+		return 0, false, nil
+	}
+	return s.waiters.count, true, nil
 }
+
+// FillWaits returns how many pops minPopWaitTime has held, and for how long in total.
+func (d *Dispatcher) FillWaits() (int64, time.Duration) {
+	return d.metrics.fillWaits.Load(), time.Duration(d.metrics.fillNanos.Load())
+}
+
+// PollsFail reports whether the last poll of the database has failed.
+func (d *Dispatcher) PollsFail() bool { return d.poller.Status().IsFailing }
 
 // Stats is a snapshot of a dispatcher.
 type Stats struct {
@@ -51,22 +83,25 @@ type Stats struct {
 // Stats takes time in proportion to the number of ready sets.
 func (d *Dispatcher) Stats() Stats {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	stats := Stats{Sets: len(d.sets), Expecting: len(d.expecting), SafePoint: d.since, CachedClaims: d.cachedClaims}
-	for _, s := range d.sets {
-		stats.Entries += len(s.entries)
-		stats.Leased += len(s.leased)
-		stats.Delayed += len(s.delayed)
+	defer d.unlock()
+	stats := Stats{
+		Sets: len(d.sets.byKey), Expecting: len(d.newQueues.expecting), SafePoint: d.poller.Status().SafePoint,
+		CachedClaims: d.partitions.cachedClaims,
+	}
+	for _, s := range d.sets.byKey {
+		stats.Entries += s.partitions.Len()
+		stats.Leased += s.partitions.Count(readyset.Leased)
+		stats.Delayed += s.partitions.Count(readyset.Delayed)
 	}
 	return stats
 }
 
-// Claims counts the waiting pops whose claim is in flight, and those that are still owed one.
+// Claims counts the calls in line whose claim is in flight, and those that are still owed one.
 func (d *Dispatcher) Claims() (inFlight, owed int) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	for c := range d.parkedCalls() {
-		if c.claiming {
+	defer d.unlock()
+	for c := range d.callsInLine() {
+		if c.phase.hasClaim() {
 			inFlight++
 		} else if c.isOwedClaim() {
 			owed++
@@ -76,15 +111,9 @@ func (d *Dispatcher) Claims() (inFlight, owed int) {
 }
 
 // Notified reports whether the pinned pops of a partition have had news of their own, with key or message delivery.
-func (d *Dispatcher) Notified(s *ReadySet, partition string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return s.messages != nil && s.messages.lists[partition].news != 0
-}
-
-// PollsFail reports whether the last poll of the database has failed.
-func (d *Dispatcher) PollsFail() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.failing
+func (s *ReadySet) Notified(partition string) bool {
+	s.dispatcher.mu.Lock()
+	defer s.dispatcher.unlock()
+	m, hasMessageDelivery := s.mode.(*messageMode)
+	return hasMessageDelivery && m.lines[partition].news != 0
 }

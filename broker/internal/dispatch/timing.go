@@ -3,34 +3,16 @@ package dispatch
 import (
 	"time"
 
-	"waggle/broker/internal/pollscope"
+	"waggle/broker/internal/dispatch/poller"
 	"waggle/broker/internal/process"
 )
 
 // Timing has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type Timing struct {
+	// Timing is that of the polls.
+	poller.Timing
 	// Database bounds ordinary database work.
 	Database time.Duration
-	// PollInterval applies while pops wait.
-	PollInterval time.Duration
-	// IdlePollInterval applies while none waits.
-	IdlePollInterval time.Duration
-	// HintPollInterval is the least time between polls that hints request.
-	HintPollInterval time.Duration
-	// FailedPollInterval applies while polls fail.
-	FailedPollInterval time.Duration
-	// UrgentPollInterval replaces it while a pop cannot end without a poll.
-	UrgentPollInterval time.Duration
-	// MinPollGap lets requests that arrive together share a poll.
-	MinPollGap time.Duration
-	// Poll bounds one poll.
-	Poll time.Duration
-	// PollSweep is how many unchanged queues a periodic poll reads.
-	PollSweep int
-	// SafePointInterval is how often a poll advances the time from which the next ones scan.
-	SafePointInterval time.Duration
-	// LateWriterAge bounds how far an open transaction can hold that time back.
-	LateWriterAge time.Duration
 	// PageLoad bounds reading one page of a ready set.
 	PageLoad time.Duration
 	// FirstPageWait is how long pops wait for the first page of a new set.
@@ -50,15 +32,15 @@ type Timing struct {
 	LockedRetry time.Duration
 	// FailureRetry delays it after other failures.
 	FailureRetry time.Duration
-	// UndecidedRetry is how often a pop that is ending checks the claims of other pops.
-	UndecidedRetry time.Duration
+	// PendingRetry is how often an overdue pop checks the claims of other pops.
+	PendingRetry time.Duration
 	// Grace is how long a pop may wait for the database after its deadline.
 	Grace time.Duration
 	// DownloadMargin ends a wait for the object store this long before that.
 	DownloadMargin time.Duration
 	// DrainingWait bounds the waits that begin after Drain.
 	DrainingWait time.Duration
-	// Scan is how long a pop that is ending goes on past filtered messages.
+	// Scan is how long an overdue pop goes on past filtered messages.
 	Scan time.Duration
 	// LateQueue is how long a queue's creation may take to commit. If it is too short, a group that waits for the queue
 	// misses its first messages; if it is too long, the group gets slightly older ones.
@@ -85,39 +67,30 @@ type Timing struct {
 // DefaultTiming returns the values for production.
 func DefaultTiming() *Timing {
 	return &Timing{
-		Database:           process.DatabaseTimeout,
-		PollInterval:       800 * time.Millisecond,
-		IdlePollInterval:   5 * time.Second,
-		HintPollInterval:   100 * time.Millisecond,
-		FailedPollInterval: time.Second,
-		UrgentPollInterval: 100 * time.Millisecond,
-		MinPollGap:         time.Millisecond,
-		Poll:               4 * time.Second,
-		PollSweep:          pollscope.DefaultSweep,
-		SafePointInterval:  3 * time.Second,
-		LateWriterAge:      15 * time.Second,
-		PageLoad:           time.Minute,
-		FirstPageWait:      time.Second,
-		YoungSetAge:        5 * time.Second,
-		IdleSetAge:         time.Minute,
-		PruneInterval:      10 * time.Minute,
-		PruneAge:           time.Hour,
-		LeaseRetry:         400 * time.Millisecond,
-		LockedRetry:        5 * time.Millisecond,
-		FailureRetry:       200 * time.Millisecond,
-		UndecidedRetry:     2 * time.Millisecond,
-		Grace:              4 * time.Second,
-		DownloadMargin:     time.Second,
-		DrainingWait:       time.Second,
-		Scan:               2 * time.Second,
-		LateQueue:          time.Second,
-		NextPop:            5 * time.Second,
-		Reservation:        10 * time.Millisecond,
-		PeerHorizon:        900 * time.Millisecond,
-		RateReadGap:        20 * time.Millisecond,
-		MinStall:           time.Second,
-		StallPerPartition:  50 * time.Millisecond,
-		MaxStall:           30 * time.Second,
-		DownloadWait:       3 * time.Second,
+		Timing:            poller.DefaultTiming(),
+		Database:          process.DatabaseTimeout,
+		PageLoad:          time.Minute,
+		FirstPageWait:     time.Second,
+		YoungSetAge:       5 * time.Second,
+		IdleSetAge:        time.Minute,
+		PruneInterval:     10 * time.Minute,
+		PruneAge:          time.Hour,
+		LeaseRetry:        400 * time.Millisecond,
+		LockedRetry:       5 * time.Millisecond,
+		FailureRetry:      200 * time.Millisecond,
+		PendingRetry:      2 * time.Millisecond,
+		Grace:             4 * time.Second,
+		DownloadMargin:    time.Second,
+		DrainingWait:      time.Second,
+		Scan:              2 * time.Second,
+		LateQueue:         time.Second,
+		NextPop:           5 * time.Second,
+		Reservation:       10 * time.Millisecond,
+		PeerHorizon:       900 * time.Millisecond,
+		RateReadGap:       20 * time.Millisecond,
+		MinStall:          time.Second,
+		StallPerPartition: 50 * time.Millisecond,
+		MaxStall:          30 * time.Second,
+		DownloadWait:      3 * time.Second,
 	}
 }

@@ -1,41 +1,37 @@
 package dispatch
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/dispatch/readyset"
+)
 
 // These methods do at once what timers otherwise do, so that a test need not wait for a timer or race it.
 
 // Poll returns when a poll that began after the call has ended.
-func (d *Dispatcher) Poll() {
-	d.mu.Lock()
-	ended := d.look()
-	d.mu.Unlock()
-	<-ended
-}
+func (d *Dispatcher) Poll() { <-d.poller.PollNow() }
 
 // StopPeriodicPolls leaves only the polls that a pop, a hint or Poll requests. It waits for those in progress.
 func (d *Dispatcher) StopPeriodicPolls() {
-	d.mu.Lock()
-	d.onDemand = true
-	d.mu.Unlock()
+	d.poller.StopPeriodicPolls()
 	d.Poll()
 }
 
 // Prune drops the idle entries that a poll at that time would drop.
 func (d *Dispatcher) Prune(now time.Time) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, s := range d.sets {
+	defer d.unlock()
+	for _, s := range d.sets.byKey {
 		s.prune(now)
 	}
 }
 
 // ResumeStalled offers all stalled partitions to pops again.
 func (d *Dispatcher) ResumeStalled() {
-	for _, s := range d.setList() {
-		d.mu.Lock()
-		for e := range s.stalls {
-			e.become(ready)
-		}
-		d.serveAndUnlock(s)
+	d.mu.Lock()
+	defer d.unlock()
+	for _, s := range d.sets.byKey {
+		s.partitions.MoveAll(readyset.Stalled, readyset.Ready)
+		s.dispatch()
 	}
 }

@@ -62,7 +62,7 @@ func (svc *Service) Configure(ctx context.Context, req ConfigureRequest) (Config
 		return ConfigureAnswer{}, contract.MarkUnreachable(err)
 	}
 	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
-	svc.dispatcher.QueueChanged(key, row.Version)
+	svc.dispatcher.Wakes().QueueChanged(key, row.Version)
 	return ConfigureAnswer{
 		QueueID: q.WireID, Namespace: q.Namespace, Task: q.Task, Options: q.Options.Echo(), OptionsVersion: q.Version,
 		Ignored: ignored, Warnings: optionWarnings(before, &q.Options, req.Options),

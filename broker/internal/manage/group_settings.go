@@ -176,7 +176,7 @@ func (svc *Service) configureGroupOnce(ctx context.Context, req *ConfigureGroupR
 	if err != nil {
 		return pg.Group{}, err
 	}
-	svc.dispatcher.QueueChanged(key, q.Version+1)
+	svc.dispatcher.Wakes().QueueChanged(key, q.Version+1)
 	return group, nil
 }
 

@@ -57,7 +57,7 @@ func (svc *Service) Seek(ctx context.Context, req SeekRequest) (cursors int, err
 
 	moved, err := svc.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
-		svc.dispatcher.CursorsMoved(req.Tenant, req.Queue, req.Group, moved, false)
+		svc.dispatcher.Wakes().CursorsMoved(req.Tenant, req.Queue, req.Group, moved, false)
 		err = errors.Join(err, svc.forgetSkippedSends(ctx, seek, moved.Queue))
 	}
 	if errors.Is(err, pg.ErrNoQueue) || errors.Is(err, pg.ErrNoPartition) {
@@ -123,7 +123,7 @@ func (svc *Service) DeleteGroup(
 		}
 		out.Cursors += moved.Cursors
 		out.Registration = out.Registration || registration
-		svc.dispatcher.CursorsMoved(tenant, name, group, moved, registration)
+		svc.dispatcher.Wakes().CursorsMoved(tenant, name, group, moved, registration)
 	}
 	return out, nil
 }

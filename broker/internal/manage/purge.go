@@ -46,11 +46,11 @@ func (svc *Service) PurgeQueue(ctx context.Context, tenant uuid.UUID, name strin
 		err = errors.Join(err, svc.forgetSQSSends(ctx, key, q.ID, nil))
 	}
 	if err == nil {
-		err = svc.dispatcher.DropRemoved(ctx, q.ID)
+		err = svc.sweeper.DropRemoved(ctx, q.ID)
 	}
 	if err == nil {
 		err = svc.db.ReturnReplays(ctx, q.ID)
 	}
-	svc.dispatcher.QueueChanged(key, q.Version) // retry delays have ended with their messages
+	svc.dispatcher.Wakes().QueueChanged(key, q.Version) // retry delays have ended with their messages
 	return held + removed, contract.MarkUnreachable(err)
 }

@@ -315,5 +315,5 @@ func (svc *Service) announceReplays(ctx context.Context, key catalog.QueueKey, q
 				zap.String("queue", key.Name), zap.String("group", name), zap.Error(err))
 		}
 	}
-	svc.dispatcher.GroupLimitsChanged(ctx, key, queue)
+	svc.dispatcher.Wakes().GroupLimitsChanged(ctx, key, queue)
 }

@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/pop"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
+	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/txn"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
@@ -46,6 +47,8 @@ type Config struct {
 	Commits *commit.Service
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
+	// Sweeper settles the open messages that have been removed.
+	Sweeper *rounds.Sweeper
 	// Pops registers groups and delivers messages.
 	Pops *pop.Service
 	// Transactions commits bundles.
@@ -69,6 +72,7 @@ type Service struct {
 	delivery     *delivery.Engine
 	commits      *commit.Service
 	dispatcher   *dispatch.Dispatcher
+	sweeper      *rounds.Sweeper
 	pops         *pop.Service
 	transactions *txn.Service
 	timing       *Timing
@@ -90,6 +94,7 @@ func New(config Config) *Service {
 		delivery:     config.Delivery,
 		commits:      config.Commits,
 		dispatcher:   config.Dispatcher,
+		sweeper:      config.Sweeper,
 		pops:         config.Pops,
 		transactions: config.Transactions,
 		timing:       config.Timing,

@@ -65,7 +65,7 @@ func (svc *Service) PurgeSQSGroup(ctx context.Context, q *catalog.Queue) error {
 	seek := pg.Seek{Queue: name, QueueID: q.ID, Group: contract.SQSGroup, ToEnd: true, Purges: true}
 	moved, err := svc.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
-		svc.dispatcher.CursorsMoved(q.Tenant, q.Name, contract.SQSGroup, moved, false)
+		svc.dispatcher.Wakes().CursorsMoved(q.Tenant, q.Name, contract.SQSGroup, moved, false)
 		err = errors.Join(err, svc.forgetSkippedSends(ctx, seek, moved.Queue))
 	}
 

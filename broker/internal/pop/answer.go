@@ -20,9 +20,9 @@ import (
 
 // handedOut is what an answer holds of the broker until its client has taken it.
 type handedOut struct {
-	dispatcher *dispatch.Dispatcher
-	bytes      int64
-	parts      []leasecache.Part
+	service *Service
+	bytes   int64
+	parts   []leasecache.Part
 	// group and claimed are set instead of parts with key or message delivery.
 	group   delivery.GroupRef
 	claimed *delivery.Claimed
@@ -34,7 +34,7 @@ type handedOut struct {
 // Release frees the memory that is reserved for the response. It may be called more than once.
 func (a *PopAnswer) Release() {
 	if h := a.handed; h != nil && h.taken.CompareAndSwap(false, true) {
-		h.dispatcher.ReleaseResponse(h.bytes)
+		h.service.dispatcher.ReleaseResponse(h.bytes)
 	}
 }
 
@@ -103,7 +103,7 @@ func (svc *Service) answer(ctx context.Context, outcome dispatch.Outcome) (*PopA
 		return nil, err
 	}
 	if len(closed) > 0 { // what can be read does not wait for what cannot
-		svc.dispatcher.GiveBack(out.Lease, closed)
+		svc.giveBack.Parts(out.Lease, closed)
 	}
 	if len(out.Parts) == 0 {
 		return nil, nil
@@ -119,7 +119,7 @@ func (svc *Service) answer(ctx context.Context, outcome dispatch.Outcome) (*PopA
 		svc.leases.Add(out.Lease, req.Consumer, held)
 	}
 	svc.countDelivered(job.Queue, job.Call.Request(), out.Parts)
-	out.handed = &handedOut{dispatcher: svc.dispatcher, bytes: size, parts: held}
+	out.handed = &handedOut{service: svc, bytes: size, parts: held}
 	svc.dispatcher.ReserveResponse(size)
 	return out, nil
 }
@@ -183,11 +183,11 @@ func GiveBack(answer *PopAnswer) {
 	switch {
 	case h == nil || answer.Lease == uuid.Nil:
 	case answer.Delivery != "":
-		h.dispatcher.GiveBackMessages(h.group, answer.Lease)
+		h.service.giveBack.Messages(h.group, answer.Lease)
 	case h.replay:
-		h.dispatcher.GiveBackReplay(answer.Lease, h.parts[0])
+		h.service.giveBack.Replay(answer.Lease, h.parts[0])
 	default:
-		h.dispatcher.GiveBack(answer.Lease, h.parts) // what it holds means something to the broker that gave it
+		h.service.giveBack.Parts(answer.Lease, h.parts) // what it holds means something to the broker that gave it
 	}
 }
 
@@ -197,7 +197,7 @@ func GiveBack(answer *PopAnswer) {
 func (a *PopAnswer) commit(svc *Service, held []leasecache.Part) (size int64, inDoubt bool) {
 	lost, inDoubt := svc.acks.Complete(a.Lease, held)
 	if len(lost) > 0 {
-		svc.dispatcher.GiveBack(a.Lease, lost)
+		svc.giveBack.Parts(a.Lease, lost)
 		a.Parts = slices.DeleteFunc(a.Parts, func(part PopPart) bool {
 			return slices.ContainsFunc(lost, func(h leasecache.Part) bool {
 				return h.Partition.WireID == part.PartitionID
@@ -253,6 +253,6 @@ func (svc *Service) chargeRate(ctx context.Context, job *dispatch.Claim, answer 
 		return nil
 	}
 
-	svc.dispatcher.OverRate(job.Set)
+	job.OverRate()
 	return errOverRate
 }

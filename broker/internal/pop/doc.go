@@ -19,9 +19,9 @@
 //
 // # Failures
 //
-// The pop starts again if its queue or group changes, or if the steps leave nothing to deliver. A failure after the
-// claim gives the lease back. Without a lease the messages are consumed, so the pop reports an unknown outcome instead.
-// A tiered body that takes longer than Timing.LeasedRead stalls only its partition.
+// The pop starts again if its queue or group changes, or if the steps leave nothing to deliver. retry.go has the
+// policy. A failure after the claim gives the lease back. Without a lease the messages are consumed, so the pop reports
+// an unknown outcome instead. A tiered body that takes longer than Timing.LeasedRead stalls only its partition.
 //
 // # Locks
 //

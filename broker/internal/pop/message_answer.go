@@ -48,7 +48,7 @@ func (svc *Service) answerMessages(ctx context.Context, job *dispatch.Claim) (*P
 	}
 
 	svc.countDelivered(job.Queue, job.Call.Request(), out.Parts)
-	out.handed = &handedOut{dispatcher: svc.dispatcher, bytes: size, group: job.Set.GroupRef(), claimed: claimed}
+	out.handed = &handedOut{service: svc, bytes: size, group: job.Set.GroupRef(), claimed: claimed}
 	svc.dispatcher.ReserveResponse(size)
 	return out, nil
 }

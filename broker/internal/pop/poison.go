@@ -51,7 +51,7 @@ func (svc *Service) limitDeliveries(
 	if alone < 0 {
 		return nil
 	}
-	svc.dispatcher.Count(j.Queue.Activity, delivery.Counts{Isolated: 1})
+	svc.outcomes.Add(j.Queue.Activity, delivery.Counts{Isolated: 1})
 	return svc.keepOnly(ctx, j, claims, alone)
 }
 
@@ -90,7 +90,7 @@ func (svc *Service) keepOnly(ctx context.Context, j *dispatch.Claim, claims []pg
 	for i := range claims {
 		if c := &claims[i]; i != keep && c.Outcome == pg.Claimed {
 			c.Outcome = pg.Beyond
-			svc.dispatcher.Returned(j.Lease(), j.Held(i, c))
+			svc.giveBack.Undone(j.Lease(), j.Held(i, c))
 		}
 	}
 	return nil

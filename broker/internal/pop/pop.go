@@ -1,6 +1,7 @@
 package pop
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -13,11 +14,6 @@ import (
 	"waggle/internal/domain/tally"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
-)
-
-const (
-	// MaxAttempts bounds how often a request starts again because its queue or group has changed.
-	MaxAttempts = 50
 )
 
 // Pop leases messages, or waits for some with Wait. A nil answer means that a database read which began after the call
@@ -49,95 +45,80 @@ func (svc *Service) pop(ctx context.Context, req dispatch.Request) (answer *PopA
 		svc.metrics.popped(nil, err)
 		return nil, err
 	}
-	deadline := arrived.Add(req.Timeout)
-	patience := arrived.Add(svc.timing.Database)
-	if req.Wait {
-		patience = deadline.Add(svc.timing.Grace)
-	}
+
 	svc.metrics.popArrived(req.Pinned)
 	defer func() { svc.dispatcher.EndExpecting(&req, answer.empty()) }()
+	return svc.popWithRetries(ctx, &req, arrived)
+}
+
+func (svc *Service) popWithRetries(ctx context.Context, req *dispatch.Request, arrived time.Time) (*PopAnswer, error) {
+	deadline := arrived.Add(req.Timeout)
+	var outageBegan time.Time
+	// unreadable replaces an empty response, which would only mean that another pop is trying the partition.
 	var unreadable error
-	var away time.Time // since when the database is
-	for beginnings := 0; beginnings < MaxAttempts; beginnings++ {
+
+	for attempts := 0; attempts < MaxAttempts; {
 		if !svc.dispatcher.AwaitResume(ctx, req.Wait, deadline) {
 			svc.metrics.popped(nil, ctx.Err())
-			return svc.paused(req), ctx.Err()
+			return svc.paused(*req), ctx.Err()
 		}
-		answer, err = svc.popOnce(pg.InHistory(ctx, svc.db.CurrentHistory()), &req, arrived, deadline)
-		stall, hasStalled := errors.AsType[*stalledError](err)
-		switch {
-		case hasStalled && svc.keepsSkipping(&req, arrived):
-			if !req.Wait && !codec.IsDownloading(stall.failure) {
-				unreadable = stall.failure
-			}
-			beginnings--
-			continue
-		case unreadable != nil && err == nil && answer.empty(): // another pop is trying the partition
-			answer, err = nil, unreadable
-		case errors.Is(err, dispatch.ErrQueueAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate),
-			errors.Is(err, dispatch.ErrReplayDue), errors.Is(err, errOnlySkipped) && svc.keepsSkipping(&req, arrived):
-			beginnings--
-			continue
-		case errors.Is(err, contract.ErrQueueChanged): // not a failure: the caller asks again
-			return nil, err
-		case errors.Is(err, errOnlySkipped):
-			answer, err = svc.nothing(req, nil), nil
-		case errors.Is(err, contract.ErrGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace
-			beginnings--
-			continue
-		case errors.Is(err, contract.ErrGone) || errors.Is(err, contract.ErrRetry) || pg.HistoryEnded(err):
-			continue
-		case errors.Is(err, contract.ErrRegistering) && req.Discovery && !req.Wait &&
-			time.Since(arrived) < svc.timing.Database-2*svc.timing.DiscoveryRegister:
-			beginnings-- // it has waited for a second
-			continue
-		case errors.Is(err, contract.ErrRegistering) && req.Wait:
-			if time.Until(deadline) > svc.timing.Database && !svc.dispatcher.Draining() {
-				beginnings--
-				continue
-			}
-			answer, err = svc.nothing(req, nil), nil // its client asks again
-		case svc.waitsForDatabase(&req, err) && svc.rideOut(ctx, err, &away, patience):
-			beginnings--
-			continue
-		case answer.empty() && err == nil && req.Wait && svc.dispatcher.PopsPaused():
-			continue // it was let go to sit this out
+
+		answer, err := svc.popOnce(pg.InHistory(ctx, svc.db.CurrentHistory()), req, arrived, deadline)
+		if stall, ok := errors.AsType[*stalledError](err); ok && !req.Wait && !codec.IsDownloading(stall.failure) {
+			unreadable = stall.failure
 		}
-		svc.metrics.popped(answer, err)
-		if answer == nil && err == nil && !req.Discovery {
-			if q := svc.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}); q != nil {
-				q.Activity.CountEmptyPop()
+		if unreadable != nil && err == nil && answer.empty() {
+			return svc.respond(req, nil, unreadable)
+		}
+
+		last := svc.describe(req, answer, err, arrived)
+		if !outageBegan.IsZero() {
+			last.outage = time.Since(outageBegan)
+		}
+		switch last.next(svc.timing) {
+		case respond:
+			return svc.respond(req, answer, err)
+		case respondEmpty:
+			return svc.respond(req, svc.nothing(*req, nil), nil)
+		case retryCounted:
+			attempts++
+		case retryUncounted:
+		case awaitDatabase:
+			outageBegan = cmp.Or(outageBegan, time.Now())
+			if retry.Sleep(ctx, svc.timing.OutageRetry) != nil {
+				return svc.respond(req, answer, err)
 			}
 		}
-		return answer, err
 	}
-	err = errors.New("queue or consumer group changed on every attempt")
-	svc.metrics.popped(nil, err)
-	return nil, err
+	return svc.respond(req, nil, errors.New("queue or consumer group changed on every attempt"))
 }
 
-// waitsForDatabase reports whether a failed pop may try again while the database is unavailable.
-func (svc *Service) waitsForDatabase(req *dispatch.Request, err error) bool {
-	if req.Wait {
-		return !svc.db.SilentTooLong()
+func (svc *Service) describe(req *dispatch.Request, answer *PopAnswer, err error, arrived time.Time) attempt {
+	a := attempt{
+		request: &req.PopRequest, err: err, isEmpty: answer.empty(), elapsed: time.Since(arrived),
+		isPaused: svc.dispatcher.PopsPaused(),
 	}
-	return pg.Unreachable(err) && svc.db.HasPatience()
+	if err != nil {
+		a.isDraining = svc.dispatcher.Draining()
+		a.isDatabaseSilent = svc.db.SilentTooLong()
+		a.waitsOutOutages = svc.db.HasPatience()
+	}
+	return a
 }
 
-// rideOut has a pop wait for a database that is away, for Timing.Database at most and not beyond the given time. It
-// tells whether to try again.
-func (svc *Service) rideOut(ctx context.Context, err error, since *time.Time, until time.Time) bool {
-	if !contract.IsUnavailable(err) || errors.Is(err, pg.ErrFloor) {
-		return false
+// respond counts the result of a pop, and returns it.
+func (svc *Service) respond(req *dispatch.Request, answer *PopAnswer, err error) (*PopAnswer, error) {
+	if errors.Is(err, contract.ErrQueueChanged) { // not a failure: the caller asks again
+		return nil, err
 	}
-	now := time.Now()
-	if since.IsZero() {
-		*since = now
+
+	svc.metrics.popped(answer, err)
+	if answer == nil && err == nil && !req.Discovery {
+		if q := svc.catalog.Cached(catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}); q != nil {
+			q.Activity.CountEmptyPop()
+		}
 	}
-	if now.Sub(*since) > svc.timing.Database || now.After(until) {
-		return false
-	}
-	return retry.Sleep(ctx, svc.timing.OutageRetry) == nil
+	return answer, err
 }
 
 // popOnce may change where the request starts, for the case that the call begins anew.
@@ -204,7 +185,7 @@ func (svc *Service) Deliver(ctx context.Context, outcome dispatch.Outcome) (*Pop
 		return nil, contract.ErrResponseLost
 	}
 	if err != nil {
-		svc.dispatcher.GiveBackClaim(outcome.Claim, outcome.Results)
+		outcome.Claim.GiveBack(outcome.Results)
 		return nil, err
 	}
 	if answer == nil {
@@ -310,7 +291,7 @@ func (svc *Service) pin(
 	}
 	if p != nil {
 		// Whatever is remembered, the claim itself is the look at the database.
-		svc.dispatcher.Probe(set, p)
+		set.Probe(p)
 	} else {
 		svc.startBefore(req)
 	}

@@ -59,20 +59,6 @@ func TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome(t *testing.T) {
 	require.Equal(t, fault.OutcomeUnknown, contract.CauseOf(err).Reason)
 }
 
-func TestOnlyAWaitingPopSkipsBeyondTheScanTime(t *testing.T) {
-	t.Parallel()
-	svc := &Service{dispatcher: &dispatch.Dispatcher{}, timing: DefaultTiming()}
-	waiting := func(timeout time.Duration) *dispatch.Request {
-		return &dispatch.Request{PopRequest: contract.PopRequest{Wait: true, Timeout: timeout}}
-	}
-
-	long := time.Now().Add(-2 * svc.timing.Scan)
-	require.True(t, svc.keepsSkipping(&dispatch.Request{}, time.Now().Add(time.Hour)))
-	require.False(t, svc.keepsSkipping(&dispatch.Request{}, long))
-	require.False(t, svc.keepsSkipping(waiting(svc.timing.Scan), long))
-	require.True(t, svc.keepsSkipping(waiting(time.Hour), long))
-}
-
 func TestAnUntracedPopAllocatesNothingForSpans(t *testing.T) {
 	require.Zero(t, testing.AllocsPerRun(1000, func() { linkPushes(nil, nil, dispatch.Outcome{}, nil) }))
 }

@@ -63,7 +63,7 @@ func (svc *Service) replayInstead(ctx context.Context, j *dispatch.Claim, claims
 
 	// The cursor of the replay no longer has the claim's lease, so this leaves it alone.
 	if err := svc.keepOnly(ctx, j, claims, -1); err != nil {
-		svc.dispatcher.GiveBackClaim(j, claims)
+		j.GiveBack(claims)
 	}
 	return answer, nil
 }
@@ -72,7 +72,7 @@ func (svc *Service) leaseReplay(ctx context.Context, attempt *dispatch.ReplayCla
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 
-	due, err := svc.dispatcher.DueReplays(ctx, attempt)
+	due, err := attempt.Due(ctx)
 	if len(due) == 0 {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (svc *Service) leaseReplayIn(
 	case err != nil:
 		return nil, contract.MarkUnreachable(err)
 	case taken.poisoned:
-		svc.dispatcher.Count(q.Activity, delivery.Counts{Poisoned: 1, DeadLetters: 1})
+		svc.outcomes.Add(q.Activity, delivery.Counts{Poisoned: 1, DeadLetters: 1})
 		return nil, errOnlyPoison
 	case taken.replay == nil:
 		return nil, nil
@@ -236,11 +236,11 @@ func (svc *Service) replayAnswer(attempt *dispatch.ReplayClaim, p *catalog.Parti
 		Cursor: taken.cursor.ID, Acked: taken.cursor.Committed,
 	}
 	out.handed = &handedOut{
-		dispatcher: svc.dispatcher, bytes: part.size(), parts: []leasecache.Part{held}, replay: true,
+		service: svc, bytes: part.size(), parts: []leasecache.Part{held}, replay: true,
 	}
 	svc.countDelivered(q, req, out.Parts)
 	svc.dispatcher.ReserveResponse(part.size())
 
-	svc.dispatcher.ReplayDelivered(s, part.Attempt)
+	attempt.Delivered(part.Attempt)
 	return out
 }

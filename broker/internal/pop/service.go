@@ -10,7 +10,9 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
+	"waggle/broker/internal/giveback"
 	"waggle/broker/internal/leasecache"
+	"waggle/broker/internal/outcomes"
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
@@ -57,6 +59,10 @@ type Config struct {
 	Delivery *delivery.Engine
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
+	// GiveBack releases the leases that reach no consumer.
+	GiveBack *giveback.Service
+	// Outcomes counts dead letters and the like.
+	Outcomes *outcomes.Counters
 	// Acks moves cursors.
 	Acks *ack.Service
 	// SubscriptionMode is where a group starts if its first pop does not say.
@@ -87,6 +93,8 @@ type Service struct {
 	leases           *leasecache.Cache
 	delivery         *delivery.Engine
 	dispatcher       *dispatch.Dispatcher
+	giveBack         *giveback.Service
+	outcomes         *outcomes.Counters
 	acks             *ack.Service
 	subscriptionMode string
 	timing           *Timing
@@ -118,6 +126,8 @@ func New(config Config) *Service {
 		leases:           config.Leases,
 		delivery:         config.Delivery,
 		dispatcher:       config.Dispatcher,
+		giveBack:         config.GiveBack,
+		outcomes:         config.Outcomes,
 		acks:             config.Acks,
 		subscriptionMode: config.SubscriptionMode,
 		timing:           config.Timing,

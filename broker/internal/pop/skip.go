@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -137,7 +136,7 @@ func (svc *Service) skipRecords(
 	if !j.Skips && allDense(claims, parts) {
 		return nil
 	}
-	compiled, err := svc.dispatcher.FilterOf(ctx, j)
+	compiled, err := svc.filterOf(ctx, j)
 	if err != nil {
 		return err
 	}
@@ -159,12 +158,12 @@ func (svc *Service) skipRecords(
 		}
 	}
 
-	svc.dispatcher.Scanned(j.Set, choice.scanned, int64(j.Batch-choice.room))
+	j.Scanned(choice.scanned, int64(j.Batch-choice.room))
 
 	if err := svc.narrowClaims(ctx, j, claims, narrowed, narrowings); err != nil {
 		return err
 	}
-	svc.dispatcher.Count(j.Queue.Activity, delivery.Counts{Filtered: int(choice.filtered)})
+	svc.outcomes.Add(j.Queue.Activity, delivery.Counts{Filtered: int(choice.filtered)})
 
 	for i := range claims {
 		if claims[i].Outcome == pg.Claimed && (len(parts[i].selected) > 0 || parts[i].unreadable != nil) {
@@ -207,7 +206,7 @@ func (svc *Service) narrowClaims(ctx context.Context, j *dispatch.Claim, claims 
 		switch {
 		case !done: // a seek or an ack without a lease came between
 			c.Outcome = pg.Beyond
-			svc.dispatcher.GiveBack(lease, []leasecache.Part{held})
+			svc.giveBack.Parts(lease, []leasecache.Part{held})
 		case n.BatchEnd >= 0:
 			c.First, c.Last, c.Attempt = n.Committed+1, n.BatchEnd, n.Attempt
 		default:
@@ -242,10 +241,4 @@ func (svc *Service) applyNarrowings(
 
 	slices.Sort(applied)
 	return applied, nil
-}
-
-// keepsSkipping reports whether a pop that has only skipped records so far should claim again.
-func (svc *Service) keepsSkipping(req *dispatch.Request, arrived time.Time) bool {
-	elapsed := time.Since(arrived)
-	return elapsed < svc.timing.Scan || req.Wait && elapsed < req.Timeout && !svc.dispatcher.Draining()
 }

@@ -56,13 +56,13 @@ func (svc *Service) stopClaims(
 		switch {
 		case !done: // a seek or an ack without a lease came between
 			c.Outcome = pg.Beyond
-			svc.dispatcher.GiveBack(j.Lease(), []leasecache.Part{j.Held(s.claim, c)})
+			svc.giveBack.Parts(j.Lease(), []leasecache.Part{j.Held(s.claim, c)})
 		case narrowings[k].BatchEnd >= 0:
 			c.Last = narrowings[k].BatchEnd
 			c.Segments = c.Segments[:s.position]
 		default:
 			c.Outcome = pg.Beyond
-			svc.dispatcher.Stall(j, s.claim, s.stored.Body, s.failure)
+			j.Stall(s.claim, s.stored.Body, s.failure)
 		}
 	}
 

@@ -166,7 +166,7 @@ func (svc *Service) writeSQSQueue(ctx context.Context, key catalog.QueueKey,
 	}
 
 	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
-	svc.dispatcher.QueueChanged(key, row.Version)
+	svc.dispatcher.Wakes().QueueChanged(key, row.Version)
 	return q, nil
 }
 

@@ -139,7 +139,7 @@ func (svc *Service) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name stri
 	}
 
 	svc.catalog.Invalidate(key)
-	svc.dispatcher.QueueChanged(key, row.Version)
+	svc.dispatcher.Wakes().QueueChanged(key, row.Version)
 	return true, nil
 }
 
@@ -212,7 +212,7 @@ func (svc *Service) writeTopic(ctx context.Context, req TopicRequest,
 	}
 
 	svc.catalog.Invalidate(key)
-	svc.dispatcher.QueueChanged(key, row.Version)
+	svc.dispatcher.Wakes().QueueChanged(key, row.Version)
 	return svc.topicDetails(row), nil
 }
 

@@ -68,8 +68,8 @@ func (svc *Service) DeleteRecords(
 	}
 
 	// A retry delay ends with its message, so later messages may be ready now.
-	svc.dispatcher.DropRemovedSoon(log.Queue)
-	svc.dispatcher.HandleWake(&tenant, at.Topic, known.names[0].Partition)
+	svc.sweeper.DropRemovedSoon(log.Queue)
+	svc.dispatcher.Wakes().HandleWake(&tenant, at.Topic, known.names[0].Partition)
 	svc.hints.Wake(tenant, at.Topic, known.names[0].Partition)
 	return start, nil
 }

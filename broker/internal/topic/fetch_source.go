@@ -42,7 +42,7 @@ func (s logSource) PartitionID(name pg.LogName) int64 {
 }
 
 func (s logSource) Interested(tenant uuid.UUID, queue string) {
-	s.svc.dispatcher.Interested(catalog.QueueKey{Tenant: tenant, Name: queue})
+	s.svc.dispatcher.Wakes().Interested(catalog.QueueKey{Tenant: tenant, Name: queue})
 }
 
 func (s logSource) Wait(wanted time.Duration) (time.Duration, <-chan struct{}) {

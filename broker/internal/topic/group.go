@@ -62,7 +62,7 @@ func (svc *Service) DeleteTopicGroup(ctx context.Context, tenant uuid.UUID, name
 
 	changed := gone || moved.Cursors > 0
 	if changed {
-		svc.dispatcher.CursorsMoved(tenant, name, group, moved, gone)
+		svc.dispatcher.Wakes().CursorsMoved(tenant, name, group, moved, gone)
 	}
 	return changed, nil
 }

@@ -15,6 +15,7 @@ import (
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/produce"
 	"waggle/broker/internal/quota"
+	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
 	"waggle/internal/storage/objectread"
@@ -57,6 +58,8 @@ type Config struct {
 	Produces *produce.Service
 	// Dispatcher has the ready sets and the waiting pops.
 	Dispatcher *dispatch.Dispatcher
+	// Sweeper settles the open messages that have been removed.
+	Sweeper *rounds.Sweeper
 	// Manager changes queues.
 	Manager *manage.Service
 	// SafeFloor is the age from which Changed reports its safe point as degraded.
@@ -81,6 +84,7 @@ type Service struct {
 	commits    *commit.Service
 	produces   *produce.Service
 	dispatcher *dispatch.Dispatcher
+	sweeper    *rounds.Sweeper
 	manage     *manage.Service
 	safeFloor  time.Duration
 	timing     *Timing
@@ -102,6 +106,7 @@ func New(config Config) *Service {
 		commits:    config.Commits,
 		produces:   config.Produces,
 		dispatcher: config.Dispatcher,
+		sweeper:    config.Sweeper,
 		manage:     config.Manager,
 		safeFloor:  config.SafeFloor,
 		timing:     config.Timing,

@@ -95,6 +95,6 @@ type Topic struct {
 // AnnounceProduced wakes the consumers of a partition on all brokers, and counts records that the caller has appended.
 func (svc *Service) AnnounceProduced(tenant uuid.UUID, at TopicPartition, records int) {
 	partition := strconv.Itoa(at.Partition)
-	svc.dispatcher.HandleWake(&tenant, at.Topic, partition)
+	svc.dispatcher.Wakes().HandleWake(&tenant, at.Topic, partition)
 	svc.commits.Announce(catalog.QueueKey{Tenant: tenant, Name: at.Topic}, partition, records)
 }

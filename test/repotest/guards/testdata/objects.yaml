@@ -62,7 +62,7 @@
   test: TestColdJobsStayUntouchedDuringAnOutage
 
 - name: autoAck commits before the read
-  file: broker/internal/dispatch/dispatch.go
+  file: broker/internal/dispatch/partition_claim.go
   old: "|| o.EverTiered()"
   new: ""
   package: broker
