@@ -149,6 +149,6 @@ func (c *LagCollector) pass(ctx context.Context, begun time.Time) {
 		c.figures = lagFigures{taken: begun, took: c.now().Sub(begun), lags: lags, omitted: groups - len(lags)}
 	case !c.closed:
 		c.failures++
-		c.logger.Warn("lag pass failed", zap.String("code", "WG0601"), zap.Error(err))
+		c.logger.Warn("could not measure consumer lag", zap.String("code", "WG0601"), zap.Error(err))
 	}
 }

@@ -61,7 +61,8 @@ func (r *Reader) openLetters(letters []pg.ListedDeadLetter) []segment.Metadata {
 		all[i], l.Payload = metadata, payload
 	}
 	if closed > 0 && r.logger != nil {
-		r.logger.Warn("dead letters listed without their payloads: they do not open", zap.String("code", "WG0034"), zap.Int("letters", closed), zap.Error(failed))
+		r.logger.Warn("dead letters are listed without payloads, which cannot be decrypted",
+			zap.String("code", "WG0034"), zap.Int("letters", closed), zap.Error(failed))
 	}
 	return all
 }

@@ -38,7 +38,7 @@ func (s *Server) listAudit(x *exchange) {
 		const text = "only the brokers' logs have the audit trail until `waggle migrate finalize` has run"
 		x.fail(http.StatusConflict, text, fault.MigrationRequired)
 	default:
-		x.failBroker("audit trail not read", broker.Unavailable(err))
+		x.failBroker("could not read the audit trail", broker.Unavailable(err))
 	}
 }
 

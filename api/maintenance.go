@@ -25,7 +25,7 @@ const (
 func (s *Server) showMaintenance(x *exchange) {
 	on, err := s.parts.Maintenance.PopMaintenance(x.r.Context())
 	if err != nil {
-		s.logger.Warn("pop maintenance not read", zap.String("code", "WG0505"), zap.Error(err))
+		s.logger.Warn("could not read the pop maintenance setting", zap.String("code", "WG0505"), zap.Error(err))
 		on = s.parts.Broker.PopsPaused()
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {

@@ -154,7 +154,9 @@ func (s *Server) showMessage(x *exchange) {
 		message, err = s.parts.Reads.Message(x.r.Context(), x.tenant, partition, transaction)
 		switch {
 		case errors.Is(err, admin.ErrUndecodable):
-			s.logger.Error("message does not decode", zap.String("code", "WG0509"), zap.String("partition", id), zap.String("transaction", transaction), zap.Error(err))
+			s.logger.Error("a message cannot be decoded",
+				zap.String("code", "WG0509"), zap.String("partition", id), zap.String("transaction", transaction),
+				zap.Error(err))
 			x.failServer(admin.ErrUndecodable.Error(), fault.Cause{Reason: fault.Internal})
 			return
 		case err != nil:

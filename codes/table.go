@@ -18,12 +18,12 @@ var table = []Code{
 		Remedy:  `The log entry contains the cause. Restart the broker; if the failure recurs, the cause is outside the broker.`,
 	},
 	{
-		ID: "WG0004", Text: `part did not stop in order`,
+		ID: "WG0004", Text: `a component did not stop cleanly`,
 		Meaning: `A component timed out during shutdown.`,
 		Remedy:  `No data is lost: the database rolls back uncommitted transactions.`,
 	},
 	{
-		ID: "WG0005", Text: `campaign did not end in time`,
+		ID: "WG0005", Text: `leader election did not stop in time`,
 		Meaning: `The leader election component timed out during shutdown.`,
 		Remedy:  `No action needed: its session closes when the process exits.`,
 	},
@@ -39,7 +39,7 @@ var table = []Code{
 		Look:    `waggle serve --check`,
 	},
 	{
-		ID: "WG0008", Text: `this database is a copy of another one; it has got an identity of its own`,
+		ID: "WG0008", Text: `this database is a copy of another one, and has been given a new cluster ID`,
 		Meaning: `The database was restored or copied from another cluster's database and was assigned a new cluster ID.`,
 		Remedy:  `No action needed if the copy was intended: the two clusters do not communicate.`,
 		Look:    `select cluster_id, former_ids, system_identifier, database_oid from waggle.installation`,
@@ -57,24 +57,25 @@ var table = []Code{
 		Look:    `waggle migrate status`,
 	},
 	{
-		ID: "WG0024", Text: `a schema statement met a lock, trying again`,
+		ID: "WG0024", Text: `a migration is blocked by a lock; retrying`,
 		Meaning: `Another session holds a lock on a table that a migration changes.`,
 		Remedy:  `Wait. If this lasts for minutes, end long-running transactions on waggle's tables.`,
 		Look:    `select pid, usename, application_name, clock_timestamp() - xact_start as open_for, left(query, 200) as query from pg_stat_activity where xact_start is not null order by xact_start`,
 	},
 	{
-		ID: "WG0025", Text: `the schema lock goes with its connection`,
+		ID: "WG0025", Text: `could not release the migration lock; closing its connection`,
 		Meaning: `The migration lock could not be released explicitly.`,
 		Remedy:  `No action needed: the lock was released when its session closed.`,
 	},
 	{
-		ID: "WG0027", Text: `the gate is locked, trying again`,
+		ID: "WG0027", Text: `the schema change is waiting for write transactions; retrying`,
 		Meaning: "`waggle migrate finalize` or `down` is waiting for write transactions to finish.",
 		Remedy:  `No action needed if the wait ends. Otherwise, check the blocking sessions listed in the log entry.`,
 		Look:    `select a.pid, a.usename, a.application_name, clock_timestamp() - a.xact_start as open_for, left(a.query, 200) as query from pg_locks l join pg_stat_activity a on a.pid = l.pid where l.relation = 'waggle.gate'::regclass and l.granted`,
 	},
 	{
-		ID: "WG0031", Text: `queue wants encryption and this broker has no key, pushes to it fail: set --encryption-key or --encryption-keys-file`,
+		ID:      "WG0031",
+		Text:    `cannot push to an encrypted queue without a key: set --encryption-key or --encryption-keys-file`,
 		Meaning: "A queue has `encryptionEnabled` set, but this broker has no encryption key. The pushed messages are not stored.",
 		Remedy:  `Configure the key on every broker; see [encryption](../operate/encryption.md).`,
 		Look:    `select tenant, name from waggle.queue where options @> '{"encryptionEnabled": true}'`,
@@ -92,28 +93,28 @@ var table = []Code{
 			"before a time. Cancel such timers, and put such schedules again.",
 	},
 	{
-		ID: "WG0034", Text: `dead letters listed without their payloads: they do not open`,
+		ID: "WG0034", Text: `dead letters are listed without payloads, which cannot be decrypted`,
 		Meaning: `Dead letters are encrypted with a key that this broker does not have.`,
 		Remedy:  "Add the missing key to `--encryption-keys-file` on every broker (see WG0032).",
 	},
 	{
-		ID: "WG0035", Text: `push failed: not encrypted`,
+		ID: "WG0035", Text: `push failed: could not encrypt its messages`,
 		Meaning: `Messages pushed to an encrypted queue could not be encrypted.`,
 		Remedy:  "The log entry contains the cause. The items were returned with status `failed`.",
 	},
 	{
-		ID: "WG0041", Text: `authentication is off: whoever reaches this address may do everything; --jwt-enabled turns it on`,
+		ID: "WG0041", Text: `authentication is off: every client has full access; --jwt-enabled turns it on`,
 		Meaning: `Authentication is disabled and the listener is reachable from other hosts.`,
 		Remedy: "Set `--api-keys` or `--jwt-enabled`, or restrict access to a proxy or trusted hosts; " +
 			"see [authentication](../operate/authentication.md).",
 	},
 	{
-		ID: "WG0042", Text: `authentication is not set up well`,
+		ID: "WG0042", Text: `authentication is misconfigured`,
 		Meaning: `Authentication is enabled, but no token can be verified with the current configuration.`,
 		Remedy:  `Fix the missing or invalid key named in the log entry.`,
 	},
 	{
-		ID: "WG0043", Text: `keys for tokens cannot be fetched; the last ones stay`,
+		ID: "WG0043", Text: `could not fetch the keys for tokens; the previous ones stay in use`,
 		Meaning: `The JWK set could not be fetched. The cached keys remain in use.`,
 		Remedy:  "Check the server at `--jwt-jwks-url`.",
 	},
@@ -128,7 +129,7 @@ var table = []Code{
 		Remedy:  "Check the server at `--jwt-jwks-url`. The log shows why the fetch fails (WG0043).",
 	},
 	{
-		ID: "WG0046", Text: `certificate not read anew, the last one stays`,
+		ID: "WG0046", Text: `could not reload the certificate; the previous one stays in use`,
 		Meaning: "The `--tls-cert` or `--tls-key` file changed, and the files are unreadable or do not match. The previous certificate remains in use.",
 		Remedy:  `No action needed if the second file is about to be updated. Otherwise, replace both before the current certificate expires.`,
 	},
@@ -185,7 +186,7 @@ var table = []Code{
 		Look: `select scope, version, name, applied_at, build from waggle.schema_step order by 1, 2`,
 	},
 	{
-		ID: "WG0057", Text: `a table is not as it was made`,
+		ID: "WG0057", Text: `an index is missing or differs from its definition`,
 		Meaning: `An index is missing or has a different definition. The broker works, but more slowly.`,
 		Remedy:  "Run the repair statements in the log entry. `waggle migrate check` prints all of them.",
 		Look:    `waggle migrate check`,
@@ -215,12 +216,12 @@ var table = []Code{
 		Look:    `select tenant, name, write_format, read_floor from waggle.queue where read_floor > 1`,
 	},
 	{
-		ID: "WG0081", Text: `traces are off: a setting is not known`,
+		ID: "WG0081", Text: `traces are off: a setting is not supported`,
 		Meaning: `An OpenTelemetry variable selects an unsupported exporter or protocol, or the endpoint is malformed.`,
 		Remedy:  "Set `OTEL_TRACES_EXPORTER=otlp`, and use `http/protobuf` or `grpc` as the protocol.",
 	},
 	{
-		ID: "WG0082", Text: `traces are not exported as they should be`,
+		ID: "WG0082", Text: `trace export reports a problem`,
 		Meaning: `An OpenTelemetry variable is invalid and its default is used, or the collector rejects some spans. The log entry says which. Logged at most five times per hour.`,
 		Remedy:  `Correct the value and restart the broker, or check the collector. Messages are not affected.`,
 	},
@@ -261,23 +262,23 @@ var table = []Code{
 		Look:    `select name, clock_timestamp() - seen_at as not_seen_for from waggle.broker where left_at is null order by seen_at`,
 	},
 	{
-		ID: "WG0103", Text: `cluster not read, the last answer is shown`,
+		ID: "WG0103", Text: `could not read the cluster's state; showing the last known one`,
 		Meaning: "The leader, live brokers or job status could not be read from the database. `/api/v1/cluster` and `/api/v1/cluster/leader` may return stale data.",
 		Remedy:  `Check the database.`,
 		Look:    `select epoch, name, pid, since from waggle.leader`,
 	},
 	{
-		ID: "WG0104", Text: `what was done is not written, it will be with the next minute`,
+		ID: "WG0104", Text: `could not store the last minute's statistics; retrying with the next`,
 		Meaning: `The last minute's statistics could not be stored. The write is retried with the next minute's.`,
 		Remedy:  `Check the database. No statistics are lost as long as the broker keeps running.`,
 	},
 	{
-		ID: "WG0105", Text: `metrics of queues not read; the last ones are shown`,
+		ID: "WG0105", Text: `could not read the metrics of queues; showing the previous values`,
 		Meaning: "Queue metrics for `/metrics/prometheus` could not be read. The previous values are served.",
 		Remedy:  `Check the database.`,
 	},
 	{
-		ID: "WG0106", Text: `the database has got another identity`,
+		ID: "WG0106", Text: `the database now belongs to another cluster`,
 		Meaning: "The database holds another cluster's dump, or is a copy on which another broker has started a new " +
 			"cluster. The broker refuses it and exits (exit code 5).",
 		Remedy: "Restart the broker unless a supervisor does so. It then joins the new cluster. " +
@@ -290,7 +291,7 @@ var table = []Code{
 		Remedy:  "After an address was reused, this ends by itself. Otherwise run `waggle doctor` on the sender.",
 	},
 	{
-		ID: "WG0109", Text: `activity of consumer groups not written`,
+		ID: "WG0109", Text: `could not store the activity of consumer groups`,
 		Meaning: `The charts of consumer groups lack some of this broker's figures. Messages are not affected.`,
 		Remedy:  `See the logged error. After a database error, the counts are written with the next ones.`,
 	},
@@ -323,7 +324,7 @@ var table = []Code{
 		Remedy:  "Point `--direct-url` directly at PostgreSQL.",
 	},
 	{
-		ID: "WG0202", Text: `leader session closed without an orderly end`,
+		ID: "WG0202", Text: `leader session ended unexpectedly`,
 		Meaning: `The leader's database connection was lost.`,
 		Remedy:  `No action needed: the lock is released with the session, and a new election follows.`,
 	},
@@ -346,13 +347,13 @@ var table = []Code{
 		Look:    `select name, last_start, last_success, last_failure, last_error from waggle.job where last_error is not null`,
 	},
 	{
-		ID: "WG0206", Text: `queue keeps everything: this build does not understand its options`,
+		ID: "WG0206", Text: `retention skips a queue whose options this build does not support`,
 		Meaning: `A newer build set retention options that this build does not support, so no messages are deleted from the queue.`,
 		Remedy:  `Upgrade the brokers.`,
 		Look:    `select tenant, name, options from waggle.queue order by name`,
 	},
 	{
-		ID: "WG0207", Text: `session of a dead leader not looked at`,
+		ID: "WG0207", Text: `could not check the session of a dead leader`,
 		Meaning: `The mesh reports a dead broker, and the query that checks whether it is the leader failed.`,
 		Remedy:  `No action needed: the check is retried every second.`,
 	},
@@ -362,7 +363,7 @@ var table = []Code{
 		Remedy:  `Find out why that broker hung or disappeared.`,
 	},
 	{
-		ID: "WG0209", Text: `sessions of dead brokers not looked at`,
+		ID: "WG0209", Text: `could not check the sessions of dead brokers`,
 		Meaning: `The mesh reports a dead broker, and the query that checks whether it still holds locks failed.`,
 		Remedy:  `No action needed: the check is retried every second.`,
 	},
@@ -383,7 +384,7 @@ var table = []Code{
 		Remedy:  `No action needed: peers will mark the broker as dead.`,
 	},
 	{
-		ID: "WG0302", Text: `mesh keyring not read again`,
+		ID: "WG0302", Text: `could not reload the mesh keys`,
 		Meaning: `The mesh keys could not be reloaded from the database.`,
 		Remedy:  `Check the database. The previous keys remain in use.`,
 		Look:    `waggle mesh keys`,
@@ -395,7 +396,7 @@ var table = []Code{
 		Look:    `select name, mesh, seen_at from waggle.broker where left_at is null order by name`,
 	},
 	{
-		ID: "WG0311", Text: `THE MESH IS NOT ENCRYPTED: whoever reaches its port may read and forge what brokers tell each other`,
+		ID: "WG0311", Text: `THE MESH IS NOT ENCRYPTED: anyone who can reach its port can read and forge its messages`,
 		Meaning: "`--mesh-encryption=off` is set.",
 		Remedy:  `Remove the flag unless the network is trusted; see [mesh keys](../operate/mesh-keys.md).`,
 	},
@@ -406,18 +407,18 @@ var table = []Code{
 		Look:    `waggle mesh keys`,
 	},
 	{
-		ID: "WG0401", Text: `push refused, too many bytes wait`,
+		ID: "WG0401", Text: `push refused: the write buffer is full`,
 		Meaning: `The data waiting to be written to the database exceeds the broker's buffer limit.`,
 		Remedy:  "Check database performance, or add brokers. The items were returned with status `failed`.",
 		Look:    `select count(*) as sessions, wait_event_type, wait_event from pg_stat_activity where datname = current_database() group by 2, 3 order by 1 desc`,
 	},
 	{
-		ID: "WG0402", Text: `queues of a push not resolved`,
+		ID: "WG0402", Text: `push failed: could not find or create its queues`,
 		Meaning: `The queues for a push could not be read or created.`,
 		Remedy:  "Check the database. The items were returned with status `failed`.",
 	},
 	{
-		ID: "WG0403", Text: `partitions of a push not resolved`,
+		ID: "WG0403", Text: `push failed: could not find or create its partitions`,
 		Meaning: `The partitions for a push could not be read or created.`,
 		Remedy:  "Check the database. The items were returned with status `failed`.",
 	},
@@ -430,7 +431,7 @@ var table = []Code{
 		Look: `select tenant, count(*) as queues from waggle.queue group by 1 order by 2 desc limit 20`,
 	},
 	{
-		ID: "WG0405", Text: `push failed in part: queues or partitions not made`,
+		ID: "WG0405", Text: `push failed in part: queues or partitions could not be created`,
 		Meaning: `Queues or partitions were repeatedly deleted while a push was creating them.`,
 		Remedy:  `Find the client that deletes the queue while producers push to it.`,
 	},
@@ -445,12 +446,12 @@ var table = []Code{
 		Remedy:  `No action needed: the broker clears its caches and reloads from the database.`,
 	},
 	{
-		ID: "WG0408", Text: `cursor not moved past skipped records`,
+		ID: "WG0408", Text: `could not move a cursor past skipped records`,
 		Meaning: `A pop claimed messages that were filtered or removed, and could not record that. The pop failed.`,
 		Remedy:  `No action needed: the next pop skips them.`,
 	},
 	{
-		ID: "WG0409", Text: `lease not given back, it will expire`,
+		ID: "WG0409", Text: `could not release an unused lease; it will expire`,
 		Meaning: `A client disconnected during a pop and its lease could not be released.`,
 		Remedy:  `No action needed: the lease will expire.`,
 	},
@@ -460,12 +461,12 @@ var table = []Code{
 		Remedy:  "Set the option that the log entry names, as in `waggle queue configure QUEUE retryLimit=3`.",
 	},
 	{
-		ID: "WG0411", Text: `stored a message whose place has no id`,
+		ID: "WG0411", Text: `stored a message whose offset or partition is too large for a message ID`,
 		Meaning: `An offset or partition number is too large to encode in a message ID.`,
 		Remedy:  `Report this as a bug. The message is stored and will be delivered.`,
 	},
 	{
-		ID: "WG0412", Text: `push failed: the queue of duplicates not read`,
+		ID: "WG0412", Text: `push failed: could not check the queue of its duplicates`,
 		Meaning: `A push contained only duplicates for a partition, and the query that confirms the queue is unchanged failed.`,
 		Remedy:  "Check the database. The items were returned with status `failed`.",
 	},
@@ -475,12 +476,12 @@ var table = []Code{
 		Remedy:  "Find the client that keeps changing the queue. The items were returned with status `failed`.",
 	},
 	{
-		ID: "WG0414", Text: `push failed: its queue was not resolved`,
+		ID: "WG0414", Text: `push failed: could not reload its queue`,
 		Meaning: `The queue could not be reloaded after it changed.`,
 		Remedy:  "Check the database. The items were returned with status `failed`.",
 	},
 	{
-		ID: "WG0415", Text: `look at the database failed; parked pops keep waiting`,
+		ID: "WG0415", Text: `could not poll the database for messages; long polls keep waiting`,
 		Meaning: `The database poll for messages that no notification announced failed. Long polls keep waiting.`,
 		Remedy:  `Check the database.`,
 		Look:    `select pid, state, wait_event_type, wait_event, left(query, 200) as query from pg_stat_activity where datname = current_database()`,
@@ -497,17 +498,17 @@ var table = []Code{
 		Remedy:  `Check the database. The messages are redelivered when their lease expires.`,
 	},
 	{
-		ID: "WG0418", Text: `ready set not built`,
+		ID: "WG0418", Text: `could not find the partitions that have messages for a group`,
 		Meaning: `The partitions with pending messages for a consumer group could not be read.`,
 		Remedy:  `Check the database. The broker retries automatically.`,
 	},
 	{
-		ID: "WG0419", Text: `cursors not made, will try again`,
+		ID: "WG0419", Text: `could not create a group's cursors; retrying`,
 		Meaning: `Cursors for new partitions could not be created.`,
 		Remedy:  `Check the database.`,
 	},
 	{
-		ID: "WG0420", Text: `ack failed: partitions not resolved`,
+		ID: "WG0420", Text: `ack failed: could not read its partitions`,
 		Meaning: `The partitions named in acknowledgements could not be read.`,
 		Remedy:  `Check the database. The messages are redelivered when their lease expires.`,
 	},
@@ -517,7 +518,7 @@ var table = []Code{
 		Remedy:  `Check the database. The messages are redelivered when their lease expires.`,
 	},
 	{
-		ID: "WG0422", Text: `push failed: transaction ids not looked up`,
+		ID: "WG0422", Text: `push failed: could not check for duplicates`,
 		Meaning: `The deduplication lookup for a push failed.`,
 		Remedy:  "Check the database. The items were returned with status `failed`.",
 	},
@@ -527,17 +528,17 @@ var table = []Code{
 		Remedy:  `Check the database. The operations in the flush were reported as failed or are retried.`,
 	},
 	{
-		ID: "WG0424", Text: `leases of a lost flush not given back, they will expire`,
+		ID: "WG0424", Text: `could not release the leases of an unconfirmed commit; they will expire`,
 		Meaning: `A connection was lost during a commit, and the leases in that commit could not be released.`,
 		Remedy:  `No action needed: the leases will expire.`,
 	},
 	{
-		ID: "WG0425", Text: `bundle failed`,
+		ID: "WG0425", Text: `push-and-ack transaction failed`,
 		Meaning: `A bundle (an atomic push-and-ack transaction, stream cycle or replay) was rolled back.`,
 		Remedy:  `The log entry contains the cause, usually a database error. If the outcome is unknown, the response says so.`,
 	},
 	{
-		ID: "WG0426", Text: `what an autoAck pop read was not acked`,
+		ID: "WG0426", Text: `could not confirm the acks of an autoAck pop`,
 		Meaning: "An `autoAck` pop read messages under a lease, but the database did not confirm their acks.",
 		Remedy:  `No action needed. The messages are redelivered, or lost if the acks were committed after all.`,
 	},
@@ -594,7 +595,7 @@ var table = []Code{
 		Remedy:  `Report this as a bug.`,
 	},
 	{
-		ID: "WG0505", Text: `pop maintenance not read`,
+		ID: "WG0505", Text: `could not read the pop maintenance setting`,
 		Meaning: `The pop maintenance setting could not be read. The last known value is returned.`,
 		Remedy:  `Check the database.`,
 	},
@@ -614,7 +615,7 @@ var table = []Code{
 		Remedy:  `The log entry contains the route and the cause, usually a database error.`,
 	},
 	{
-		ID: "WG0509", Text: `message does not decode`,
+		ID: "WG0509", Text: `a message cannot be decoded`,
 		Meaning: `A stored message cannot be decoded or decrypted.`,
 		Remedy:  `Check whether a newer build wrote the message or an encryption key is missing (WG0032).`,
 	},
@@ -645,17 +646,17 @@ var table = []Code{
 		Remedy: "Keep this log line, which holds the whole entry, and check the database.",
 	},
 	{
-		ID: "WG0601", Text: `lag pass failed`,
+		ID: "WG0601", Text: `could not measure consumer lag`,
 		Meaning: `Consumer lag could not be measured. Metrics show the previous measurement.`,
 		Remedy:  `Check the database.`,
 	},
 	{
-		ID: "WG0701", Text: `a postgres server that did not start does not end either`,
+		ID: "WG0701", Text: `postgres failed to start and has not exited`,
 		Meaning: "The PostgreSQL server managed by `waggle dev` failed to start and does not exit.",
 		Remedy:  `Kill the process manually. The log entry contains its PID.`,
 	},
 	{
-		ID: "WG0702", Text: `postgres does not stop, asking harder`,
+		ID: "WG0702", Text: `postgres has not stopped; sending a stronger signal`,
 		Meaning: "The PostgreSQL server managed by `waggle dev` did not shut down in time.",
 		Remedy:  `No action needed: the server is signalled to abort its sessions.`,
 	},

@@ -239,7 +239,7 @@ func (l *loop) take(r result) {
 		}
 		l.takeTry(r)
 	case r.kind == closed && r.err != nil:
-		l.logger.Warn("leader session closed without an orderly end", zap.String("code", "WG0202"), zap.Error(r.err))
+		l.logger.Warn("leader session ended unexpectedly", zap.String("code", "WG0202"), zap.Error(r.err))
 	}
 	l.handle(r.event)
 }

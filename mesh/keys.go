@@ -138,6 +138,6 @@ func (m *Mesh) reloadOnce(ctx context.Context) {
 		err = m.SetKeys(keys)
 	}
 	if err != nil {
-		m.log.Warn("mesh keyring not read again", zap.String("code", "WG0302"), zap.Error(err))
+		m.log.Warn("could not reload the mesh keys", zap.String("code", "WG0302"), zap.Error(err))
 	}
 }

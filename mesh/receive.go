@@ -242,7 +242,7 @@ func (m *Mesh) deliver(ctx context.Context) {
 		case h := <-m.hints:
 			m.call(h)
 		case reason := <-repairs:
-			m.log.Debug("mesh asks for a repair", zap.String("reason", string(reason)))
+			m.log.Debug("mesh hints may have been lost; polling the database", zap.String("reason", string(reason)))
 			m.cfg.Handler.Repair(reason)
 			repairs = nil
 			rest.Reset(repairEvery)

@@ -48,11 +48,12 @@ func (n *Node) flushActivity(ctx context.Context, meter *meter, idleQueues, idle
 			n.broker.GiveBackActivity(queues)
 		}
 		n.broker.GiveBackCounts(self.DBErrors, self.Transactions)
-		n.logger.Warn("what was done is not written, it will be with the next minute", zap.String("code", "WG0104"), zap.Error(err))
+		n.logger.Warn("could not store the last minute's statistics; retrying with the next",
+			zap.String("code", "WG0104"), zap.Error(err))
 	}
 
 	if err := groupstats.Flush(ctx, n.db, n.broker.Tally(), idleWorkers); err != nil {
-		n.logger.Warn("activity of consumer groups not written", zap.String("code", "WG0109"), zap.Error(err))
+		n.logger.Warn("could not store the activity of consumer groups", zap.String("code", "WG0109"), zap.Error(err))
 	}
 }
 

@@ -18,7 +18,8 @@ func (n *Node) startAuth() *auth.Verifier {
 	}
 	if !n.config.JWTEnabled {
 		if n.listener != nil && !isLoopback(n.listener.Addr()) {
-			n.logger.Warn("authentication is off: whoever reaches this address may do everything; --jwt-enabled turns it on", zap.String("code", "WG0041"),
+			n.logger.Warn("authentication is off: every client has full access; --jwt-enabled turns it on",
+				zap.String("code", "WG0041"),
 				zap.Stringer("http", n.listener.Addr()))
 		}
 		return nil
@@ -28,7 +29,7 @@ func (n *Node) startAuth() *auth.Verifier {
 		verifier.AcceptKeys(n.apiKeys.Keys())
 	}
 	for _, warning := range verifier.Warnings() {
-		n.logger.Warn("authentication is not set up well", zap.String("code", "WG0042"), zap.String("cause", warning))
+		n.logger.Warn("authentication is misconfigured", zap.String("code", "WG0042"), zap.String("cause", warning))
 	}
 	if claims := verifier.UncheckedClaims(); len(claims) > 0 {
 		n.logger.Warn("tokens issued for other applications may be accepted; set --jwt-issuer and --jwt-audience", zap.String("code", "WG0047"),

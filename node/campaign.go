@@ -118,7 +118,8 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 			for _, skipped := range report.Skipped {
 				if key := skipped.Tenant.String() + skipped.Queue; !warned[key] {
 					warned[key] = true
-					n.logger.Warn("queue keeps everything: this build does not understand its options", zap.String("code", "WG0206"),
+					n.logger.Warn("retention skips a queue whose options this build does not support",
+						zap.String("code", "WG0206"),
 						zap.String("queue", skipped.Queue), zap.String("reason", skipped.Reason))
 				}
 			}

@@ -78,7 +78,8 @@ func (c *certificate) current() *tls.Certificate {
 	if err != nil {
 		c.again = time.Now().Add(certificateRetry)
 		if !same { // once is enough
-			c.logger.Warn("certificate not read anew, the last one stays", zap.String("code", "WG0046"), zap.Error(err))
+			c.logger.Warn("could not reload the certificate; the previous one stays in use",
+				zap.String("code", "WG0046"), zap.Error(err))
 		}
 		return c.pair
 	}

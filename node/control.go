@@ -53,7 +53,7 @@ func (c *cluster) SwitchJob(ctx context.Context, name string, on bool) error {
 		return api.ErrNoJob
 	}
 	if err == nil {
-		c.logger.Info("job switched", zap.String("job", name), zap.Bool("enabled", on))
+		c.logger.Info("leader job enabled or disabled", zap.String("job", name), zap.Bool("enabled", on))
 		c.runner.Hurry(name)
 	}
 	return err
@@ -76,7 +76,7 @@ func (c *cluster) RunJob(ctx context.Context, name string, caller api.Caller) er
 		return nil
 	}
 	if _, err := c.forward(ctx, jobPath+url.PathEscape(name)+"/run", caller); err != nil {
-		c.logger.Info("the leader was not told to look at a job at once", zap.String("job", name), zap.Error(err))
+		c.logger.Info("could not notify the leader of a change to its jobs", zap.String("job", name), zap.Error(err))
 	}
 	return nil
 }

@@ -41,7 +41,8 @@ func look[T any](n *Node, last *T, ask func(context.Context) (T, error)) T {
 	n.known.mu.Lock()
 	defer n.known.mu.Unlock()
 	if err != nil {
-		n.logger.Warn("cluster not read, the last answer is shown", zap.String("code", "WG0103"), zap.Error(err))
+		n.logger.Warn("could not read the cluster's state; showing the last known one",
+			zap.String("code", "WG0103"), zap.Error(err))
 		n.known.vain = time.Now()
 		return *last
 	}

@@ -100,7 +100,7 @@ func (n *Node) endLingeringLeader(ctx context.Context, dead map[uuid.UUID]bool) 
 	}
 	switch {
 	case err != nil && ctx.Err() == nil:
-		n.logger.Warn("session of a dead leader not looked at", zap.String("code", "WG0207"), zap.Error(err))
+		n.logger.Warn("could not check the session of a dead leader", zap.String("code", "WG0207"), zap.Error(err))
 	case ended:
 		n.logger.Warn("session of a dead leader ended", zap.String("code", "WG0208"), zap.String("leader", backend.Name),
 			zap.Stringer("start_id", backend.StartID), zap.Int64("epoch", backend.Epoch), zap.Int32("pid", backend.PID),
@@ -117,7 +117,7 @@ func (n *Node) endStuckSessions(ctx context.Context, dead map[uuid.UUID]bool) {
 	defer cancel()
 	ended, err := n.db.EndStuckSessions(asking, slices.Collect(maps.Keys(dead)), stuckAfter)
 	if err != nil && ctx.Err() == nil {
-		n.logger.Warn("sessions of dead brokers not looked at", zap.String("code", "WG0209"), zap.Error(err))
+		n.logger.Warn("could not check the sessions of dead brokers", zap.String("code", "WG0209"), zap.Error(err))
 	}
 	for _, session := range ended {
 		n.logger.Warn("session of a dead broker ended", zap.String("code", "WG0210"), zap.String("broker", session.Broker),

@@ -65,7 +65,7 @@ func (n *Node) startMesh(ctx context.Context) error {
 // leaveMesh says goodbye. That nobody may have heard it is no failure: the registry row says it too.
 func (n *Node) leaveMesh(ctx context.Context) error {
 	if err := n.mesh.Leave(ctx); err != nil {
-		n.logger.Info("leave was not spread", zap.Error(err))
+		n.logger.Info("could not tell the mesh that this broker is leaving", zap.Error(err))
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (n *Node) admit(ctx context.Context) error {
 func (n *Node) refusedByGate(err error) {
 	var gate *schema.GateError
 	if errors.As(err, &gate) {
-		n.logger.Error("the gate refuses this build", zap.String("code", gate.Code), zap.Error(err))
+		n.logger.Error("the schema is incompatible with this build", zap.String("code", gate.Code), zap.Error(err))
 		n.setReadiness(false, gate.Code, gate.Error())
 	}
 }
@@ -190,7 +190,7 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 // leaveCluster is called when the database turns out to have another cluster ID: it holds another cluster's dump, or is
 // a copy to which another broker has given a new identity. The next heartbeat ends this broker.
 func (n *Node) leaveCluster(refusal error) {
-	n.logger.Error("the database has got another identity", zap.String("code", "WG0106"), zap.Error(refusal))
+	n.logger.Error("the database now belongs to another cluster", zap.String("code", "WG0106"), zap.Error(refusal))
 	n.setReadiness(false, "WG0106", refusal.Error())
 	n.forgetSpoolInstallation()
 	n.hurryHeartbeat()

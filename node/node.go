@@ -268,7 +268,8 @@ func (n *Node) openDatabase(ctx context.Context) error {
 	}
 	n.peers = peer.NewDirectory(n.db, n.installation.ClusterID, n.startID)
 	if original := n.installation.Original; original != nil {
-		n.logger.Warn("this database is a copy of another one; it has got an identity of its own", zap.String("code", "WG0008"),
+		n.logger.Warn("this database is a copy of another one, and has been given a new cluster ID",
+			zap.String("code", "WG0008"),
 			zap.Stringer("cluster_id", n.installation.ClusterID), zap.Stringer("copied_from", original.ClusterID))
 	}
 	n.registry.MustRegister(newPoolCollector(n.db))
@@ -300,7 +301,8 @@ func (n *Node) checkShape(ctx context.Context) error {
 		return &DatabaseError{err}
 	}
 	for _, d := range harmless {
-		n.logger.Warn("a table is not as it was made", zap.String("code", "WG0057"), zap.String("difference", d.What), zap.Strings("mend", d.Mend))
+		n.logger.Warn("an index is missing or differs from its definition",
+			zap.String("code", "WG0057"), zap.String("difference", d.What), zap.Strings("mend", d.Mend))
 	}
 	return err
 }

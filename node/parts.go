@@ -78,7 +78,8 @@ func (p *parts) down(ctx context.Context) error {
 	for i := len(steps) - 1; i >= 0; i-- {
 		if err := steps[i].run(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", steps[i].name, err))
-			p.logger.Warn("part did not stop in order", zap.String("code", "WG0004"), zap.String("part", steps[i].name), zap.Error(err))
+			p.logger.Warn("a component did not stop cleanly",
+				zap.String("code", "WG0004"), zap.String("part", steps[i].name), zap.Error(err))
 		}
 	}
 	return errors.Join(errs...)

@@ -203,7 +203,8 @@ func (c *queenCollector) lastMinute() clusterNumbers {
 	}
 	c.read = time.Now() // also after a failure: a scrape must not wait for a dead database each time
 	if err != nil {
-		c.node.logger.Warn("metrics of queues not read; the last ones are shown", zap.String("code", "WG0105"), zap.Error(err))
+		c.node.logger.Warn("could not read the metrics of queues; showing the previous values",
+			zap.String("code", "WG0105"), zap.Error(err))
 		c.last.answered = false
 	} else {
 		c.last = clusterNumbers{known: true, answered: true, read: c.read, minutes: minutes, totals: totals}

@@ -49,7 +49,7 @@ func (n *Node) beginRing() {
 	switch {
 	case n.config.MeshPlaintext:
 		r.source = pg.KeysOff
-		n.logger.Warn("THE MESH IS NOT ENCRYPTED: whoever reaches its port may read and forge what brokers tell each other",
+		n.logger.Warn("THE MESH IS NOT ENCRYPTED: anyone who can reach its port can read and forge its messages",
 			zap.String("code", "WG0311"), zap.String("setting", "--mesh-encryption=off"))
 	case n.config.meshKeys != nil:
 		r.source, r.keys = pg.KeysFromFile, n.config.meshKeys
@@ -89,7 +89,8 @@ func (n *Node) readRing(ctx context.Context) error {
 		return err
 	}
 	if now.Number != r.number {
-		n.logger.Info("mesh keyring taken over", zap.Int64("ring", now.Number), zap.Int64("was", r.number), zap.String("step", string(now.Step)))
+		n.logger.Info("mesh keys loaded",
+			zap.Int64("ring", now.Number), zap.Int64("was", r.number), zap.String("step", string(now.Step)))
 	}
 	r.number, r.keys = now.Number, now.Keys
 	return nil

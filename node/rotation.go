@@ -46,7 +46,8 @@ func (r *rotation) step(ctx context.Context) (rows int64, more bool, err error) 
 		return 0, false, err
 	case advanced:
 		r.backoff.Reset()
-		r.n.logger.Info("mesh key rotation goes on", zap.Int64("ring", ring.Number), zap.String("step", orDone(ring.Step)))
+		r.n.logger.Info("mesh key rotation has advanced",
+			zap.Int64("ring", ring.Number), zap.String("step", orDone(ring.Step)))
 		r.n.spreadRing()
 		return 1, ring.Step != pg.NoRotation, nil
 	case ring.Step == pg.NoRotation:

@@ -27,7 +27,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	resign, cancel := context.WithTimeout(ctx, resignPatience)
 	if n.campaign != nil {
 		if err := n.campaign.stop(resign); err != nil {
-			n.logger.Warn("campaign did not end in time", zap.String("code", "WG0005"), zap.Error(err))
+			n.logger.Warn("leader election did not stop in time", zap.String("code", "WG0005"), zap.Error(err))
 		}
 	}
 	cancel()

@@ -32,13 +32,14 @@ const lastSpans = 2 * time.Second
 func (n *Node) startTracing(ctx context.Context) {
 	protocol, refusal := traceProtocol(os.Getenv)
 	if refusal != "" {
-		n.logger.Warn("traces are off: a setting is not known", zap.String("code", "WG0081"), zap.String("setting", refusal))
+		n.logger.Warn("traces are off: a setting is not supported",
+			zap.String("code", "WG0081"), zap.String("setting", refusal))
 	}
 	if protocol == "" {
 		return
 	}
 	if err := checkTraceEndpoint(os.Getenv); err != nil {
-		n.logger.Warn("traces are off: a setting is not known", zap.String("code", "WG0081"), zap.Error(err))
+		n.logger.Warn("traces are off: a setting is not supported", zap.String("code", "WG0081"), zap.Error(err))
 		return
 	}
 	if ignored := slices.DeleteFunc(traceExporters(os.Getenv), func(name string) bool { return name == "otlp" }); len(ignored) > 0 {
@@ -75,7 +76,7 @@ func (n *Node) reportTracing() func(error) {
 		return zapcore.NewSamplerWithOptions(core, time.Hour, 5, 0)
 	}))
 	return func(err error) {
-		logger.Warn("traces are not exported as they should be", zap.String("code", "WG0082"),
+		logger.Warn("trace export reports a problem", zap.String("code", "WG0082"),
 			zap.Error(maskTraceError(err)))
 	}
 }

@@ -147,7 +147,8 @@ func (p *published) run(ctx context.Context) error {
 				backoff.Reset()
 			}
 			wait = min(backoff.Next(), p.refresh)
-			p.logger.Warn("keys for tokens cannot be fetched; the last ones stay", zap.String("code", "WG0043"), zap.String("url", p.shown),
+			p.logger.Warn("could not fetch the keys for tokens; the previous ones stay in use",
+				zap.String("code", "WG0043"), zap.String("url", p.shown),
 				zap.Duration("next_try", wait), zap.Error(secreturl.NewMask(p.url).Error(err)))
 		} else {
 			backoff.Reset()

@@ -112,7 +112,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Consumer lag in {{ $labels.job }} is no longer being measured.
-          description: "`WaggleGroupStandsStill` and `WaggleGroupFallsBehind` have no current data. The `lag pass failed` log entry gives the cause, usually a slow or unavailable database."
+          description: "`WaggleGroupStandsStill` and `WaggleGroupFallsBehind` have no current data. The `could not measure consumer lag` log entry gives the cause, usually a slow or unavailable database."
           runbook: docs/operate/troubleshooting.md#requests-fail-or-are-slow
       - alert: WaggleDeadLetters
         expr: sum by (job) (increase(waggle_broker_dead_letters_total[10m])) > 0

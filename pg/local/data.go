@@ -27,7 +27,7 @@ func (s *Server) prepareData(ctx context.Context, in entrance) (programs, error)
 	if err := s.initialise(ctx, in, server); err != nil {
 		return programs{}, err
 	}
-	s.logger.Info("made a new postgres data directory", zap.String("dir", s.dir), zap.Int("major", server.major))
+	s.logger.Info("created a postgres data directory", zap.String("dir", s.dir), zap.Int("major", server.major))
 	return server, nil
 }
 

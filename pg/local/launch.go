@@ -159,7 +159,7 @@ func (s *Server) ensureDatabase(ctx context.Context) error {
 // abandon leaves nothing running after a failed attempt.
 func (s *Server) abandon() {
 	if err := s.end(context.Background()); err != nil {
-		s.logger.Error("a postgres server that did not start does not end either", zap.String("code", "WG0701"), zap.Error(err))
+		s.logger.Error("postgres failed to start and has not exited", zap.String("code", "WG0701"), zap.Error(err))
 	}
 }
 

@@ -187,7 +187,8 @@ func (s *Server) end(ctx context.Context) error {
 		case <-limit.C:
 		}
 		limit.Stop()
-		s.logger.Warn("postgres does not stop, asking harder", zap.String("code", "WG0702"), zap.Int("pid", s.PID()))
+		s.logger.Warn("postgres has not stopped; sending a stronger signal",
+			zap.String("code", "WG0702"), zap.Int("pid", s.PID()))
 	}
 	return fmt.Errorf("PostgreSQL server %d did not exit; stop it manually", s.PID())
 }

@@ -305,6 +305,7 @@ func (a *applier) releaseLock(ctx context.Context) {
 	var released bool
 	err := a.conn.QueryRow(ctx, sqlText("unlock"), Product, a.name().LockKey("")).Scan(&released)
 	if err != nil || !released {
-		a.logger.Warn("the schema lock goes with its connection", zap.String("code", "WG0025"), zap.Error(err))
+		a.logger.Warn("could not release the migration lock; closing its connection",
+			zap.String("code", "WG0025"), zap.Error(err))
 	}
 }

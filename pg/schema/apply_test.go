@@ -233,7 +233,7 @@ func TestStatementThatMeetsALockIsTriedAgainWithoutStallingTraffic(t *testing.T)
 	other := open(t, db.URL)
 	require.Eventually(t, func() bool {
 		one[int](t, other, "select count(*) from waggle.gate")
-		return seen.FilterMessageSnippet("met a lock").Len() >= 1
+		return seen.FilterMessageSnippet("blocked by a lock").Len() >= 1
 	}, 20*time.Second, 5*time.Millisecond)
 	for range 50 {
 		one[int](t, other, "select count(*) from waggle.gate")

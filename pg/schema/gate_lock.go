@@ -46,7 +46,8 @@ func (m *Migration) underGateLock(ctx context.Context, a *applier, do func(pgx.T
 		if waited := time.Since(began); waited > m.options.gatePatience {
 			return &LockedError{What: a.name().Table("gate"), Waited: waited, Holders: inTheWay}
 		}
-		m.options.Logger.Warn("the gate is locked, trying again", zap.String("code", "WG0027"), zap.Strings("holders", inTheWay))
+		m.options.Logger.Warn("the schema change is waiting for write transactions; retrying",
+			zap.String("code", "WG0027"), zap.Strings("holders", inTheWay))
 		if delays.Wait(ctx) != nil {
 			locked := &LockedError{What: a.name().Table("gate"), Waited: time.Since(began), Holders: inTheWay}
 			return errors.Join(context.Cause(ctx), locked)

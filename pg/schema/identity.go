@@ -71,6 +71,7 @@ func (m *Migration) NewIdentity(ctx context.Context) (before, after uuid.UUID, e
 		return before, after, err
 	}
 	auditSetting(ctx, "cluster.new-identity", "clusterId", before, after)
-	m.options.Logger.Info("new identity", zap.Stringer("cluster_id", after), zap.Stringer("before", before))
+	m.options.Logger.Info("assigned a new cluster ID",
+		zap.Stringer("cluster_id", after), zap.Stringer("before", before))
 	return before, after, nil
 }

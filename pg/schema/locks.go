@@ -146,7 +146,8 @@ func (a *applier) executeGroup(ctx context.Context, file string, group []Stateme
 		if time.Now().Add(pause).After(a.deadline) {
 			return failed(a.gaveUp(relations, inTheWay, err))
 		}
-		a.logger.Warn("a schema statement met a lock, trying again", zap.String("code", "WG0024"), zap.String("file", file),
+		a.logger.Warn("a migration is blocked by a lock; retrying",
+			zap.String("code", "WG0024"), zap.String("file", file),
 			zap.Strings("holders", inTheWay), zap.Duration("pause", pause), zap.Error(err))
 		if retry.Sleep(ctx, pause) != nil {
 			return failed(errors.Join(context.Cause(ctx), err))
@@ -187,7 +188,8 @@ func (a *applier) waitForOldHolders(ctx context.Context, relations []string) err
 		}
 		if !said {
 			said = true
-			a.logger.Warn("a schema statement met a lock, trying again", zap.String("code", "WG0024"), zap.Strings("holders", inTheWay))
+			a.logger.Warn("a migration is blocked by a lock; retrying",
+				zap.String("code", "WG0024"), zap.Strings("holders", inTheWay))
 		}
 		if retry.Sleep(ctx, oldHolderPoll) != nil {
 			return errors.Join(context.Cause(ctx), &LockedError{What: "a table", Holders: inTheWay})

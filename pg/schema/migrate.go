@@ -295,7 +295,7 @@ func (m *Migration) Up(ctx context.Context, target int) (Result, error) {
 		if _, err := m.conn.Exec(ctx, sqlText("hold_lift")); err != nil {
 			return Result{}, fmt.Errorf("release schema hold: %w", err)
 		}
-		m.options.Logger.Info("hold lifted", zap.Int("step", *at.hold))
+		m.options.Logger.Info("rollback hold lifted", zap.Int("step", *at.hold))
 	}
 	if target != 0 {
 		a.options.Steps = upTo(a.options.Steps, target)
@@ -383,7 +383,7 @@ func (m *Migration) raiseFloor(ctx context.Context, a *applier, floor int) error
 	if err != nil {
 		return fmt.Errorf("raise floor to step %d: %w", floor, err)
 	}
-	m.options.Logger.Info("floor raised", zap.Int("step", floor))
+	m.options.Logger.Info("minimum compatible version raised", zap.Int("step", floor))
 	return nil
 }
 

@@ -288,7 +288,7 @@ func TestGateThatStaysLockedIsReportedWithItsHolder(t *testing.T) {
 	require.ErrorAs(t, err, &locked)
 	require.Len(t, locked.Holders, 1)
 	require.Regexp(t, `^pid \d+, role \S+, application "", transaction open for \d\.\d s, last statement "select system_floor from waggle.gate"$`, locked.Holders[0])
-	require.NotZero(t, m.log.FilterMessage("the gate is locked, trying again").Len())
+	require.NotZero(t, m.log.FilterMessage("the schema change is waiting for write transactions; retrying").Len())
 	require.NoError(t, tx.Commit(t.Context()))
 	_, err = m.m.Finalize(t.Context(), 0, false)
 	require.NoError(t, err)

@@ -222,7 +222,7 @@ func (svc *Service) ownedSets(ctx context.Context, tenant uuid.UUID, items []Ack
 		named = append(named, s)
 	}
 	if err := svc.findOwners(ctx, named); err != nil {
-		svc.log.Warn("ack failed: partitions not resolved", zap.String("code", "WG0420"), zap.Error(err))
+		svc.log.Warn("ack failed: could not read its partitions", zap.String("code", "WG0420"), zap.Error(err))
 		for _, s := range named {
 			s.fail(results, errPool, err)
 		}

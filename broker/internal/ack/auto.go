@@ -27,7 +27,8 @@ func (svc *Service) Complete(lease uuid.UUID, held []leasecache.Part) (lost []le
 			Row:       pg.Ack{Cursor: h.Cursor, Lease: lease, Upto: h.Last},
 			Done: func(a *pg.Acking, err error) {
 				if err != nil {
-					svc.log.Warn("what an autoAck pop read was not acked", zap.String("code", "WG0426"), zap.Error(err))
+					svc.log.Warn("could not confirm the acks of an autoAck pop",
+						zap.String("code", "WG0426"), zap.Error(err))
 				}
 				answered <- answer{h, a, err}
 			},

@@ -24,7 +24,7 @@ func (c *Codec) LacksKey(q *catalog.Queue) bool {
 	}
 	if c.alarms.Due(q.QueueKey, contract.CodeNoKey) {
 		//nolint:lll // Operators search for the whole message.
-		c.log.Error("queue wants encryption and this broker has no key, pushes to it fail: set --encryption-key or --encryption-keys-file",
+		c.log.Error("cannot push to an encrypted queue without a key: set --encryption-key or --encryption-keys-file",
 			zap.String("code", "WG0031"),
 			zap.String("reason", contract.CodeNoKey), zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant))
 	}
@@ -42,7 +42,7 @@ func (c *Codec) Report(q *catalog.Queue, err error) error {
 	err = contract.AsSealedError(q.Name, err)
 	var sealed *contract.SealedError
 	if errors.As(err, &sealed) && c.alarms.Due(q.QueueKey, sealed.Code) {
-		c.log.Error("stored data cannot be opened, nothing of it is handed out", zap.String("code", sealed.Code),
+		c.log.Error("stored data cannot be decrypted, and is not delivered", zap.String("code", sealed.Code),
 			zap.String("queue", q.Name), zap.Stringer("tenant", q.Tenant), zap.String("key", sealed.Key),
 			zap.Error(err))
 	}

@@ -144,7 +144,7 @@ func (l *lane) endLookup(need *lookup, made *dedup.Window, err error) {
 		l.resume(p.partition, p.groups, made)
 		return
 	}
-	l.svc.log.Error("push failed: transaction ids not looked up", zap.String("code", "WG0422"), zap.Error(err))
+	l.svc.log.Error("push failed: could not check for duplicates", zap.String("code", "WG0422"), zap.Error(err))
 	for _, g := range p.groups {
 		g.fail(err)
 	}

@@ -223,7 +223,8 @@ func (p *part) publish(svc *Service, a *pg.Appending, history pg.History) {
 	for _, r := range p.records {
 		id, err := wireid.Message(a.CreatedAt, offset, p.partition.ID)
 		if err != nil {
-			svc.log.Error("stored a message whose place has no id", zap.String("code", "WG0411"), zap.Error(err))
+			svc.log.Error("stored a message whose offset or partition is too large for a message ID",
+				zap.String("code", "WG0411"), zap.Error(err))
 		}
 		r.queued(id)
 		offset++
@@ -261,7 +262,8 @@ func (l *lane) confirm(parts []*part) {
 		versions, err = nil, nil // as if the queues were gone
 	}
 	if err != nil {
-		l.svc.log.Error("push failed: the queue of duplicates not read", zap.String("code", "WG0412"), zap.Error(err))
+		l.svc.log.Error("push failed: could not check the queue of its duplicates",
+			zap.String("code", "WG0412"), zap.Error(err))
 	}
 	var moved []*part
 	for _, p := range parts {
@@ -411,7 +413,7 @@ func (svc *Service) placeAgain(ctx context.Context, g *Batch, name string) {
 	})
 	switch {
 	case err != nil:
-		svc.log.Error("push failed: its queue was not resolved", zap.String("code", "WG0414"), zap.Error(err))
+		svc.log.Error("push failed: could not reload its queue", zap.String("code", "WG0414"), zap.Error(err))
 		g.fail(err)
 	case g.partition == nil:
 		svc.catalog.Evict(g.queue)
@@ -433,7 +435,7 @@ func (p *part) seal(l *lane) bool {
 			cause := ErrNoKey
 			if !l.svc.codec.LacksKey(p.queue) {
 				cause = contract.CauseOf(err)
-				l.svc.log.Error("push failed: not encrypted",
+				l.svc.log.Error("push failed: could not encrypt its messages",
 					zap.String("code", "WG0035"), zap.String("queue", p.queue.Name), zap.Error(err))
 			}
 			for _, g := range p.groups {

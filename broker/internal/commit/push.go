@@ -129,7 +129,7 @@ func (svc *Service) Push(ctx context.Context, tenant uuid.UUID, producerSub stri
 	bytes := SizeOf(items)
 	room, ok := svc.Admit(ctx, bytes)
 	if !ok {
-		svc.log.Warn("push refused, too many bytes wait", zap.String("code", "WG0401"), zap.Int("bytes", bytes))
+		svc.log.Warn("push refused: the write buffer is full", zap.String("code", "WG0401"), zap.Int("bytes", bytes))
 		refuseAll(items, results)
 		svc.metrics.pushed(results)
 		return results
@@ -374,7 +374,7 @@ func (svc *Service) resolveGroups(ctx context.Context, tenant uuid.UUID, groups 
 		return true
 	})
 	if len(groups) > 0 {
-		svc.log.Warn("push failed in part: queues or partitions not made",
+		svc.log.Warn("push failed in part: queues or partitions could not be created",
 			zap.String("code", "WG0405"), zap.Int("groups", len(groups)))
 	}
 	failGroups(groups, cause)
@@ -397,7 +397,8 @@ func (svc *Service) findPlaces(ctx context.Context, tenant uuid.UUID, groups []*
 		queues, err := svc.catalog.Ensure(ctx, keys)
 		if err != nil && !errors.Is(err, contract.ErrLimit) {
 			if !pg.HistoryEnded(err) { // otherwise the push looks again
-				svc.log.Error("queues of a push not resolved", zap.String("code", "WG0402"), zap.Error(err))
+				svc.log.Error("push failed: could not find or create its queues",
+					zap.String("code", "WG0402"), zap.Error(err))
 			}
 			return groups, cause, err
 		}
@@ -412,7 +413,8 @@ func (svc *Service) findPlaces(ctx context.Context, tenant uuid.UUID, groups []*
 		partitions, err2 := svc.catalog.EnsurePartitions(ctx, tenant, names)
 		if err2 != nil && !errors.Is(err2, contract.ErrLimit) {
 			if !pg.HistoryEnded(err2) {
-				svc.log.Error("partitions of a push not resolved", zap.String("code", "WG0403"), zap.Error(err2))
+				svc.log.Error("push failed: could not find or create its partitions",
+					zap.String("code", "WG0403"), zap.Error(err2))
 			}
 			return groups, cause, err2
 		}

@@ -233,7 +233,7 @@ func (svc *Service) applyNarrowings(
 	})
 	if err != nil {
 		if svc.alarms.Due(j.Queue.QueueKey, "WG0408") {
-			svc.log.Warn("cursor not moved past skipped records", zap.String("code", "WG0408"),
+			svc.log.Warn("could not move a cursor past skipped records", zap.String("code", "WG0408"),
 				zap.String("queue", j.Queue.Name), zap.Error(err))
 		}
 		return nil, contract.MarkUnreachable(err)

@@ -54,7 +54,7 @@ func (c *Clock) Observe(r pg.Reading) {
 
 	before := c.reading.Swap(&r)
 	if before != nil && before.Now().Sub(r.Now()) > setBack {
-		c.log.Info("clock of the database was set back, transaction ids are read again")
+		c.log.Info("the database's clock was set back; reloading transaction IDs")
 		c.setBacks.Add(1)
 	}
 }

@@ -248,7 +248,7 @@ func (svc *Service) Failure(err error) error {
 		!errors.Is(err, pg.ErrUnknownOutcome):
 		return contract.Unavailable(err)
 	}
-	svc.log.Error("bundle failed", zap.String("code", "WG0425"), zap.Error(err))
+	svc.log.Error("push-and-ack transaction failed", zap.String("code", "WG0425"), zap.Error(err))
 	text := "the database rejected the transaction; it was rolled back"
 	switch {
 	case errors.Is(err, pg.ErrUnknownOutcome):

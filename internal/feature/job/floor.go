@@ -100,6 +100,7 @@ func (s *Service) raiseFloor(ctx context.Context) error {
 		return err
 	}
 
-	s.env.Logger.Info("floor raised, because tasks or flows are in use", zap.Int("step", migration.Tasks))
+	s.env.Logger.Info("minimum compatible version raised, because tasks or flows are in use",
+		zap.Int("step", migration.Tasks))
 	return nil
 }
