@@ -130,9 +130,14 @@ func (s *Server) replay(x *exchange, request broker.ReplayRequest, gone func([]b
 	case errors.As(err, &rollback):
 		// Both halves are one transaction: nothing is half done.
 		s.logger.Warn("replay failed", zap.String("code", "WG0511"), zap.String("request_id", x.requestID()), zap.Error(err))
-		x.answer(http.StatusInternalServerError, func(dst []byte) []byte {
+		status, code := http.StatusInternalServerError, ""
+		if refusesReplay(rollback) {
+			status, code = http.StatusConflict, rollback.Cause.Reason
+		}
+		x.answer(status, func(dst []byte) []byte {
 			dst = append(dst, `{"success":false,"error":`...)
 			dst = appendCause(jsonwire.AppendString(dst, rollback.Text), rollback.Cause)
+			dst = appendNonEmpty(dst, `,"code":`, code)
 			return append(dst, `,"dlqRowRemoved":false}`...)
 		})
 	case err != nil:
@@ -160,8 +165,17 @@ func (x *exchange) warnOfOtherGroups(r *broker.Replayed) {
 	}
 }
 
+// refusesReplay reports whether the queue cannot take the message until an operator acts, so that no retry helps.
+func refusesReplay(rollback *broker.Rollback) bool {
+	return rollback.Cause.Reason == fault.QueueFull || rollback.Cause.Reason == fault.MigrationRequired
+}
+
 func (s *Server) failReplay(x *exchange, err error) {
+	var rollback *broker.Rollback
 	switch {
+	case errors.As(err, &rollback) && refusesReplay(rollback):
+		cause := rollback.Cause
+		x.answerFailure(popFailure{status: http.StatusConflict, text: rollback.Text, code: cause.Reason, cause: cause})
 	case errors.As(err, new(*broker.InvalidOptionError)):
 		s.failConfigure(x, err)
 	case errors.Is(err, broker.ErrReplayRefused):

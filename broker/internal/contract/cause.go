@@ -12,11 +12,14 @@ import (
 func CauseOf(err error) fault.Cause {
 	var cause fault.Cause
 	var sealed *SealedError
+	var rollback *Rollback
 	switch {
 	case errors.Is(err, pg.ErrUnknownOutcome), errors.Is(err, ErrResponseLost), errors.Is(err, ErrAckUnconfirmed):
 		return fault.Cause{Reason: fault.OutcomeUnknown}
 	case errors.As(err, &cause):
 		return cause
+	case errors.As(err, &rollback) && rollback.Cause.Reason != "":
+		return rollback.Cause
 	case errors.As(err, &sealed):
 		return fault.Cause{Reason: fault.Encryption}
 	case errors.Is(err, ErrLimit):
