@@ -67,6 +67,12 @@ func (c *Call) apply(e event) {
 	from := c.phase
 	c.phase = from.after(e)
 
+	if !from.isWaiting() && c.phase.isWaiting() {
+		c.dispatcher.waiting++
+	}
+	if from.isWaiting() && !c.phase.isWaiting() {
+		c.dispatcher.waiting--
+	}
 	if !from.isInLine() && c.phase.isInLine() {
 		c.enterLines()
 	}
@@ -114,7 +120,6 @@ func (c *Call) interrupt(err error) {
 
 func (c *Call) enterLines() {
 	d := c.dispatcher
-	d.waiting++
 	if c.req.Discovery {
 		d.newQueues.discoveries[c] = struct{}{}
 	}
@@ -137,7 +142,6 @@ func (c *Call) enterLines() {
 
 func (c *Call) leaveLines() {
 	d := c.dispatcher
-	d.waiting--
 	delete(d.newQueues.discoveries, c)
 
 	for i, s := range c.sets {

@@ -27,7 +27,7 @@ func TestPhases(t *testing.T) {
 		assert.Equal(t, from.hasClaim(), from.after(dismissed).hasClaim(), "a dismissal waits for the claim")
 		assert.False(t, from.after(dismissed).after(claimEnded).isInLine())
 
-		if from.isInLine() && from != leaving {
+		if from.isWaiting() {
 			assert.True(t, from.after(claimBegan).hasClaim())
 			assert.True(t, from.after(timeRanOut).isOverdue())
 			assert.Equal(t, from.isOverdue(), from.after(claimBegan).after(claimEnded).isOverdue())
@@ -106,6 +106,7 @@ func TestAPauseLetsAClaimInFlightDeliver(t *testing.T) {
 
 	b.Pause(true)
 	require.Zero(t, <-idle.done)
+	require.Zero(t, b.Waiting())
 	b.nextClaim(lucky, "a").answered(taken)
 	b.nextClaim(unlucky, "b").answered(empty)
 	require.NotNil(t, (<-lucky.done).Claim)

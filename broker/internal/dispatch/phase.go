@@ -55,6 +55,9 @@ func (p phase) after(e event) phase {
 // isInLine reports whether the call has a place in its ready sets.
 func (p phase) isInLine() bool { return p != created && p != finished }
 
+// isWaiting leaves out a leaving call, which keeps its places only to hear of a dropped set.
+func (p phase) isWaiting() bool { return p.isInLine() && p != leaving }
+
 func (p phase) hasClaim() bool { return p == claiming || p == overdueClaiming || p == leaving }
 
 func (p phase) isOverdue() bool { return p == overdue || p == overdueClaiming }
