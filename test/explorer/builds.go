@@ -109,9 +109,14 @@ func (b *builds) adapt(p plan) plan {
 
 	for i := range p.scripts {
 		p.scripts[i].steps = filter(p.scripts[i].steps, canTake)
-		if setupOf(p).needsPrevious {
-			p.scripts[i] = withoutKnownFaults(p, p.scripts[i], b.previousVersion)
-		}
+	}
+	if !setupOf(p).needsPrevious {
+		return p
+	}
+
+	p.faults = withoutKnownFaults(p, script{steps: p.faults, consumer: &row{}}, b.previousVersion).steps
+	for i := range p.scripts {
+		p.scripts[i] = withoutKnownFaults(p, p.scripts[i], b.previousVersion)
 	}
 	return p
 }

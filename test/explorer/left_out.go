@@ -2,7 +2,7 @@ package explorer
 
 // knownFault is one that a release has, and this build has corrected.
 type knownFault struct {
-	// leftOut names the steps that a sequence loses if it, or its cluster, has all the rows in together.
+	// leftOut names the steps that a sequence or the cluster loses if it, or its cluster, has all the rows in together.
 	leftOut  string
 	together []string
 }
@@ -21,6 +21,17 @@ var knownFaults = map[string][]knownFault{
 		{leftOut: "completedRetentionSeconds", together: list("kafka")},
 		{leftOut: "maxBytes", together: list("kafka")},
 		{leftOut: "copy", together: list("kafka")},
+		{leftOut: "clock", together: list("restore")},
+		{leftOut: "clock", together: list("undo-upgrade")},
+		{leftOut: "clock", together: list("lagging-failover")},
+		{leftOut: "filter", together: list("seek-start")},
+		{leftOut: "filter", together: list("seek-offset")},
+		{leftOut: "filter", together: list("delete-cursors")},
+		{leftOut: "topics", together: list("seek-start")},
+		{leftOut: "topics", together: list("seek-offset")},
+		{leftOut: "topics", together: list("delete-cursors")},
+		{leftOut: "replay", together: list("maxBytes")},
+		{leftOut: "replay-one", together: list("maxBytes")},
 	},
 }
 

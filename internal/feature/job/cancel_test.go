@@ -163,3 +163,18 @@ func TestAnIDFromBeforeAFailoverNamesNoOtherJob(t *testing.T) {
 	f.requireMissing(Name{Tenant: f.tenant, Queue: "q", Group: "g", ID: &id})
 	f.status("new", jobinfo.Completed)
 }
+
+func TestALostJobIsNotItsSuccessorWhileAppendTimesAreAhead(t *testing.T) {
+	f := newFixture(t, withHistory)
+	f.push("ahead")
+	f.exec("update waggle.segment set created_at = created_at + interval '8 hours'")
+	lost := f.push("lost")
+
+	f.exec("delete from waggle.segment where base_offset = 1") // as a restore does
+	f.exec("select pg_sleep(0.1)")                             // the least that it takes
+	restored := f.peer()
+	successor := restored.push("successor")
+
+	require.NotEqual(t, lost, successor)
+	restored.requireMissing(Name{Tenant: f.tenant, Queue: "q", Group: "g", ID: &lost})
+}

@@ -139,6 +139,22 @@ func TestALargeCommitGivesEachSegmentItsOwnTime(t *testing.T) {
 	require.Equal(t, len(want), f.count("(select distinct created_at from waggle.segment) times"))
 }
 
+func TestCommitsAdvanceAnAppendTimeThatIsAhead(t *testing.T) {
+	f := newFixture(t, kafkatxn.Limits{})
+	f.produce(plain("ahead"), nil)
+	f.exec("update waggle.segment set created_at = created_at + interval '8 hours'")
+
+	p := f.producer("a")
+	for range 2 {
+		require.NoError(t, p.add(0))
+		f.produce(p.batch(0, "later"), nil)
+		require.NoError(t, p.end(true))
+		f.exec("select pg_sleep(0.1)")
+	}
+	require.Equal(t, 2, f.count(`(select distinct date_trunc('milliseconds', created_at) from waggle.segment
+		where base_offset > 0 and created_at > now() + interval '7 hours') times`))
+}
+
 func TestRecordsOfADeletedTopicAreDropped(t *testing.T) {
 	f := newFixture(t, kafkatxn.Limits{})
 	continues, ends := f.producer("a"), f.producer("b")

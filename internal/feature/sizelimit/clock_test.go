@@ -109,8 +109,8 @@ func TestAClockThatWasBehindShortensNoRetention(t *testing.T) {
 	f.push(0, "2")
 	f.step()
 
-	// The append times were right, and the clock is corrected. Only the first message is due.
-	f.pass("8 hours")
+	// The append times were right, and the clock is corrected after 2 s. Only the first message is due.
+	f.pass("8 hours 2 seconds")
 	testkit.RunSQL(t, f.conn, `update waggle.segment set created_at = now() - interval '2 hours' where base_offset = 0`)
 	f.retain()
 	require.Equal(t, []string{"2"}, f.Consume(t, tenant, "q"))

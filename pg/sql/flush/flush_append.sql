@@ -6,11 +6,17 @@
 -- for each segment at or after a known head. Nothing here joins one list of the input with another (is true keeps the
 -- planner from making joins of the subqueries): it takes as long as the input is, whatever join it would choose.
 -- $12 false leaves the comparison to the caller, who is given the ids that are missed and must not commit before it.
+-- An append time never falls. While the last one lies in the future, its milliseconds advance to the count of the clock's tenths of
+-- a second, so that a message does not get the ID of one that a restore has lost. Every statement that appends has this rule.
 -- The marked comments are part of the statement in some flushes (pg/flush_variant.go).
 with head as materialized (
   select p.*, p.partition_id in (
            select l::bigint from unnest(string_to_array(nullif(current_setting('waggle.locked'), ''), ',')) l) as held,
-         coalesce(h.base_offset + h.count, 0) as next, greatest(clock_timestamp(), h.created_at) as stamp,
+         coalesce(h.base_offset + h.count, 0) as next,
+         greatest(clock_timestamp(), h.created_at, case when h.created_at > clock_timestamp() + interval '1 s' then
+           date_trunc('milliseconds', h.created_at) + interval '1 ms' * mod(
+             floor(date_part('epoch', clock_timestamp()) * 10)::bigint - floor(date_part('milliseconds', h.created_at))::bigint, 1000)
+         end) as stamp,
          coalesce(q.version = p.version and q.write_format = p.format, false) as fresh
   from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::smallint[], $5::bigint[])
     with ordinality as p (partition_id, queue_id, version, format, known, ord)

@@ -4,7 +4,12 @@
 -- the matter with the others. The marked comments are part of the statement in some flushes (pg/flush_variant.go).
 insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body /*+ , producers +*/
                             /*time , max_timestamp time*/ /*object , object_id, stored_bytes object*/)
-select p.partition_id, coalesce(h.base_offset + h.count, 0), greatest(clock_timestamp(), h.created_at), p.count, p.size, p.format, p.ids, p.body
+select p.partition_id, coalesce(h.base_offset + h.count, 0),
+       greatest(clock_timestamp(), h.created_at, case when h.created_at > clock_timestamp() + interval '1 s' then
+         date_trunc('milliseconds', h.created_at) + interval '1 ms' * mod(
+           floor(date_part('epoch', clock_timestamp()) * 10)::bigint - floor(date_part('milliseconds', h.created_at))::bigint, 1000)
+       end),
+       p.count, p.size, p.format, p.ids, p.body
        /*+ , nullif(p.producers, '') +*/ /*time , nullif(p.max_timestamp, 0) time*/
        /*object , nullif(p.object_id, 0), nullif(p.stored_bytes, 0) object*/
 from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::smallint[], $5::bigint[], $6::int[], $7::int[], $8::bytea[], $9::bytea[]

@@ -1,6 +1,10 @@
 -- Flush (b) for a single segment ($1 to $9) whose IDs the caller compares: flush_append.sql with $12 false, at a third of its price.
 with head as materialized (
-  select coalesce(h.base_offset + h.count, 0) as next, greatest(clock_timestamp(), h.created_at) as stamp,
+  select coalesce(h.base_offset + h.count, 0) as next,
+         greatest(clock_timestamp(), h.created_at, case when h.created_at > clock_timestamp() + interval '1 s' then
+           date_trunc('milliseconds', h.created_at) + interval '1 ms' * mod(
+             floor(date_part('epoch', clock_timestamp()) * 10)::bigint - floor(date_part('milliseconds', h.created_at))::bigint, 1000)
+         end) as stamp,
          case when current_setting('waggle.locked') = ''
               then case when q.version is not null and (select true from waggle.partition p where p.id = $1::bigint) then 1 else 2 end
               when q.version = $3::bigint and q.write_format = $4::int then 0
