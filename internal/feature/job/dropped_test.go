@@ -102,6 +102,26 @@ func TestARemovedJobIsDroppedWithItsReason(t *testing.T) {
 	}
 }
 
+func TestALeasedJobKeepsTheReasonOfItsRemoval(t *testing.T) {
+	endLeases := map[string]func(*fixture){
+		"seek":           func(f *fixture) { f.seekTo(0) },
+		"delete cursors": func(f *fixture) { f.must(f.env.DB.DeleteGroup(f.t.Context(), f.queueName(), "g", false)) },
+	}
+	for _, reason := range []string{"purged", "records_deleted", "retention", "size_limit"} {
+		for name, endLease := range endLeases {
+			t.Run(reason+" and "+name, func(t *testing.T) {
+				f := newFixture(t, withHistory)
+				f.push("a", "b", "c", "d", "e")
+				f.pop("a", "b", "c", "d", "e")
+
+				removals[reason](f)
+				endLease(f)
+				f.requireDropped(reason, "a", "e")
+			})
+		}
+	}
+}
+
 func TestAJobThatRunsAfterAllIsNotDropped(t *testing.T) {
 	f := newFixture(t, broker.ConfigureGroupRequest{})
 	f.push("a", "b", "c")
