@@ -139,7 +139,8 @@ func TestGroupsAreListedWithTheirLag(t *testing.T) {
 		`{"name":"__QUEUE_MODE__","topics":\["bills"\],"queueName":"bills","members":2,"partitionCursors":2,"partitionsWithLag":0,"totalLag":0,"maxTimeLag":0,`+
 		`"state":"Stable","storage":"segments","subscriptionMode":"all","subscriptionTimestamp":null,`+
 		`"subscriptionCreatedAt":`+moment+`,"conflation":false`+settings+`},`+
-		`{"name":"ledger","topics":\["bills"\],"queueName":"bills","members":1,"partitionCursors":1,"partitionsWithLag":2,"totalLag":4,"maxTimeLag":720\d,`+
+		`{"name":"ledger","topics":\["bills"\],"queueName":"bills","members":2,"partitionCursors":2,`+
+		`"partitionsWithLag":2,"totalLag":4,"maxTimeLag":720\d,`+
 		`"state":"Lagging","storage":"segments","subscriptionMode":"all","subscriptionTimestamp":null,`+
 		`"subscriptionCreatedAt":`+moment+`,"conflation":false`+settings+`},`+
 		`{"name":"ledger","topics":\["orders"\],"queueName":"orders","members":0,"partitionCursors":0,"partitionsWithLag":0,"totalLag":0,"maxTimeLag":0,`+

@@ -42,8 +42,8 @@ func (tb *testBundle) awaitSemaphoreUsers(n int) {
 		_, stacks, _ := strings.Cut(profile.String(), "\n")
 		total := 0
 		for stack := range strings.SplitSeq(stacks, "\n\n") {
-			if strings.Contains(stack, strconv.Quote(tb.t.Name())) &&
-				strings.Contains(stack, "process.withSemaphores+") {
+			usesOne := strings.Contains(stack, "process.withSemaphores+") || strings.Contains(stack, ".TryForQueue+")
+			if usesOne && strings.Contains(stack, strconv.Quote(tb.t.Name())) {
 				var count int
 				_, err := fmt.Sscan(stack, &count)
 				require.NoError(tb.t, err)

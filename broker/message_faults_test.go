@@ -273,6 +273,7 @@ func TestManyNewPartitionsDoNotHoldUpARound(t *testing.T) {
 			}
 			j.brokers[0].Push(t.Context(), DefaultTenant, "", items)
 		}
+		j.number("with deleted as (delete from waggle.cursor) select 0") // as if 0.6.0 had made the partitions
 
 		req := j.request(1)
 		req.Wait = true

@@ -63,24 +63,27 @@ type AckTx struct {
 }
 
 // AckSet locks the group's cursor in the partition and lets decide say what to write. ErrNoCursor when there is none.
+// The writes are sent with the commit, unless a read follows them.
 func (d *DB) AckSet(ctx context.Context, queue, partition int64, group string, decide func(*AckTx) error) error {
-	return d.write(ctx, func(tx pgx.Tx) error {
-		a := &AckTx{ctx: ctx, tx: tx, stamped: d.stamped(), replays: d.replays}
-		c := &a.Cursor
-		var lease *[16]byte
-		err := tx.QueryRow(ctx, statement("ack_cursor"), queue, partition, group).
-			Scan(&c.ID, &c.Committed, &c.BatchEnd, &lease, &c.Live, &c.Retry, &c.Group, &c.Generation, &c.Conflation, &c.QueueVersion)
-		if errors.Is(err, pgx.ErrNoRows) {
+	var locked []Cursor
+	lock := func(batch *pgx.Batch) {
+		batch.Queue(statement("ack_cursor"), queue, partition, group).Query(collectInto(&locked, scanLockedCursor))
+	}
+
+	return d.writeDeciding(ctx, lock, func(tx runner) error {
+		if len(locked) == 0 {
 			return ErrNoCursor
 		}
-		if err != nil {
-			return err
-		}
-		if lease != nil {
-			c.Lease = *lease
-		}
-		return decide(a)
+		return decide(&AckTx{Cursor: locked[0], ctx: ctx, tx: tx, stamped: d.stamped(), replays: d.replays})
 	})
+}
+
+func scanLockedCursor(row pgx.CollectableRow) (c Cursor, err error) {
+	var lease pgtype.UUID
+	err = row.Scan(&c.ID, &c.Committed, &c.BatchEnd, &lease, &c.Live, &c.Retry, &c.Group, &c.Generation, &c.Conflation,
+		&c.QueueVersion)
+	c.Lease = lease.Bytes
+	return c, err
 }
 
 // IDsAfter returns up to limit segments, without bodies, that reach past low, on the transaction's own connection.

@@ -30,6 +30,9 @@ type Bundle struct {
 	// Relaxed lets an error of Decide return without waiting for the synchronous standbys. It is for bundles whose
 	// rollback tells no client that its work is done already.
 	Relaxed bool
+	// ReadOnly is for a bundle without Decide whose Locks neither lock nor write. It skips the version gate, and does not
+	// wait for standbys.
+	ReadOnly bool
 	// Borrowed takes a connection of the flush pool. The caller must know that no flush needs it.
 	Borrowed bool
 
@@ -212,6 +215,11 @@ func (b *Bundle) queueGate(batch *pgx.Batch, knows Knows, gate *gated) {
 func (b *Bundle) runInOneTrip(ctx context.Context, conn *pgx.Conn, knows Knows) error {
 	var gate gated
 	batch := &pgx.Batch{}
+	if b.ReadOnly {
+		b.Locks(batch)
+		return conn.SendBatch(ctx, batch).Close()
+	}
+
 	b.queueGate(batch, knows, &gate)
 	b.Locks(batch)
 	if !b.Relaxed {

@@ -1,11 +1,9 @@
 package pg
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -39,19 +37,6 @@ type NewQueue struct {
 	Task      string
 }
 
-// PartitionName identifies a partition within a queue row.
-type PartitionName struct {
-	Queue int64
-	Name  string
-}
-
-// Partition is a partition row.
-type Partition struct {
-	ID    int64
-	Queue int64
-	Name  string
-}
-
 func (q *Queue) scan(row pgx.CollectableRow, more ...any) error {
 	var age time.Duration
 	columns := []any{&q.ID, (*[16]byte)(&q.Tenant), &q.Name, &q.Namespace, &q.Task, &q.Options, &q.Version, &q.WriteFormat, &age}
@@ -65,35 +50,23 @@ func scanQueue(row pgx.CollectableRow) (q Queue, err error) {
 	return q, err
 }
 
-func scanPartition(row pgx.CollectableRow) (p Partition, err error) {
-	err = row.Scan(&p.ID, &p.Queue, &p.Name)
-	return p, err
-}
-
 // EnsureQueues makes the queues that are missing and returns all of them, in no order.
-func (d *DB) EnsureQueues(ctx context.Context, queues []NewQueue, options []byte) ([]Queue, error) {
-	names := make([]QueueName, len(queues))
-	for i, q := range queues {
-		names[i] = q.QueueName
-	}
-	found, err := d.FindQueues(ctx, names)
-	if err != nil || len(found) == len(queues) {
-		return found, err
-	}
+func (d *DB) EnsureQueues(ctx context.Context, queues []NewQueue, options []byte) (found []Queue, err error) {
 	var tenants [][16]byte
-	var texts, namespaces, tasks []string
+	var names, namespaces, tasks []string
 	for _, q := range queues {
-		known := slices.ContainsFunc(found, func(f Queue) bool { return f.Tenant == q.Tenant && f.Name == q.Name })
-		if !known {
-			tenants, texts = append(tenants, q.Tenant), append(texts, q.Name)
-			namespaces, tasks = append(namespaces, q.Namespace), append(tasks, q.Task)
-		}
+		tenants, names = append(tenants, q.Tenant), append(names, q.Name)
+		namespaces, tasks = append(namespaces, q.Namespace), append(tasks, q.Task)
 	}
-	err = d.exec(ctx, "ensure_queues", tenants, texts, namespaces, tasks, options)
+
+	err = d.WriteIdempotent(ctx, func(batch *pgx.Batch) {
+		batch.Queue(statement("ensure_queues"), tenants, names, namespaces, tasks, options)
+		batch.Queue(statement("find_queues"), tenants, names).Query(collectInto(&found, scanQueue))
+	})
 	if err != nil {
 		return nil, fmt.Errorf("create queues: %w", err)
 	}
-	return d.FindQueues(ctx, names)
+	return found, nil
 }
 
 // FindQueues returns those of the queues that exist.
@@ -172,49 +145,6 @@ func (d *DB) CountTenant(ctx context.Context, tenant uuid.UUID) (c TenantCounts,
 		return c, fmt.Errorf("count tenant usage: %w", err)
 	}
 	return c, nil
-}
-
-// EnsurePartitions makes the partitions that are missing and returns all whose queue still exists, in no order.
-func (d *DB) EnsurePartitions(ctx context.Context, partitions []PartitionName) ([]Partition, error) {
-	slices.SortFunc(partitions, func(a, b PartitionName) int {
-		return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Name, b.Name))
-	})
-	found, err := d.FindPartitions(ctx, partitions)
-	if err != nil || len(found) == len(partitions) {
-		return found, err
-	}
-	queues, names := splitPartitionNames(partitions)
-	err = d.write(ctx, func(tx pgx.Tx) error {
-		held, err := collect(ctx, tx, "lock_queues", pgx.RowTo[int64], queues)
-		if err != nil {
-			return err
-		}
-		_, err = tx.Exec(ctx, statement("ensure_partitions"), queues, names, held)
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("create partitions: %w", err)
-	}
-	return d.FindPartitions(ctx, partitions)
-}
-
-// FindPartitions returns those of the partitions that exist.
-func (d *DB) FindPartitions(ctx context.Context, partitions []PartitionName) ([]Partition, error) {
-	queues, names := splitPartitionNames(partitions)
-	return collect(ctx, patient{d, d.probes}, "find_partitions", scanPartition, queues, names)
-}
-
-// PartitionsByID returns those of the partitions that still exist.
-func (d *DB) PartitionsByID(ctx context.Context, ids []int64) ([]Partition, error) {
-	return collect(ctx, patient{d, d.probes}, "partitions_by_id", scanPartition, ids)
-}
-
-func splitPartitionNames(partitions []PartitionName) (queues []int64, names []string) {
-	queues, names = make([]int64, len(partitions)), make([]string, len(partitions))
-	for i, p := range partitions {
-		queues[i], names[i] = p.Queue, p.Name
-	}
-	return queues, names
 }
 
 // Configure makes the queue if it is missing and lets merge turn its row into the one to store, under the row's lock.

@@ -30,7 +30,6 @@ func (f *Flush) runExtended(ctx context.Context, conn *pgx.Conn, knows Knows) (*
 	batch.Queue("commit")
 	err = conn.SendBatch(ctx, batch).Close()
 
-	const failedTransaction = 'E'
 	_, refused := errors.AsType[*pgconn.PgError](err)
 	if refused && !conn.IsClosed() && conn.PgConn().TxStatus() == failedTransaction {
 		rollBackBatch(ctx, conn)

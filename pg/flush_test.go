@@ -139,7 +139,7 @@ func TestClaimOutcomes(t *testing.T) {
 			LeaseSeconds: 60, Batch: batch, Partitions: most, LeaseRow: true, CachedFrom: 1 << 60, CachedTo: 1 << 60,
 		}
 	}
-	later := b.partition("later")
+	later := b.partitionWithoutCursors("later")
 	stale := claim(partitions[3], 2, 3, 10, 1)
 	stale.Version = 99
 	result := b.flush(pg.Flush{

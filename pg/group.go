@@ -175,45 +175,19 @@ func (d *DB) PinGroup(ctx context.Context, queue int64, name string) (g Group, e
 // SeedCursors gives the group cursors in those of the partitions that still exist, which it returns, and have none. A registered
 // group begins where its row says, any other at pinned. ErrNoGroup when the group is gone.
 func (d *DB) SeedCursors(ctx context.Context, group int64, partitions []int64, pinned Start) (there []int64, err error) {
-	err = d.write(ctx, func(tx pgx.Tx) error {
-		if there, err = collect(ctx, tx, "lock_partitions", pgx.RowTo[int64], partitions); err != nil {
-			return err
-		}
-		start, err := lockGroup(ctx, tx, group, pinned)
-		if err != nil {
-			return err
-		}
-		_, err = tx.Exec(ctx, statement("seed_cursors"), partitions, group, start.Mode, timeOrNull(start))
-		return err
+	var groups []int64
+	err = d.WriteIdempotent(ctx, func(batch *pgx.Batch) {
+		batch.Queue(statement("lock_partitions"), partitions).Query(collectInto(&there, pgx.RowTo[int64]))
+		batch.Queue(statement("lock_group"), group).Query(collectInto(&groups, pgx.RowTo[int64]))
+		batch.Queue(statement("seed_cursors"), partitions, group, pinned.Mode, timeOrNull(pinned))
 	})
+	if err == nil && len(groups) == 0 {
+		err = ErrNoGroup
+	}
 	if err != nil {
 		return nil, fmt.Errorf("seed cursors: %w", err)
 	}
 	return there, nil
-}
-
-// lockGroup keeps the group and says where it begins in a partition that it has no cursor in.
-func lockGroup(ctx context.Context, tx pgx.Tx, group int64, pinned Start) (Start, error) {
-	var registered bool
-	var start Start
-	var at *time.Time
-	err := tx.QueryRow(ctx, statement("lock_group"), group).Scan(&registered, &start.Mode, &at)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return start, ErrNoGroup
-	}
-	if err != nil || !registered {
-		return pinned, err
-	}
-	return lateStart(start.Mode, at), nil
-}
-
-// lateStart is where a registered group begins in a partition that came after its registration, or that it lost its
-// cursor in: what was written since is not lost to it.
-func lateStart(mode StartMode, at *time.Time) Start {
-	if mode == StartAll || at == nil {
-		return Start{Mode: StartAll}
-	}
-	return Start{Mode: StartFrom, At: *at}
 }
 
 func holdQueue(ctx context.Context, tx pgx.Tx, queue int64) error {

@@ -53,17 +53,29 @@ func (d *DB) EnableMetadata(ctx context.Context, queue int64, options []byte) er
 
 // EnableFormat is EnableMetadata for any record format of 3 or more.
 func (d *DB) EnableFormat(ctx context.Context, queue int64, format int16, options []byte) error {
-	return d.write(ctx, func(tx pgx.Tx) error {
-		raised, err := tx.Exec(ctx, statement("metadata_gate"), formatStep(format), format)
-		if err != nil {
-			return err
-		}
-		if raised.RowsAffected() == 0 {
-			return ErrNotFinalized
-		}
-		_, err = tx.Exec(ctx, statement("metadata_queue"), queue, format, options)
-		return err
+	_, err := d.PrepareQueue(ctx, queue, format, options)
+	return err
+}
+
+// PrepareQueue is EnableFormat that also returns the queue's row, or nil if it is gone. It takes one round trip.
+func (d *DB) PrepareQueue(ctx context.Context, queue int64, format int16, options []byte) (*Queue, error) {
+	var isFinalized bool
+	var rows []Queue
+	err := d.WriteIdempotent(ctx, func(batch *pgx.Batch) {
+		change := batch.Queue(statement("metadata_queue"), queue, format, options, formatStep(format))
+		change.QueryRow(func(row pgx.Row) error { return row.Scan(&isFinalized) })
+		batch.Queue(statement("queues_by_id"), []int64{queue}).Query(collectInto(&rows, scanQueue))
 	})
+
+	switch {
+	case err != nil:
+		return nil, err
+	case !isFinalized:
+		return nil, ErrNotFinalized
+	case len(rows) == 0:
+		return nil, nil
+	}
+	return &rows[0], nil
 }
 
 // MarkQueue merges a JSON object into a queue's options. For a format of 3 or more, it is EnableFormat.

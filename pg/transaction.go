@@ -81,29 +81,23 @@ func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool
 	defer func() { audited.End(err) }()
 
 	var gate gated
-	done := false
-	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-		row := tx.QueryRow(ctx, statement("flush_gate"), d.knows.System, d.knows.Record, 0)
-		if err := gate.scan(row); err != nil {
-			return err
-		}
-		var err error
-		if audited, err = audit.Run(ctx, tx, run); err != nil {
-			return gate.settleRollback(ctx, conn, err)
-		}
-		if gate.standbys {
-			if err := settle(ctx, tx); err != nil {
-				return err
-			}
-		}
-		done = true
-		return nil
-	})
+	tx, err := d.beginGated(ctx, conn.Conn(), &gate)
+	if err == nil {
+		audited, err = audit.Run(ctx, tx, run)
+	}
+	if err != nil {
+		err = gate.settleRollback(ctx, conn, err)
+	} else if gate.standbys {
+		err = settle(ctx, tx)
+	}
+	if err != nil {
+		rollBackBatch(ctx, conn)
+		return conn.Conn().IsClosed(), err
+	}
+
+	err = tx.commit(ctx)
 	if err == nil || !conn.Conn().IsClosed() {
 		return false, err
-	}
-	if !done {
-		return true, err
 	}
 	gate.on, gate.cause = serverOf(conn.Conn()), err
 	conn.Release() // its slot may be the only one

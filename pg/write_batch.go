@@ -2,6 +2,7 @@ package pg
 
 import (
 	"context"
+	"errors"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -10,11 +11,30 @@ import (
 // statements that queue adds. The second commits if keep returns true, and otherwise rolls back. Both functions may be
 // called several times.
 func (d *DB) WriteBatch(ctx context.Context, queue func(*pgx.Batch), keep func() bool) error {
-	return d.retryWrite(ctx, func() (bool, error) { return d.writeBatchOnce(ctx, queue, keep) })
+	return d.writeDeciding(ctx, queue, func(runner) error {
+		if keep() {
+			return nil
+		}
+		return errDiscarded
+	})
+}
+
+// errDiscarded rolls back a transaction of writeDeciding that has not failed.
+var errDiscarded = errors.New("the transaction is not needed")
+
+// writeDeciding is WriteBatch with a function that can read more, and whose writes are sent with the commit.
+func (d *DB) writeDeciding(ctx context.Context, queue func(*pgx.Batch), decide func(runner) error) error {
+	err := d.retryWrite(ctx, func() (bool, error) { return d.writeBatchOnce(ctx, queue, decide) })
+	if errors.Is(err, errDiscarded) {
+		return nil
+	}
+	return err
 }
 
 // writeBatchOnce has the results of writeOnce.
-func (d *DB) writeBatchOnce(ctx context.Context, queue func(*pgx.Batch), keep func() bool) (broken bool, err error) {
+func (d *DB) writeBatchOnce(
+	ctx context.Context, queue func(*pgx.Batch), decide func(runner) error,
+) (broken bool, err error) {
 	conn, err := d.await(ctx, d.pool)
 	if err != nil {
 		return false, err
@@ -27,17 +47,29 @@ func (d *DB) writeBatchOnce(ctx context.Context, queue func(*pgx.Batch), keep fu
 	batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record, 0).QueryRow(gate.scan)
 	queue(batch)
 
+	commit := &pgx.Batch{}
 	err = conn.SendBatch(ctx, batch).Close()
-	if err != nil || !keep() {
+	if err == nil {
+		err = decide(deferredTx{conn: conn, pending: commit})
+	}
+	if err != nil {
 		err = gate.settleRollback(ctx, conn, err)
 		rollBackBatch(ctx, conn)
-		return conn.Conn().IsClosed(), err
+		return conn.Conn().IsClosed() && !errors.Is(err, errDiscarded), err
 	}
 
-	commit := &pgx.Batch{}
+	if conn.Conn().PgConn().TxStatus() == failedTransaction { // its commit would report no error
+		rollBackBatch(ctx, conn)
+		return false, pgx.ErrTxCommitRollback
+	}
+
 	gate.queueCommit(commit)
 	err = conn.SendBatch(ctx, commit).Close()
-	if err == nil || !conn.Conn().IsClosed() {
+	if err == nil {
+		return false, nil
+	}
+	if !conn.Conn().IsClosed() {
+		rollBackBatch(ctx, conn)
 		return false, err
 	}
 
@@ -66,9 +98,20 @@ func (d *DB) WriteIdempotent(ctx context.Context, queue func(*pgx.Batch)) error 
 	})
 }
 
+// failedTransaction is the status of a connection whose transaction an error has aborted.
+const failedTransaction = 'E'
+
 // rollBackBatch ignores failures, because the pool discards a connection that is still in a transaction.
 func rollBackBatch(ctx context.Context, conn runner) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 	defer cancel()
 	_, _ = conn.Exec(ctx, "rollback")
+}
+
+// collectInto returns a function for a batch's query that stores all its rows.
+func collectInto[T any](all *[]T, scan pgx.RowToFunc[T]) func(pgx.Rows) error {
+	return func(rows pgx.Rows) (err error) {
+		*all, err = pgx.CollectRows(rows, scan)
+		return err
+	}
 }

@@ -425,6 +425,22 @@ func (c *Catalog) CachedByID(id int64) *Queue {
 	return c.byID[id]
 }
 
+// Prepare moves a queue to a record format and merges markers into its options. It returns the new version, or nil if
+// the queue is gone. The caller holds a slot for the queue.
+func (c *Catalog) Prepare(ctx context.Context, q *Queue, format int16, markers []byte) (*Queue, error) {
+	ctx = pg.OneHistory(ctx)
+	generation := c.generation(q.QueueKey)
+	row, err := c.db.PrepareQueue(ctx, q.ID, format, markers)
+	if err != nil {
+		return nil, err
+	}
+	if row == nil {
+		c.Evict(q)
+		return nil, nil
+	}
+	return c.store(pg.HistoryOf(ctx), *row, generation), nil
+}
+
 // Replace caches a row that this broker has just written. Reads that began earlier cannot overwrite it.
 func (c *Catalog) Replace(history pg.History, row pg.Queue) *Queue {
 	key := QueueKey{row.Tenant, row.Name}

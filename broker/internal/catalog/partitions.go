@@ -32,7 +32,7 @@ func (c *Catalog) StorePartition(history pg.History, row pg.Partition) *Partitio
 	}
 	p := &Partition{
 		ID: row.ID, QueueID: row.Queue, Name: row.Name, WireID: c.ids.Partition(row.ID),
-		History: history,
+		History: history, Extent: row.Extent,
 	}
 	if current {
 		c.partitions[key] = p
@@ -53,93 +53,49 @@ func (c *Catalog) EvictPartition(p *Partition) {
 	}
 }
 
-// EnsurePartitions returns partitions of the tenant's queues, and creates the missing ones. It omits those of deleted
-// queues. With ErrLimit it also returns those that exist.
-func (c *Catalog) EnsurePartitions(
-	ctx context.Context, tenant uuid.UUID, keys []PartitionKey,
-) (map[PartitionKey]*Partition, error) {
-	ctx = pg.OneHistory(ctx)
-	out, err := c.FindPartitions(ctx, keys)
-	if err != nil || len(out) == len(keys) {
-		return out, err
-	}
-	missing := make([]pg.PartitionName, 0, len(keys)-len(out))
-	for _, key := range keys {
-		if out[key] == nil {
-			missing = append(missing, pg.PartitionName{Queue: key.QueueID, Name: key.Name})
-		}
-	}
-	if err := c.limits.Admit(ctx, tenant, pg.TenantCounts{Partitions: int64(len(missing))}); err != nil {
-		return out, err
-	}
-	byQueue := map[int64][]pg.PartitionName{}
-	for _, p := range missing {
-		byQueue[p.Queue] = append(byQueue[p.Queue], p)
-	}
-	var rows []pg.Partition
-	if len(byQueue) <= fewQueues {
-		rows, err = c.makeEach(ctx, byQueue)
-	} else {
-		err = c.slots.ForManyQueues(ctx, func() (err error) {
-			rows, err = c.db.EnsurePartitions(ctx, missing)
-			return err
-		})
-	}
-	if err != nil {
-		return nil, err
-	}
-	for _, row := range rows {
-		c.activities.Of(row.Queue).CountPartition()
-		out[PartitionKey{row.Queue, row.Name}] = c.StorePartition(pg.HistoryOf(ctx), row)
-	}
-	return out, nil
-}
-
-// fewQueues get their partitions one by one, so that one that is locked takes no turns of others. For more that would
-// take too long.
-const fewQueues = 50
-
-// makeEach makes the partitions of each queue in its own turn.
-func (c *Catalog) makeEach(ctx context.Context, byQueue map[int64][]pg.PartitionName) (all []pg.Partition, err error) {
-	for queue, missing := range byQueue {
-		err := c.slots.ForQueue(ctx, c.activities.Of(queue), func() error {
-			rows, err := c.db.EnsurePartitions(ctx, missing)
-			all = append(all, rows...)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
-}
-
 // FindPartitions returns those of the partitions that exist. The keys must be distinct.
 func (c *Catalog) FindPartitions(ctx context.Context, keys []PartitionKey) (map[PartitionKey]*Partition, error) {
 	ctx = pg.OneHistory(ctx)
-	out := make(map[PartitionKey]*Partition, len(keys))
-	var missing []pg.PartitionName
-	for _, key := range keys {
-		if p := c.CachedPartition(key); p != nil {
-			if err := pg.Rely(ctx, p.History); err != nil {
-				return nil, err
-			}
-			out[key] = p
-		} else {
-			missing = append(missing, pg.PartitionName{Queue: key.QueueID, Name: key.Name})
-		}
+	out, missing, err := c.cachedPartitions(ctx, keys)
+	if err != nil || len(missing) == 0 {
+		return out, err
 	}
-	if len(missing) == 0 {
-		return out, nil
-	}
+
 	rows, err := c.db.FindPartitions(ctx, missing)
 	if err != nil {
 		return nil, err
 	}
+	c.storePartitions(ctx, rows, out)
+	return out, nil
+}
+
+// cachedPartitions also returns the names of those that are not cached.
+func (c *Catalog) cachedPartitions(
+	ctx context.Context, keys []PartitionKey,
+) (cached map[PartitionKey]*Partition, missing []pg.PartitionName, err error) {
+	cached = make(map[PartitionKey]*Partition, len(keys))
+	for _, key := range keys {
+		p := c.CachedPartition(key)
+		if p == nil {
+			missing = append(missing, pg.PartitionName{Queue: key.QueueID, Name: key.Name})
+			continue
+		}
+		if err := pg.Rely(ctx, p.History); err != nil {
+			return nil, nil, err
+		}
+		cached[key] = p
+	}
+	return cached, missing, nil
+}
+
+// storePartitions caches rows that were read with the context, and adds them to a result.
+func (c *Catalog) storePartitions(ctx context.Context, rows []pg.Partition, out map[PartitionKey]*Partition) {
 	for _, row := range rows {
+		if row.Made {
+			c.activities.Of(row.Queue).CountPartition()
+		}
 		out[PartitionKey{row.Queue, row.Name}] = c.StorePartition(pg.HistoryOf(ctx), row)
 	}
-	return out, nil
 }
 
 // PartitionsByID returns the partitions with those row IDs that are cached or exist. It checks no tenant.
@@ -186,6 +142,8 @@ type Partition struct {
 	Name string
 	// WireID is the ID that clients see.
 	WireID uuid.UUID
+	// Extent is what the log held when the partition was looked up, or nil.
+	Extent *pg.Extent
 
 	// CommitState belongs to package commit, which sets it at the first append.
 	CommitState atomic.Value

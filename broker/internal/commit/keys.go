@@ -138,13 +138,30 @@ func (item *PushItem) routeByKey(q *catalog.Queue) {
 	}
 }
 
-func (svc *Service) enableFormat(ctx context.Context, q *catalog.Queue, format int16, byKey bool) error {
-	markers := options.Markers(byKey)
-	err := svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.db.EnableFormat(ctx, q.ID, format, markers) })
+// enableFormat is prepareQueue with the error that a push reports.
+func (svc *Service) enableFormat(
+	ctx context.Context, q *catalog.Queue, format int16, byKey bool,
+) (*catalog.Queue, error) {
+	prepared, err := svc.prepareQueue(ctx, q, format, byKey)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return notFinalized(format)
+		return nil, notFinalized(format)
 	}
-	return err
+	return prepared, err
+}
+
+// prepareQueue returns a version of the queue that takes the format, unless it is being downgraded. It returns nil if
+// the queue is gone.
+func (svc *Service) prepareQueue(
+	ctx context.Context, q *catalog.Queue, format int16, byKey bool,
+) (prepared *catalog.Queue, err error) {
+	err = svc.slots.ForQueue(ctx, q.Activity, func() (err error) {
+		prepared = svc.catalog.Newest(q) // the caller before this one may have done it
+		if !prepared.TakesMetadata(format, byKey) {
+			prepared, err = svc.catalog.Prepare(ctx, q, format, options.Markers(byKey))
+		}
+		return err
+	})
+	return prepared, err
 }
 
 // metadataQueue finds or creates the queue and prepares it for its first message with metadata, or its first keyed one.
@@ -157,7 +174,6 @@ func (svc *Service) metadataQueue(
 	if !contract.ValidName(key.Name) {
 		return nil, ErrName
 	}
-	var enabled int64
 	for range MaxAttempts {
 		queues, err := svc.catalog.Ensure(ctx, []catalog.QueueKey{key})
 		q := queues[key]
@@ -169,14 +185,16 @@ func (svc *Service) metadataQueue(
 		case q.TakesMetadata(format, byKey):
 			return q, nil
 		}
-		if err := svc.enableFormat(ctx, q, format, byKey); err != nil {
+
+		q, err = svc.enableFormat(ctx, q, format, byKey)
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		if enabled == q.ID && q.Format < format {
+		case q != nil && q.Format < format:
 			return nil, ErrDowngrading
+		case q != nil && q.TakesMetadata(format, byKey):
+			return q, nil
 		}
-		enabled = q.ID
-		svc.catalog.Invalidate(key)
 	}
 	return nil, contract.ErrContention
 }

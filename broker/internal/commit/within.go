@@ -7,7 +7,6 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
-	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 )
 
@@ -25,28 +24,14 @@ func (svc *Service) RouteWithin(ctx context.Context, q *catalog.Queue, items []P
 		return routed, nil
 	}
 
-	err := svc.slots.ForQueue(ctx, q.Activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) })
+	prepared, err := svc.prepareQueue(ctx, q, format, byKey)
 	if err != nil {
 		return nil, err
 	}
+	if prepared != nil && prepared.Format < format {
+		return nil, ErrDowngrading
+	}
 	return nil, contract.ErrQueueChanged
-}
-
-// prepareWithin runs in the queue's turn. It caches the result, so that the callers behind it need not write again.
-func (svc *Service) prepareWithin(ctx context.Context, q *catalog.Queue, format int16, byKey bool) error {
-	if svc.catalog.Newest(q).TakesMetadata(format, byKey) {
-		return nil
-	}
-
-	if err := svc.db.EnableFormat(ctx, q.ID, format, options.Markers(byKey)); err != nil {
-		return err
-	}
-
-	prepared, err := svc.catalog.Refresh(ctx, q.QueueKey)
-	if prepared != nil && prepared.ID == q.ID && prepared.Format < format {
-		return ErrDowngrading
-	}
-	return err
 }
 
 // PushWithin stores routed items in exactly this version of the queue, and fills in their results. An item that meets

@@ -67,6 +67,19 @@ func (s *Slots) ForQueue(ctx context.Context, of *Activity, run func() error) er
 	return withSemaphores(ctx, run, s.ofQueue(of), s.locking) // waiting for the queue's own takes nobody else's
 }
 
+// TryForQueue is ForQueue that does not wait for a slot. It reports whether it has called run.
+func (s *Slots) TryForQueue(of *Activity, run func()) bool {
+	for _, turns := range []chan struct{}{s.ofQueue(of), s.locking} {
+		if !tryAcquire(turns) {
+			return false
+		}
+		defer func() { <-turns }()
+	}
+
+	run()
+	return true
+}
+
 // ofQueue returns the semaphore that keeps one queue from occupying the general pool, which heartbeats need.
 func (s *Slots) ofQueue(of *Activity) chan struct{} {
 	if s.hasFewConnections() {

@@ -24,6 +24,9 @@ const (
 	maxCountings = 10_000
 )
 
+// ampleRoom is more partitions than a broker creates at a time without Admit.
+const ampleRoom = 4096
+
 // Limiter caches what tenants have. It is safe for concurrent use.
 type Limiter struct {
 	read    Count
@@ -38,6 +41,8 @@ type Limiter struct {
 type counting struct {
 	at  time.Time
 	has pg.TenantCounts
+	// isRenewing says that a new count is being read in the background.
+	isRenewing bool
 }
 
 // Count reads what a tenant has from the database.
@@ -69,6 +74,40 @@ func (l *Limiter) Admit(ctx context.Context, tenant uuid.UUID, more pg.TenantCou
 		return ErrExceeded
 	}
 	return nil
+}
+
+// HasRoom reports whether the tenant's last count, however old, was far below its limit of partitions. The caller may
+// then create a few without Admit, and must report them with Created.
+func (l *Limiter) HasRoom(tenant uuid.UUID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	known := l.tenants[tenant]
+	return known != nil && known.has.Partitions+ampleRoom <= l.max.Partitions
+}
+
+// Created counts partitions that were made after HasRoom. It renews an old count in the background.
+func (l *Limiter) Created(tenant uuid.UUID, partitions int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	known := l.tenants[tenant]
+	if known == nil || partitions == 0 {
+		return
+	}
+
+	known.has.Partitions += int64(partitions)
+	if time.Since(known.at) > countFor && !known.isRenewing {
+		known.isRenewing = true
+		go l.renew(tenant)
+	}
+}
+
+// renew forgets the count if it cannot be read, so that Admit decides.
+func (l *Limiter) renew(tenant uuid.UUID) {
+	if _, err := l.count(context.Background(), tenant); err != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.tenants, tenant)
+	}
 }
 
 // remembered returns the tenant's last count, or nil.

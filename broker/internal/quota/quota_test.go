@@ -55,3 +55,29 @@ func TestEachTenantIsRefusedAtEachLimit(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyATenantFarBelowItsLimitHasRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var stored atomic.Int64
+		count := func(context.Context, uuid.UUID) (pg.TenantCounts, error) {
+			return pg.TenantCounts{Partitions: stored.Load()}, nil
+		}
+		l := New(pg.TenantCounts{Partitions: ampleRoom + 2}, count, time.Minute)
+
+		here, elsewhere := uuid.New(), uuid.New()
+		for _, tenant := range []uuid.UUID{here, elsewhere} {
+			require.False(t, l.HasRoom(tenant), "it has not been counted")
+			require.NoError(t, l.Admit(t.Context(), tenant, pg.TenantCounts{}))
+			require.True(t, l.HasRoom(tenant))
+		}
+
+		l.Created(here, 3)
+		require.False(t, l.HasRoom(here))
+
+		stored.Store(3) // by another broker
+		time.Sleep(2 * countFor)
+		l.Created(elsewhere, 1)
+		synctest.Wait()
+		require.False(t, l.HasRoom(elsewhere))
+	})
+}

@@ -85,11 +85,11 @@ func newPool(ctx context.Context, group *Group, config PoolConfig) (*Pool, error
 	p.configure(settings.ConnConfig)
 	settings.MaxConns, settings.MinConns, settings.MinIdleConns = config.Size, 0, 0
 	settings.HealthCheckPeriod = healthCheck
+	settings.ShouldPing = needsPing
 	settings.BeforeConnect, settings.AfterConnect, settings.PrepareConn = p.beforeConnect, p.afterConnect, p.prepareConn
 	if config.Short {
 		p.keeper.grow, p.keeper.review = make(chan struct{}, 1), make(chan struct{}, 1)
 		p.keeper.maxSharing = maxSharing
-		settings.ShouldPing = needsPing
 		// Connections that were opened together must not expire together.
 		settings.MaxConnLifetimeJitter = cmp.Or(settings.MaxConnLifetimeJitter, settings.MaxConnLifetime/10)
 	}

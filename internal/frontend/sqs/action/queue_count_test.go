@@ -110,13 +110,14 @@ func TestCountsOfAGroupThatHTTPHasMade(t *testing.T) {
 	require.True(t, results[0].Success, results[0].Error)
 	r.requireCounts("retried", 4, 0, 1)
 
-	// A group that starts at a time has no cursor in a new partition, and skips what is older there.
+	// A group that starts at a time skips what is older in a partition where it has no cursor.
 	_, err := r.first.Env.Broker.ConfigureGroup(t.Context(), broker.ConfigureGroupRequest{
 		Tenant: broker.DefaultTenant, Queue: "late", Group: broker.SQSGroup, SubscriptionMode: "new",
 		Delivery: new(broker.PerMessage),
 	})
 	require.NoError(t, err)
 	r.push("late", "p", 3)
+	r.exec(`delete from waggle.cursor where partition_id = (select max(id) from waggle.partition)`)
 	r.exec(`update waggle.segment set created_at = created_at - interval '1 hour'`)
 	r.push("late", "p", 2)
 	r.requireCounts("late", 2, 0, 0)
