@@ -5,6 +5,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/manage"
 	"waggle/broker/internal/pop"
@@ -64,7 +65,17 @@ type Hints = contract.Hints
 //	Trace *TracedPush              // Trace is nil unless the push was traced.
 //	Claimed []int64                // Claimed are the row IDs of the consumer groups for which the sender claims the
 //	                               // messages itself.
+//	Message delivery.Announcement  // Message is zero unless exactly one was appended.
 type PushWake = contract.PushWake
+
+// Announcement is what a peer needs to claim a message without reading it first.
+//
+//	Offset, Micros int64           // Offset is its position in the partition, and Micros its append time in Unix
+//	                               // microseconds.
+//	Key, ID uint64                 // Key and ID are the hashes of its key and its transaction ID, as open messages
+//	                               // store them.
+//	Size int64                     // Size is that of its payload and metadata.
+type Announcement = delivery.Announcement
 
 // TracedPush is what a traced push appended to one partition.
 //

@@ -106,7 +106,7 @@ func (b *Broker) startDelivery(hasMesh bool) {
 		DB: b.db, Keys: config.Keys, Objects: config.Objects, Tasks: b.tasks, Slots: b.slots, Clock: b.clock,
 		Segments: b.tail, Codec: b.codec, FloorRaised: config.FloorRaised, Metrics: b.metrics,
 		CacheBytes: config.OpenMessageBytes, TrimInterval: rounds.DefaultTrimInterval,
-		RoundEnded: b.roundEnded,
+		RoundEnded: b.roundEnded, Catalog: b.catalog,
 	})
 	b.sweeper = rounds.NewSweeper(b.db, b.tasks, b.delivery)
 	b.outcomes = outcomes.New(b.metrics)

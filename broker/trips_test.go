@@ -20,8 +20,8 @@ func TestAJobTakesThreeRoundTrips(t *testing.T) {
 	j.send("a")
 	answer := here(1)
 	require.Equal(t, wiretap.Trips{
-		{"fence", "begin", "flush_gate", "flush_lock", "flush_append_alone"},
-		{"direct_lock", "direct_claim", "read_changes", "read_rows", "commit"},
+		{"fence", "begin", "flush_gate", "flush_lock", "flush_append_one"},
+		{"direct_lock", "direct_claim", "read_changes", "commit"},
 	}, j.trips())
 
 	for _, wake := range j.wakes.take() {
@@ -33,7 +33,7 @@ func TestAJobTakesThreeRoundTrips(t *testing.T) {
 
 	require.True(t, j.ack(0, answer, 1, AckCompleted).LeaseReleased)
 	j.poll()
-	ack := wiretap.Trip{"fence", "flush_gate", "direct_lock", "direct_ack", "read_changes", "read_rows"}
+	ack := wiretap.Trip{"fence", "flush_gate", "direct_lock", "direct_ack", "read_changes"}
 	require.Equal(t, wiretap.Trips{ack}, j.trips())
 	require.Empty(t, j.wakes.take())
 	require.Equal(t, 1, j.committed())
@@ -46,7 +46,7 @@ func TestAClaimAfterItsPushTakesOneTrip(t *testing.T) {
 	j.trips()
 
 	j.await(0)(1, 2)
-	claim := wiretap.Trip{"fence", "flush_gate", "direct_lock", "direct_claim", "read_changes", "read_rows"}
+	claim := wiretap.Trip{"fence", "flush_gate", "direct_lock", "direct_claim", "read_changes"}
 	require.Equal(t, wiretap.Trips{claim}, j.trips())
 }
 

@@ -165,11 +165,40 @@ func (c *cursor) wakes(f *Frame) error {
 				return err
 			}
 		}
-		if err := c.skip(fields - 5); err != nil {
+		if fields > 5 {
+			if err := c.message(f.Wakes[first:]); err != nil {
+				return err
+			}
+		}
+		if err := c.skip(fields - 6); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// message reads the message of an item.
+func (c *cursor) message(wakes []Wake) error {
+	if c.null() {
+		return nil
+	}
+	var numbers [5]uint64
+	fields, err := c.fields(len(numbers))
+	if err != nil {
+		return err
+	}
+	for i := range numbers {
+		if numbers[i], err = c.uint(); err != nil {
+			return err
+		}
+	}
+
+	for i := range wakes {
+		wakes[i].Message = Message{
+			Offset: int64(numbers[0]), Micros: int64(numbers[1]), Key: numbers[2], ID: numbers[3], Size: int64(numbers[4]),
+		}
+	}
+	return c.skip(fields - len(numbers))
 }
 
 // claimed reads the claimed groups of an item. Those beyond the limit are left out, and so are woken.

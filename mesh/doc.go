@@ -42,10 +42,11 @@
 //
 //	v1  [kind, queue, partition?]
 //	v2  [kind, origin, destination, number, body]
-//	    wake          body = [[tenant|nil, queue, [partition, ...]|nil, traces?, claimed?], ...]
+//	    wake          body = [[tenant|nil, queue, [partition, ...]|nil, traces?, claimed?, message?], ...]
 //	                  nil partitions: the whole queue
 //	                  traces = [[partition index, traceparent, first offset, last offset], ...]|nil
-//	                  claimed = [group row ID as uint64, ...]: groups that the receiver need not wake
+//	                  claimed = [group row ID as uint64, ...]|nil: groups that the receiver need not wake
+//	                  message = [offset, append time in Unix µs, key hash, ID hash, size]: the only one pushed
 //	    invalidation  body = [[tenant|nil, queue, options version, flags, group|nil], ...]
 //	    leader hint   body = nil
 //	    leave         body = nil

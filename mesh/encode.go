@@ -114,7 +114,10 @@ func (e *encoder) wakes(wakes []Wake) {
 		first := &wakes[start]
 		traces := countTraces(wakes[start:end])
 		claimed := listed(&first.Claimed)
+		hasMessage := first.Message != Message{}
 		switch {
+		case hasMessage:
+			e.array(6)
 		case len(claimed) > 0:
 			e.array(5)
 		case traces > 0:
@@ -134,11 +137,16 @@ func (e *encoder) wakes(wakes []Wake) {
 		}
 		if traces > 0 {
 			e.traces(wakes[start:end], traces)
-		} else if len(claimed) > 0 {
+		} else if len(claimed) > 0 || hasMessage {
 			e.null()
 		}
 		if len(claimed) > 0 {
 			e.claimed(claimed)
+		} else if hasMessage {
+			e.null()
+		}
+		if hasMessage {
+			e.message(first.Message)
 		}
 		start = end
 	}
@@ -150,6 +158,18 @@ func (e *encoder) claimed(groups []int64) {
 	for _, id := range groups {
 		e.uint64(uint64(id))
 	}
+}
+
+// messageSize includes the nulls that stand for no traces and no claimed groups.
+const messageSize = 2 + 1 + 5*9
+
+func (e *encoder) message(m Message) {
+	e.array(5)
+	e.uint(uint64(m.Offset))
+	e.uint64(uint64(m.Micros))
+	e.uint64(m.Key)
+	e.uint64(m.ID)
+	e.uint(uint64(m.Size))
 }
 
 func countTraces(wakes []Wake) int {
@@ -182,7 +202,7 @@ func sameItem(wakes []Wake, i int) bool {
 		return false
 	}
 	a, b := &wakes[i-1], &wakes[i]
-	if a.Claimed != b.Claimed {
+	if a.Claimed != b.Claimed || a.Message != b.Message {
 		return false
 	}
 	return !a.QueueWide && !b.QueueWide && a.Tenant == b.Tenant && a.TenantKnown == b.TenantKnown && a.Queue == b.Queue

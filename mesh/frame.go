@@ -66,6 +66,19 @@ type Wake struct {
 	// The receiver need not wake them. The list is dropped in v1, when the wake is merged with another that has a
 	// different one, and when it does not fit.
 	Claimed [8]int64
+	// Message is zero unless the wake is for a push of one message. It is dropped in v1, when the wake is merged with
+	// any other of its queue, and when it does not fit.
+	Message Message
+}
+
+// Message is what the receiver of a wake needs to claim a message without reading it first.
+type Message struct {
+	// Offset is its position in the partition, and Micros its append time in Unix microseconds.
+	Offset, Micros int64
+	// Key and ID are hashes of its key and its transaction ID.
+	Key, ID uint64
+	// Size is that of its payload and metadata.
+	Size int64
 }
 
 // claimedGroups is the type of Wake.Claimed.

@@ -68,6 +68,10 @@ var goldenFrames = []struct {
 			{Tenant: tenantA, TenantKnown: true, Queue: "mail", Partition: "eu/1"},
 		}
 	})},
+	{"v2-wake-message", v2(KindWake, func(f *Frame) {
+		message := Message{Offset: 300, Micros: 1_800_000_000_000_000, Key: 1 << 63, ID: 5, Size: 70}
+		f.Wakes = []Wake{{Tenant: tenantA, TenantKnown: true, Queue: "orders", Partition: "eu/1", Message: message}}
+	})},
 	{"v2-invalidation", v2(KindInvalidation, func(f *Frame) {
 		f.Invalidations = []Invalidation{
 			{Tenant: tenantA, TenantKnown: true, Queue: "orders", OptionsChanged: true, Version: 300},
@@ -256,6 +260,9 @@ func drawFrame(t *rapid.T) Frame {
 				w.Partition = rapid.StringN(0, 20, 30).Draw(t, "partition")
 				group := rapid.Int64().Filter(func(id int64) bool { return id != 0 })
 				copy(w.Claimed[:], rapid.SliceOfN(group, 0, len(w.Claimed)).Draw(t, "claimed"))
+				if rapid.Bool().Draw(t, "one message") {
+					w.Message = rapid.Make[Message]().Draw(t, "message")
+				}
 				if rapid.Bool().Draw(t, "traced") {
 					w.Trace = &Trace{name.Draw(t, "traceparent"), rapid.Int64Min(0).Draw(t, "first"), rapid.Int64Min(0).Draw(t, "last")}
 				}

@@ -35,6 +35,7 @@ type waiting struct {
 	partitions []string
 	traces     []placedTrace // to some of the partitions
 	claimed    claimedGroups // in all of them
+	message    Message       // zero unless there has been only one wake
 	// invalidations holds at most one item a group, options and deletion in the first.
 	invalidations []Invalidation
 }
@@ -108,6 +109,10 @@ func (p *pending) addWake(wake *Wake) (dropped bool) {
 		w.claimed = wake.Claimed
 	} else if w.claimed != wake.Claimed {
 		w.claimed = claimedGroups{}
+	}
+	w.message = Message{}
+	if !w.woken {
+		w.message = wake.Message
 	}
 	w.woken = true
 	switch {
@@ -335,6 +340,10 @@ func (p *pending) fillWakes(f *Frame) bool {
 		} else if claimed := claimedSize(&w.claimed); size+claimed <= min(room, p.single()) {
 			wake.Claimed = w.claimed
 			size += claimed
+		}
+		if w.message != (Message{}) && !w.wide && size+messageSize <= min(room, p.single()) {
+			wake.Message = w.message
+			size += messageSize
 		}
 		for _, wake.Partition = range w.partitions {
 			wake.Trace = w.traceOf(wake.Partition)

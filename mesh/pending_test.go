@@ -334,3 +334,27 @@ func TestClaimedGroupsAreKeptOnlyIfTheyHoldForTheWholeItem(t *testing.T) {
 		require.Equal(t, c.want, drain(t, p)[0].Wakes[0].Claimed, name)
 	}
 }
+
+func TestAMessageIsKeptOnlyByAWakeThatStaysAlone(t *testing.T) {
+	t.Parallel()
+	first, second := Message{Offset: 1, Micros: 1}, Message{Offset: 2, Micros: 2}
+	for name, c := range map[string]struct {
+		version uint8
+		queue   string
+		sent    []Message
+		want    Message
+	}{
+		"alone":       {2, "q", []Message{first}, first},
+		"two":         {2, "q", []Message{first, second}, Message{}},
+		"plain first": {2, "q", []Message{{}, first}, Message{}},
+		"plain last":  {2, "q", []Message{first, {}}, Message{}},
+		"no room":     {2, strings.Repeat("q", 1020), []Message{first}, Message{}},
+		"v1":          {1, "q", []Message{first}, Message{}},
+	} {
+		p := newPending(c.version)
+		for _, message := range c.sent {
+			p.addWake(&Wake{Tenant: tenantA, TenantKnown: true, Queue: c.queue, Partition: "p", Message: message})
+		}
+		require.Equal(t, c.want, drain(t, p)[0].Wakes[0].Message, name)
+	}
+}

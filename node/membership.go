@@ -252,6 +252,7 @@ func (h *hints) Wake(tenant uuid.UUID, queue, partition string) {
 func (h *hints) wakePushed(push broker.PushWake) {
 	wake := mesh.Wake{Tenant: push.Tenant, TenantKnown: true, Queue: push.Queue, Partition: push.Partition}
 	wake.Trace = meshTrace(push.Trace)
+	wake.Message = mesh.Message(push.Message)
 	copy(wake.Claimed[:], push.Claimed)
 	h.mesh.SendWake(wake)
 }
@@ -283,7 +284,7 @@ func (h *meshHandler) Wake(items []mesh.Wake) {
 		if item := &items[i]; item.TenantKnown && !item.QueueWide {
 			b.HandlePushWake(broker.PushWake{
 				Tenant: item.Tenant, Queue: item.Queue, Partition: item.Partition,
-				Trace: tracedPush(item.Trace), Claimed: item.Claimed[:],
+				Trace: tracedPush(item.Trace), Claimed: item.Claimed[:], Message: broker.Announcement(item.Message),
 			})
 			continue
 		}

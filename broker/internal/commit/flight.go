@@ -177,11 +177,19 @@ func (f *flight) assemble() {
 	switch {
 	case f.l.clashing.Load() > 0: // Shared would send everything twice
 		f.flush.Company = pg.Unsure
-	case f.solo || f.l.shared.Load() > 0:
+	case f.solo || f.l.shared.Load() > 0 || f.expectsCompany():
 		f.flush.Company = pg.Shared
 	default:
 		f.flush.Company = pg.Alone
 	}
+}
+
+// expectsCompany reports whether the flush should not risk being repeated because of what other brokers have appended.
+func (f *flight) expectsCompany() bool {
+	if f.flush.BeforeCommit != nil && len(f.flush.Appends) == 1 {
+		return true // it costs nothing, because the commit waits for the append in any case
+	}
+	return slices.ContainsFunc(f.parts, func(p *part) bool { return p.isNewHere })
 }
 
 // seal encrypts a part if its queue requires that. It reports false if that has failed the part's pushes.

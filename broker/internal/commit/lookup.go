@@ -57,6 +57,9 @@ func (p *part) needs(l *lane) *lookup {
 		return nil
 	}
 	w, window := l.windowOf(p.partition), p.queue.Options.DedupWindow()
+	if w == nil {
+		w = p.startWindow(l)
+	}
 	switch {
 	case w == nil || w.Kept < window:
 		for _, g := range p.groups { // what they know was found with another window
@@ -96,6 +99,32 @@ func (p *part) needs(l *lane) *lookup {
 		return nil
 	}
 	return need
+}
+
+// startWindow gives a short log an empty window, which the flush fills in as it compares. Otherwise it returns nil.
+func (p *part) startWindow(l *lane) *dedup.Window {
+	extent := p.partition.Extent
+	if extent == nil || extent.End-extent.First >= fewMissed {
+		return nil
+	}
+	isCheck := func(g *Batch) bool { return g.check != nil }
+	if p.queue.Full() || extent.End > extent.First && slices.ContainsFunc(p.groups, isCheck) {
+		return nil // these are answered from the window, without a flush
+	}
+	if time.Since(extent.ReadAt) > l.svc.timing.CatchUpAfter && !l.nearHead(p.partition, extent.First) {
+		return nil
+	}
+
+	for _, g := range p.groups {
+		g.forgetLooks()
+	}
+	p.isNewHere = true
+	w := &dedup.Window{Head: extent.First, Kept: p.queue.Options.DedupWindow(), Epoch: l.epoch(), Used: time.Now()}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.setWindow(p.partition, w)
+	return w
 }
 
 // nearHead reports whether recent polls have shown that the partition ends at or shortly after the offset.

@@ -13,6 +13,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
+	"waggle/broker/internal/delivery"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -33,6 +34,8 @@ type part struct {
 	duplicates []duplicate
 	// gone says that the partition's row is not there any more.
 	gone bool
+	// isNewHere says that the window has just been started, and so may lack records.
+	isNewHere bool
 	// keptSealed makes a bundle encrypt the part although its queue does not require that.
 	keptSealed bool
 	producers  partProducers
@@ -234,8 +237,24 @@ func (p *part) publish(svc *Service, a *pg.Appending, history pg.History) {
 	}
 	wake := contract.PushWake{Tenant: p.queue.Tenant, Queue: p.queue.Name, Partition: p.partition.Name}
 	wake.Trace = p.tracePushes(svc.spans, a.Base)
+	if svc.wakePushed != nil {
+		wake.Message = p.announce(a)
+	}
 	wake.Claimed = svc.dispatcher.Appended(p.queue, p.partition, a.Base, base-1, p.claimed)
 	svc.sendPushWake(wake)
+}
+
+// announce returns the zero value unless the part has one message, whose body is in the database.
+func (p *part) announce(a *pg.Appending) delivery.Announcement {
+	if len(p.builders) != 1 || p.count() != 1 || p.upload != nil {
+		return delivery.Announcement{}
+	}
+
+	message, err := contract.MessageAt(p.builders[0].Segment(), 0, a.CreatedAt, a.Base, p.partition.ID)
+	if err != nil {
+		return delivery.Announcement{}
+	}
+	return delivery.Announce(delivery.Content(message), a.Base)
 }
 
 // done answers the part's duplicates, and with them its groups.

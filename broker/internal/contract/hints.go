@@ -3,6 +3,8 @@ package contract
 import (
 	"github.com/google/uuid"
 	"go.opentelemetry.io/otel/trace"
+
+	"waggle/broker/internal/delivery"
 )
 
 // Hints notifies peer brokers after a commit. Its methods must not block. Notifications may be lost, because peers also
@@ -26,6 +28,8 @@ type PushWake struct {
 	Trace *TracedPush
 	// Claimed are the row IDs of the consumer groups for which the sender claims the messages itself.
 	Claimed []int64
+	// Message is zero unless exactly one was appended.
+	Message delivery.Announcement
 }
 
 // TracedPush is what a traced push appended to one partition.

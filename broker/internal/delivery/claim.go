@@ -59,7 +59,7 @@ type Claim struct {
 	// Abandoned, if not nil, is set once the consumer has left. The claim then takes nothing.
 	Abandoned *atomic.Bool
 	// OnlyAppended says that since a claim last found nothing more, the caller has heard of nothing but its own
-	// appends. The claim may then be served without looking for other messages.
+	// appends and announced ones. The claim may then be served without looking for other messages.
 	OnlyAppended bool
 	// Arrived is when the consumer asked. Downloads that failed before then are repeated.
 	Arrived time.Time

@@ -15,9 +15,9 @@ import (
 )
 
 // A direct round takes one round trip, and so never holds the group's lock while the network is crossed. It serves the
-// two requests of a group that keeps up with its producers: a claim of messages that this broker has just appended,
-// and acks that complete leased messages. The cached state proposes the writes, and the database checks them against
-// the current rows. What it refuses goes on to an ordinary round.
+// two requests of a group that keeps up with its producers: a claim of a few new messages, and acks that complete leased
+// messages. The cached state proposes the writes, and the database checks them against the current rows. A claim
+// follows a look, unless this broker has appended its messages or a peer has announced them. What is refused goes on to an ordinary round.
 
 // maxDirectMisses caps the back-off after direct rounds that were refused, at 31 rounds.
 const maxDirectMisses = 6
@@ -50,8 +50,9 @@ func (p *directPace) record(missed bool) {
 type directRound struct {
 	tx    *Tx
 	write store.Direct
-	// state is the one that the plan was made from.
-	state *state
+	// state is the one that the plan was made from. planned has the history of the acks.
+	state   *state
+	planned *rules
 
 	acks      []*request
 	completed map[*message]struct{}
@@ -61,43 +62,102 @@ type directRound struct {
 	records []*Record
 
 	acked, claimed, drained bool
+	// wasOutdated says that the claim was refused for no reason that the state shows afterwards.
+	wasOutdated bool
 }
 
-// tryDirect answers the requests that a direct round can serve, and returns the others.
+// tryDirect answers the requests that direct rounds can serve, and returns the others.
 func (g *Group) tryDirect(ctx context.Context, requests []*request) []*request {
-	d := g.planDirect(requests)
-	switch {
-	case d == nil:
+	if slices.ContainsFunc(requests, func(r *request) bool { return !r.suitsDirect() }) {
 		return requests
-	case d.write.Ack == nil && d.write.Claim == nil: // an earlier round has taken the new messages
+	}
+	collectFeeds(requests)
+
+	d := g.planDirect(requests, false)
+	if d == nil {
+		return g.tryAfterLook(ctx, requests)
+	}
+	if d.writes() && !d.pace().allows() {
+		return requests
+	}
+
+	requests = d.run(ctx, requests)
+	if d.wasOutdated {
+		requests = g.tryAfterLook(ctx, requests)
+	}
+	if d.writes() {
+		d.pace().record(len(requests) > 0)
+	}
+	return requests
+}
+
+// tryAfterLook looks a second time if another broker has been faster. That look usually finds nothing left.
+func (g *Group) tryAfterLook(ctx context.Context, requests []*request) []*request {
+	const maxLooks = 2
+
+	l := g.planLook(requests)
+	if l == nil || !g.lookPace.allows() {
+		return requests
+	}
+
+	for looks := 1; l != nil && l.run(ctx); looks++ {
+		d := g.planDirect(requests, true)
+		if d == nil {
+			break
+		}
+		requests = d.run(ctx, requests)
+		if d.claimed && d.write.Claim != nil {
+			g.claimPace.record(false)
+		}
+		if !d.wasOutdated || looks == maxLooks {
+			break
+		}
+		l = g.planLook(requests)
+	}
+
+	g.lookPace.record(len(requests) > 0)
+	if l != nil && l.err != nil && ctx.Err() != nil { // an ordinary round would report only that time is up
+		return fail(requests, l.err)
+	}
+	return requests
+}
+
+// fail answers the requests, and so leaves none.
+func fail(requests []*request, err error) []*request {
+	for _, r := range requests {
+		r.done(err)
+	}
+	return nil
+}
+
+// writes is false if the claims have nothing to take, and there are no acks.
+func (d *directRound) writes() bool { return d.write.Ack != nil || d.write.Claim != nil }
+
+func (d *directRound) pace() *directPace {
+	if d.write.Claim != nil {
+		return &d.tx.group.claimPace
+	}
+	return &d.tx.group.ackPace
+}
+
+// run carries out the plan for the requests, and returns those that it has not answered.
+func (d *directRound) run(ctx context.Context, requests []*request) []*request {
+	if !d.writes() {
 		d.claimed, d.drained = true, true
 		return d.answer()
 	}
 
-	pace := &g.ackPace
-	if d.write.Claim != nil {
-		pace = &g.claimPace
-	}
-	if !pace.allows() {
-		return requests
-	}
-
 	err := d.commit(ctx)
 	if err != nil && pg.Classify(err) == pg.Contended && !errors.Is(err, pg.ErrUnknownOutcome) {
-		pace.record(true)
 		return requests
 	}
 	if err != nil {
-		for _, r := range requests {
-			r.done(err)
-		}
-		return nil
+		return fail(requests, err)
 	}
 
 	event := d.end()
 	rest := d.answer()
-	pace.record(len(rest) > 0)
-	g.engine.config.Notify(event)
+	d.tx.group.engine.config.Notify(event)
 	return rest
 }
 
@@ -149,7 +209,7 @@ func (d *directRound) end() *Event {
 	event := d.catchUp()
 	if d.acked {
 		for _, r := range d.acks {
-			r.completed(d.released)
+			r.completed(d.planned.jobs.History, d.released)
 		}
 	}
 	return event
@@ -159,7 +219,7 @@ func (d *directRound) catchUp() *Event {
 	t, g := d.tx, d.tx.group
 	partitions := d.write.Partitions()
 	t.lock.Locked.Now = d.write.Now
-	if !d.overtaken() && !t.catchUp() {
+	if !t.isOvertaken(d.state) && !t.catchUp() {
 		g.dropState()
 		return &Event{Group: g, Available: true, Announce: partitions[0], Partitions: partitions}
 	}
@@ -167,16 +227,12 @@ func (d *directRound) catchUp() *Event {
 	t.rules = t.newRules(nil)
 	if d.acked {
 		t.rules.freed = true
+		t.rules.history, t.rules.counts = d.planned.history, d.planned.counts
 		t.wasLimited = t.rules.reachesLimit(len(d.completed))
 	}
 	d.drained = !g.state.hasReady()
+	d.wasOutdated = !d.claimed && !d.isBlocked(t.rules)
 	return t.event(partitions)
-}
-
-// overtaken reports whether a later transaction has already brought the cached state past this one.
-func (d *directRound) overtaken() bool {
-	g, changes := d.tx.group, d.write.Changes
-	return g.state == d.state && len(changes) > 0 && g.head.Version > changes[len(changes)-1].Version
 }
 
 // released reports whether a lease holds nothing but the completed messages.
@@ -199,6 +255,9 @@ func (d *directRound) answer() (rest []*request) {
 		}
 	}
 
+	if d.claimed && !d.readAnnounced() {
+		return slices.Concat(rest, []*request{d.giveBack()}, d.claims)
+	}
 	if !d.claimed || !d.deliver() {
 		return append(rest, d.claims...)
 	}

@@ -16,25 +16,44 @@ import (
 // MaxDirectClaim is the most messages of a direct claim, which writes a row for each.
 const MaxDirectClaim = 16
 
-// planDirect returns nil unless all requests suit a direct round. Otherwise they may as well share an ordinary one.
-func (g *Group) planDirect(requests []*request) *directRound {
+// completion is a leased message that an ack completes.
+type completion struct {
+	*message
+	// result is empty unless it goes into the history.
+	result string
+}
+
+// suitsDirect reports whether the request is of a kind that a direct round can serve.
+func (r *request) suitsDirect() bool {
+	return r.completes != nil || r.claim != nil && r.claim.Partition == 0 && r.claim.Batch > 0
+}
+
+// newDirectRound takes requests that all suit it.
+func newDirectRound(requests []*request) *directRound {
 	d := &directRound{}
 	for _, r := range requests {
-		switch {
-		case r.completes != nil:
-			d.acks = append(d.acks, r)
-		case r.claim != nil && r.claim.OnlyAppended:
+		if r.claim != nil {
 			d.claims = append(d.claims, r)
-		default:
-			return nil
+		} else {
+			d.acks = append(d.acks, r)
 		}
+	}
+	return d
+}
+
+// planDirect returns nil unless a direct round can serve all requests. Otherwise they may as well share an ordinary
+// one. hasLooked says that a look has just brought the state and the feed up to date.
+func (g *Group) planDirect(requests []*request, hasLooked bool) *directRound {
+	d := newDirectRound(requests)
+	if !hasLooked && slices.ContainsFunc(d.claims, func(r *request) bool { return !r.claim.OnlyAppended }) {
+		return nil
 	}
 
 	g.stateMu.Lock()
 	defer g.stateMu.Unlock()
 
 	r := d.begin(g)
-	if r == nil || !d.planAcks(r) || !d.planClaims(r) {
+	if r == nil || !d.planAcks(r) || !d.planClaims(r) || hasLooked && d.isBlocked(r) {
 		return nil
 	}
 	return d
@@ -42,8 +61,11 @@ func (g *Group) planDirect(requests []*request) *directRound {
 
 // begin returns rules to plan with, or nil if the group needs an ordinary round. It is called with stateMu held.
 func (d *directRound) begin(g *Group) *rules {
-	if g.state == nil || g.head.Version == 0 || g.state.open > store.MaxDirectRows || g.settings.NewReplays {
+	if g.state == nil || g.state.open > store.MaxDirectRows || g.settings.NewReplays {
 		return nil
+	}
+	if policy, version := g.engine.config.NewerPolicy(g.GroupRef, g.queueVersion); policy != nil {
+		g.policy, g.queueVersion = *policy, version
 	}
 
 	d.state = g.state
@@ -51,7 +73,8 @@ func (d *directRound) begin(g *Group) *rules {
 	d.tx.lock.Locked = new(g.settings)
 	d.write = store.Direct{Lock: &d.tx.lock, Generation: g.generation, Token: g.head.Token}
 	d.write.Cached = slices.Collect(maps.Keys(g.state.rows))
-	return d.tx.newRules(nil)
+	d.planned = d.tx.newRules(nil)
+	return d.planned
 }
 
 // planAcks relies on rows never being updated: one that still exists holds the messages and the lease that are cached.
@@ -59,28 +82,31 @@ func (d *directRound) planAcks(r *rules) bool {
 	if len(d.acks) == 0 {
 		return true
 	}
-	if r.jobs.History {
-		return false
-	}
 
 	d.completed = map[*message]struct{}{}
 	rows := map[*row]struct{}{}
 	for _, request := range d.acks {
-		messages := request.completes(r)
-		if len(messages) == 0 {
+		completions := request.completes(r)
+		if len(completions) == 0 {
 			return false
 		}
 
-		for _, m := range messages {
-			if _, twice := d.completed[m]; twice || m.replayed || m.cancelled {
+		for _, c := range completions {
+			if _, twice := d.completed[c.message]; twice || c.replayed || c.cancelled {
 				return false
 			}
-			d.completed[m] = struct{}{}
-			rows[m.row] = struct{}{}
+			d.completed[c.message] = struct{}{}
+			rows[c.row] = struct{}{}
+			r.recordCompletion(c.message, c.result)
 		}
 	}
 
-	d.write.Ack = &store.DirectAck{Token: rand.Int64()}
+	history, trimmed := r.history.rows()
+	if len(trimmed) > 0 || d.tx.lacksColumns() || d.tx.group.sealHistory(history) != nil {
+		return false
+	}
+
+	d.write.Ack = &store.DirectAck{Token: rand.Int64(), History: history}
 	for edited := range rows {
 		rest := edited.stored
 		rest.Members, rest.Hashes = 0, nil
@@ -95,37 +121,85 @@ func (d *directRound) planAcks(r *rules) bool {
 }
 
 // completedByAcks returns the acks' messages, or nil unless each ack completes one that its lease holds.
-func (r *rules) completedByAcks(acks []Ack) []*message {
-	if slices.ContainsFunc(acks, func(a Ack) bool { return a.Verdict != Completed || a.Lease == uuid.Nil }) {
+func (r *rules) completedByAcks(acks []Ack) []completion {
+	isOther := func(a Ack) bool { return a.Verdict != Completed || a.Lease == uuid.Nil || a.Buried && r.jobs.History }
+	if slices.ContainsFunc(acks, isOther) {
 		return nil
 	}
 
 	results := make([]Acked, len(acks))
 	targets := make([]*message, len(acks))
 	r.findByID(acks, targets, results)
+
+	completions := make([]completion, len(acks))
 	for i := range acks {
 		ack := &acks[i]
 		if ack.Offset >= 0 {
 			targets[i] = r.find(ack.Partition, ack.Offset)
 		}
-		if results[i].Outcome != Applied || ack.outcomeFor(targets[i]) != Applied {
+		result := r.resultOf(ack)
+		if results[i].Outcome != Applied || ack.outcomeFor(targets[i]) != Applied || r.policy.LacksKey && result != "" {
 			return nil
 		}
+		completions[i] = completion{message: targets[i], result: result}
 	}
-	return targets
+	return completions
 }
 
 // completedByChanges is completedByAcks for changes.
-func (r *rules) completedByChanges(changes []Change) []*message {
-	targets := make([]*message, len(changes))
+func (r *rules) completedByChanges(changes []Change) []completion {
+	completions := make([]completion, len(changes))
 	for i, change := range changes {
 		m := r.find(change.Partition, change.Offset)
 		if !change.Settle || m == nil || !m.leased || m.lease != change.Lease {
 			return nil
 		}
-		targets[i] = m
+		completions[i].message = m
 	}
-	return targets
+	return completions
+}
+
+// suitsClaims reports whether the claims can get nothing but the unread messages of one feed, also after the acks.
+func (d *directRound) suitsClaims(r *rules) bool {
+	feed := d.claims[0].claim.Feed
+	for _, request := range d.claims {
+		if request.claim.Feed != feed || d.tx.group.refusal(request.claim) != nil {
+			return false
+		}
+	}
+	for m := range d.completed {
+		if d.staysBusy(m.chain) {
+			return false
+		}
+	}
+	return len(feed.stalled) == 0 && !r.hasReady()
+}
+
+// staysBusy reports whether a key has an open message that the acks do not complete.
+func (d *directRound) staysBusy(chain *keyChain) bool {
+	if chain == nil {
+		return false
+	}
+	for element := chain.messages.Front(); element != nil; element = element.Next() {
+		if _, completed := d.completed[messageOf(element)]; !completed {
+			return true
+		}
+	}
+	return false
+}
+
+// isBlocked reports whether the state shows that the claim would exceed a limit, or that one of its records must wait
+// behind another message. That counts only if the state is up to date.
+func (d *directRound) isBlocked(r *rules) bool {
+	if d.write.Claim == nil {
+		return false
+	}
+
+	waits := func(record *Record) bool {
+		p := r.partitions[record.Partition]
+		return p != nil && p.byOffset[record.Offset] == nil && d.staysBusy(p.chains[record.key])
+	}
+	return slices.ContainsFunc(d.records, waits) || r.leased+len(d.records) > d.write.Claim.MaxLeased+len(d.completed)
 }
 
 // planClaims gives everything in the feed to the first claim whose consumer still waits.
@@ -133,14 +207,12 @@ func (d *directRound) planClaims(r *rules) bool {
 	if len(d.claims) == 0 {
 		return true
 	}
-
-	g := d.tx.group
-	feeds := collectFeeds(d.claims)
-	refused := slices.ContainsFunc(d.claims, func(request *request) bool { return g.refusal(request.claim) != nil })
-	if refused || len(feeds) > 1 || len(feeds[0].stalled) > 0 || r.hasReady() {
+	if !d.suitsClaims(r) {
 		return false
 	}
-	if feeds[0].order.Len() == 0 {
+
+	feed := d.claims[0].claim.Feed
+	if feed.order.Len() == 0 {
 		return true
 	}
 
@@ -149,13 +221,13 @@ func (d *directRound) planClaims(r *rules) bool {
 		return false
 	}
 	d.taker = d.claims[first]
-	d.records = g.appendedRecords(feeds[0], min(d.taker.claim.Batch, MaxDirectClaim))
+	d.records = d.tx.group.appendedRecords(feed, min(d.taker.claim.Batch, MaxDirectClaim))
 	d.write.Claim = r.claimAll(d.taker.claim, d.records)
 	return d.write.Claim != nil
 }
 
 // appendedRecords returns the feed's messages by partition and offset. It returns nil if there are more than limit, or
-// unless this broker has appended all of them and still has them cached.
+// unless the offsets of all are known, and each is cached or announced.
 func (g *Group) appendedRecords(feed *Feed, limit int) []*Record {
 	var records []*Record
 	for element := feed.order.Front(); element != nil; element = element.Next() {
@@ -166,6 +238,9 @@ func (g *Group) appendedRecords(feed *Feed, limit int) []*Record {
 
 		for offset := p.appended.First; offset < p.appended.End; offset++ {
 			record := g.recordAt(g.engine.config.Segments.Holding(p.id, offset), p.id, offset)
+			if record == nil {
+				record = g.announcedRecord(p.id, p.announced)
+			}
 			if record == nil {
 				return nil
 			}
@@ -190,14 +265,19 @@ func (g *Group) recordAt(entry *tail.Entry, partitionID, offset int64) *Record {
 	return newRecord(partitionID, offset, content)
 }
 
+// isPlain reports whether the claim would simply lease new messages.
+func (r *rules) isPlain(claim *Claim) bool {
+	heldBack := r.paused || r.policy.Paused || r.rate.rate > 0 || r.policy.Delay > 0 || r.policy.Quiet > 0
+	return !heldBack && !claim.AutoAck && claim.Partition == 0 && claim.leaseTime(r.policy) >= time.Second
+}
+
 // claimAll returns the write that leases the records, or nil if the claim would do anything else with one of them.
 func (r *rules) claimAll(claim *Claim, records []*Record) *store.DirectClaim {
 	write := &store.DirectClaim{
 		Token: rand.Int64(), Lease: claim.Lease, LeaseTime: claim.leaseTime(r.policy),
 		MaxLeased: r.lowestLeaseLimit(), Keyed: r.keyed,
 	}
-	heldBack := r.paused || r.policy.Paused || r.rate.rate > 0 || r.policy.Delay > 0 || r.policy.Quiet > 0
-	if heldBack || len(records) == 0 || claim.AutoAck || claim.Partition != 0 || write.LeaseTime < time.Second {
+	if len(records) == 0 || !r.isPlain(claim) {
 		return nil
 	}
 
@@ -219,7 +299,8 @@ func (r *rules) claimAll(claim *Claim, records []*Record) *store.DirectClaim {
 		bytes += record.size()
 		partitions[record.Partition] = struct{}{}
 		place := store.Place{Partition: record.Partition, Offset: record.Offset}
-		write.Messages = append(write.Messages, store.NewMessage{Place: place, Key: record.key, ID: record.id})
+		message := store.NewMessage{Place: place, Key: record.key, ID: record.id, SegmentTime: record.segmentTime()}
+		write.Messages = append(write.Messages, message)
 	}
 
 	if bytes > claim.MaxBytes || claim.Partitions > 0 && len(partitions) > claim.Partitions {

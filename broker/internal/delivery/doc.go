@@ -17,21 +17,21 @@
 // decision, so it can be evicted at any time. A transaction that does not commit undoes its changes to the cache.
 //
 // A direct round sends conditional writes with the lock and the commit, and reads the changes afterwards. It serves
-// claims of this broker's own appends, and acks that complete leased messages. An AttachedClaim is such a claim
-// within the transaction of its append.
+// claims of a few new messages, and acks that complete leased ones. An AttachedClaim is such a claim within the
+// transaction of its append. The messages of other brokers are known from an Announcement, or from a look: a read
+// without the lock.
 //
 // A push-and-ack transaction takes part through a Tx, which runs the same steps inside it.
 //
 // No transaction waits for the object store. A request that needs a tiered body which is not in memory starts its
 // download, waits outside the rounds, and joins a later one; see package download.
 //
-// An ordinary round takes two round trips, and a direct round one. Segments that are not cached add up to three, for
-// all partitions together.
+// An ordinary round takes two round trips, and a direct round one. A few small segments come with the lock. Others
+// that are not cached add up to three trips, for all partitions together.
 //
 // Job control adds no statement to a group that does not use it, except to record a dropped job. Its settings are
 // cached with the group's generation, and the first cancellation raises that generation too. Statements then take their
-// /*tracked*/ form, which has the extra columns. A status or a cancellation is a request in a round. Acks of a group
-// with history always take an ordinary round.
+// /*tracked*/ form, which has the extra columns. A status or a cancellation is a request in a round.
 //
 // # Locking
 //
@@ -62,6 +62,7 @@
 //	load.go                       filling that cache
 //	request*.go                   what callers ask of a round
 //	direct.go direct_plan.go      direct rounds
+//	look.go announced.go          how they learn of other brokers' messages
 //	attached_claim.go             claims within a push
 //	shared_acks.go                acks of several groups in one commit
 //	poll.go                       what other brokers have changed

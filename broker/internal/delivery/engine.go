@@ -51,6 +51,8 @@ type Config struct {
 
 	// Policy reads the stored options of a group's queue.
 	Policy func(group GroupRef, options []byte) Policy
+	// NewerPolicy returns the policy and the version of the queue if the broker has cached a later one, and else nil.
+	NewerPolicy func(group GroupRef, version int64) (*Policy, int64)
 	// Decode decodes a stored segment and caches it.
 	Decode func(history pg.History, queue, partition int64, stored *pg.Segment) (*tail.Entry, error)
 	// Content reads one message of a segment.
@@ -102,7 +104,7 @@ type Group struct {
 	// filterVersion is 0 without a filter, and otherwise follows the generation.
 	filterVersion atomic.Int64
 	// ackPace is that of direct rounds without a claim.
-	claimPace, ackPace directPace
+	claimPace, ackPace, lookPace directPace
 
 	// usedAt is guarded by Engine.mu.
 	usedAt time.Time
@@ -162,7 +164,16 @@ func (e *Engine) Group(ref GroupRef) *Group {
 // expectJobs has connections prepared for rounds, usually before the first message arrives.
 func (e *Engine) expectJobs() {
 	form := store.Form{Stamped: e.config.DB.HasStep(migration.Stamps)}
-	e.config.DB.ExpectJobs(store.DirectStatements(form), store.RoundStatements(form))
+	direct, ordinary := store.DirectStatements(form), store.RoundStatements(form)
+	if e.config.DB.HasStep(migration.JobControl) {
+		form.Tracked = true
+		direct = append(direct, store.DirectStatements(form)...)
+		ordinary = append(ordinary, store.RoundStatements(form)...)
+	}
+
+	slices.Sort(direct)
+	slices.Sort(ordinary)
+	e.config.DB.ExpectJobs(slices.Compact(direct), slices.Compact(ordinary))
 }
 
 // Find returns the group with the ID, or nil if there is none. It uses the cache if the context is bound to a history.

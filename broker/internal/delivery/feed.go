@@ -9,7 +9,7 @@ import (
 // rounds remove what they find empty. Create it with NewFeed.
 type Feed struct {
 	mu      sync.Mutex // guards offered
-	offered map[int64]Span
+	offered map[int64]news
 
 	// The rest is used only by the group's rounds, which run one at a time.
 	order  list.List
@@ -25,9 +25,18 @@ type unreadPartition struct {
 	id int64
 	// backlog is the number of unread messages when the partition was last visited.
 	backlog int64
-	// appended is empty unless the partition is in the feed only because this broker has appended these offsets.
-	appended Span
+	news
 }
+
+// news is what is known of a partition's unread messages. The zero value says nothing.
+type news struct {
+	// appended is empty unless the partition is in the feed only because of these offsets.
+	appended Span
+	// announced is set if that is one message, which a peer has described.
+	announced *Announcement
+}
+
+func (n news) join(next news) news { return news{appended: n.appended.join(next.appended)} }
 
 // Span is a range of offsets. The zero value stands for an unknown one.
 type Span struct {
@@ -57,7 +66,7 @@ func (f *Feed) Offer(partitionIDs ...int64) {
 	defer f.mu.Unlock()
 
 	for _, id := range partitionIDs {
-		f.offer(id, Span{})
+		f.offer(id, news{})
 	}
 }
 
@@ -66,18 +75,26 @@ func (f *Feed) OfferAppended(partitionID int64, appended Span) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	f.offer(partitionID, appended)
+	f.offer(partitionID, news{appended: appended})
+}
+
+// OfferAnnounced is Offer for a message that a peer's wake describes.
+func (f *Feed) OfferAnnounced(partitionID int64, message Announcement) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.offer(partitionID, news{appended: Span{First: message.Offset, End: message.Offset + 1}, announced: &message})
 }
 
 // offer is called with mu held.
-func (f *Feed) offer(partitionID int64, appended Span) {
+func (f *Feed) offer(partitionID int64, latest news) {
 	if f.offered == nil {
-		f.offered = map[int64]Span{}
+		f.offered = map[int64]news{}
 	}
 	if earlier, offered := f.offered[partitionID]; offered {
-		appended = earlier.join(appended)
+		latest = earlier.join(latest)
 	}
-	f.offered[partitionID] = appended
+	f.offered[partitionID] = latest
 }
 
 // collect takes in the offers. It must run before the transaction reads the log: a later offer may be for a message
@@ -88,21 +105,24 @@ func (f *Feed) collect() {
 	f.offered = nil
 	f.mu.Unlock()
 
-	for id, appended := range offered {
-		f.addAppended(id, appended)
+	for id, latest := range offered {
+		f.addNews(id, latest)
 	}
 }
 
-func (f *Feed) add(partitionID int64) { f.addAppended(partitionID, Span{}) }
+func (f *Feed) add(partitionID int64) { f.addNews(partitionID, news{}) }
 
-func (f *Feed) addAppended(partitionID int64, appended Span) {
-	delete(f.stalled, partitionID)
+func (f *Feed) addNews(partitionID int64, latest news) {
+	if _, isStalled := f.stalled[partitionID]; isStalled {
+		delete(f.stalled, partitionID)
+		latest = news{} // it may have more
+	}
 	if element := f.unread[partitionID]; element != nil {
 		p := element.Value.(*unreadPartition)
-		p.appended = p.appended.join(appended)
+		p.news = p.join(latest)
 		return
 	}
-	f.unread[partitionID] = f.order.PushBack(&unreadPartition{id: partitionID, appended: appended})
+	f.unread[partitionID] = f.order.PushBack(&unreadPartition{id: partitionID, news: latest})
 }
 
 func (f *Feed) remove(partitionID int64) {
@@ -113,6 +133,25 @@ func (f *Feed) remove(partitionID int64) {
 }
 
 func (f *Feed) isEmpty() bool { return f.order.Len() == 0 && len(f.stalled) == 0 }
+
+// isShort reports whether a claim of that many messages may be able to take everything.
+func (f *Feed) isShort(messages int) bool {
+	if f.order.Len() > MaxDirectClaim {
+		return false
+	}
+
+	var known int64
+	for _, element := range f.unread {
+		p := element.Value.(*unreadPartition)
+		known += max(p.backlog, p.appended.End-p.appended.First)
+	}
+	return known <= int64(messages)
+}
+
+// setSpan records all that is unread in a partition of the feed.
+func (f *Feed) setSpan(partitionID int64, unread Span) {
+	f.unread[partitionID].Value.(*unreadPartition).news = news{appended: unread}
+}
 
 // rotate gives the other partitions their turn first.
 func (f *Feed) rotate(partitionID, backlog int64) {

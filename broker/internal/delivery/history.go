@@ -71,13 +71,16 @@ func (r *rules) record(e entry) {
 
 // complete settles a message that has been processed. The result may be empty.
 func (r *rules) complete(m *message, result string) {
+	r.recordCompletion(m, result)
+	r.settle(m)
+	r.freed = true
+}
+
+func (r *rules) recordCompletion(m *message, result string) {
 	ended := r.ending(m, jobinfo.AttemptCompleted)
 	ended.State = jobinfo.Completed
 	ended.value = result
 	r.record(ended)
-
-	r.settle(m)
-	r.freed = true
 }
 
 // drop settles a waiting message that cannot be delivered any more.
@@ -203,8 +206,16 @@ func (t *Tx) writeHistory(tx *pg.BundleTx) error {
 	if len(rows) == 0 {
 		return nil
 	}
+	if err := t.group.sealHistory(rows); err != nil {
+		return err
+	}
 
-	g := t.group
+	store.QueueHistory(tx, t.group.ID, t.rules.now, rows, trimmed)
+	return nil
+}
+
+// sealHistory encrypts the bodies if the queue requires that. It is called with stateMu held.
+func (g *Group) sealHistory(rows []store.HistoryRow) error {
 	for i := range rows {
 		row := &rows[i]
 		if !g.policy.SealsLetters || len(row.Body) == 0 {
@@ -218,7 +229,5 @@ func (t *Tx) writeHistory(tx *pg.BundleTx) error {
 		}
 		row.Body, row.Sealed = body, true
 	}
-
-	store.QueueHistory(tx, g.ID, t.rules.now, rows, trimmed)
 	return nil
 }

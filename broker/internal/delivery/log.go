@@ -36,6 +36,8 @@ type Record struct {
 	Offset int64
 
 	key, id uint64
+	// announced is set instead of Content until a direct claim has read the message.
+	announced *Announcement
 }
 
 func newRecord(partitionID, offset int64, content Content) *Record {
@@ -45,7 +47,12 @@ func newRecord(partitionID, offset int64, content Content) *Record {
 	}
 }
 
-func (r *Record) size() int { return len(r.Payload) + len(r.Metadata) }
+func (r *Record) size() int {
+	if r.announced != nil {
+		return int(r.announced.Size)
+	}
+	return len(r.Payload) + len(r.Metadata)
+}
 
 // position is where a group stands in a partition.
 type position struct {

@@ -19,6 +19,8 @@ const (
 	maxRoundQueries = 128
 	// bytesPerQuery bounds the bodies that are read before they are needed.
 	bytesPerQuery = 4 << 20
+	// inlineSize is the size up to which a segment is read together with the lock, although it may be cached.
+	inlineSize = 16 << 10
 	// readAhead is how many records are listed at a time once a partition has needed more than was expected.
 	readAhead = 1024
 )
@@ -149,7 +151,7 @@ func (r *reader) list(segments []store.Segment) []*listedSegment {
 	for i, stored := range segments {
 		s := &listedSegment{Segment: stored}
 		s.entry, s.loaded = r.config.Segments.Get(s.Partition, s.Base, s.CreatedAt)
-		if !s.loaded {
+		if !s.loaded && s.Inline == nil {
 			r.pending = append(r.pending, s)
 		}
 		listed[i] = s
@@ -323,6 +325,10 @@ func (r *reader) load(s *listedSegment) error {
 // loadFrom reads the segment's body, and in the same query those of the segments listed after it.
 func (r *reader) loadFrom(s *listedSegment) error {
 	if s.loaded {
+		return nil
+	}
+	if s.Inline != nil {
+		r.decode(s, s.Inline)
 		return nil
 	}
 

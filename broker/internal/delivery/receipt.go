@@ -52,8 +52,8 @@ func (g *Group) Change(changes []Change) (standings []Standing, err error) {
 			standings, err = r.change(changes)
 			return err
 		},
-		completes: func(r *rules) []*message { return r.completedByChanges(changes) },
-		completed: func(func(uuid.UUID) bool) { standings = slices.Repeat([]Standing{Changed}, len(changes)) },
+		completes: func(r *rules) []completion { return r.completedByChanges(changes) },
+		completed: func(bool, func(uuid.UUID) bool) { standings = slices.Repeat([]Standing{Changed}, len(changes)) },
 	})
 	if err != nil {
 		return nil, err

@@ -31,8 +31,8 @@ type request struct {
 	claimed Claimed
 	// completes is set if a direct round may serve the request instead of apply. It returns the leased messages that
 	// the request completes, or nil if it does anything else. completed then sets the results.
-	completes func(*rules) []*message
-	completed func(released func(lease uuid.UUID) bool)
+	completes func(*rules) []completion
+	completed func(hasHistory bool, released func(lease uuid.UUID) bool)
 	// join, if set, submits requests that should share the round. joined is closed when it has returned.
 	join   func()
 	joined chan struct{}
@@ -79,10 +79,13 @@ func newAckRequest(acks []Ack, results *[]Acked) *request {
 			*results, err = r.ack(acks)
 			return err
 		},
-		completes: func(r *rules) []*message { return r.completedByAcks(acks) },
-		completed: func(released func(uuid.UUID) bool) {
+		completes: func(r *rules) []completion { return r.completedByAcks(acks) },
+		completed: func(hasHistory bool, released func(uuid.UUID) bool) {
 			for i := range acks {
-				*results = append(*results, Acked{Outcome: Applied, LeaseReleased: released(acks[i].Lease)})
+				*results = append(*results, Acked{
+					Outcome: Applied, LeaseReleased: released(acks[i].Lease),
+					ResultStored: hasHistory && acks[i].Result != "",
+				})
 			}
 		},
 	}
@@ -107,11 +110,15 @@ func (g *Group) Extend(lease uuid.UUID, leaseTime time.Duration, progress ...Pro
 }
 
 // Release ends a lease as if its messages had not been delivered.
-func (g *Group) Release(lease uuid.UUID) error {
-	return g.await(&request{items: 1, apply: func(r *rules) error {
+func (g *Group) Release(lease uuid.UUID) error { return g.await(newRelease(lease)) }
+
+// newRelease returns a request that nobody has to wait for.
+func newRelease(lease uuid.UUID) *request {
+	release := func(r *rules) error {
 		r.release(lease)
 		return nil
-	}})
+	}
+	return &request{items: 1, apply: release, done: func(error) {}}
 }
 
 // Claim runs in the group's next round and then calls done, never on the caller's goroutine unless the broker is

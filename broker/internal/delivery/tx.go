@@ -47,6 +47,9 @@ func (g *Group) newTx() *Tx {
 	t.lock.Form = g.safeForm()
 	t.replays = g.replaySearch()
 	t.lock.Replays = t.replays.from
+	if g.state != nil && !g.policy.Tiered { // a claim plans its downloads from the segments that it has to read
+		t.lock.InlineSize = inlineSize
+	}
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}
@@ -157,6 +160,16 @@ func (t *Tx) catchUp() bool {
 	g.setHead(later[len(later)-1].Head)
 	t.caughtUp = true
 	return true
+}
+
+// isOvertaken reports whether a later transaction has already brought the state past what this one has read. That can
+// happen only to one that does not hold both the group's lock and stateMu.
+func (t *Tx) isOvertaken(began *state) bool {
+	g, changes := t.group, t.lock.Changes
+	if len(changes) == 0 {
+		return g.state == began && t.lock.Since.Version == 0 && g.head.Version > 0
+	}
+	return g.state == began && g.head.Version > changes[len(changes)-1].Version
 }
 
 // changesAfter returns the changes that follow head, and whether head is in their history.

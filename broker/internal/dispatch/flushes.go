@@ -67,6 +67,9 @@ func (f flushes) ClaimsForAppend(q *catalog.Queue, p *catalog.Partition, records
 
 	for _, s := range d.setsOf(q.History, q.ID) {
 		if m, hasPartitionDelivery := s.mode.(*partitionMode); hasPartitionDelivery {
+			if q.Version > s.queue.Version { // as after the first key; the database would refuse the claim
+				s.reconfigure(q)
+			}
 			if claim := m.claimWithAppend(p, records); claim != nil {
 				claims = append(claims, claim)
 			}
@@ -207,7 +210,7 @@ func (f flushes) ReleaseLost(claims []commit.Claim) {
 	for queue, rows := range leased {
 		f.d.giveBack.Unconfirmed(queue, rows, func() {
 			for _, e := range entries[queue] { // the next claim may have met the lease already
-				f.d.wakes.wake(e.Partition(), nil)
+				f.d.wakes.wake(e.Partition(), pushed{})
 			}
 		})
 	}

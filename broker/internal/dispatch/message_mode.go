@@ -35,7 +35,7 @@ type messageMode struct {
 	// news concerns every line. hasNews asks the next dispatch to renew it.
 	news    uint64
 	hasNews bool
-	// foreignNews is the last news that was not an append of this broker.
+	// foreignNews is the last news that did not name its messages, as an append of this broker does.
 	foreignNews uint64
 	// lines has the numbers of each line of calls, and changed names those that the next dispatch looks at.
 	lines   map[string]lineState
@@ -177,6 +177,18 @@ func (m *messageMode) appended(p *catalog.Partition, offsets delivery.Span, isCl
 	return m.reserve(p, offsets)
 }
 
+// woken leaves the entry's offsets to the polls, because only the database can confirm an announcement.
+func (m *messageMode) woken(p *catalog.Partition, message delivery.Announcement) {
+	e := m.set.partitions.Entry(p)
+	if message == (delivery.Announcement{}) || e.State() != readyset.Idle {
+		e.Woken()
+		return
+	}
+
+	m.feed.OfferAnnounced(p.ID, message)
+	m.addNews(p.Name)
+}
+
 // addNews notes that messages may have become available in one partition.
 func (m *messageMode) addNews(partition string) {
 	m.firstClaim.hasWork = true
@@ -194,7 +206,7 @@ func (m *messageMode) addNews(partition string) {
 	}
 }
 
-// addForeignNews is addNews for anything but an append of this broker.
+// addForeignNews is addNews for news that does not name its messages.
 func (m *messageMode) addForeignNews(partition string) {
 	m.addNews(partition)
 	m.foreignNews = m.d.sequence

@@ -18,6 +18,8 @@ type mode interface {
 	// appended takes offsets that this broker has committed. isClaimed says that a claim in the same commit has
 	// taken them. The result says that this broker will claim them, so the peers need not.
 	appended(p *catalog.Partition, offsets delivery.Span, isClaimed bool) (isReserved bool)
+	// woken takes a peer's notice that the partition may have messages. The announcement may be zero.
+	woken(p *catalog.Partition, message delivery.Announcement)
 	// needsPoll reports whether messages may become available without a change of the queue.
 	needsPoll() bool
 

@@ -90,6 +90,10 @@ func (m *partitionMode) appended(p *catalog.Partition, offsets delivery.Span, _ 
 	return false
 }
 
+func (m *partitionMode) woken(p *catalog.Partition, _ delivery.Announcement) {
+	m.set.partitions.Entry(p).Woken()
+}
+
 // dispatch serves pinned calls first, because no other partition will do for them, and then the oldest.
 func (m *partitionMode) dispatch() {
 	s := m.set

@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch/readyset"
 	"waggle/broker/internal/process"
 	"waggle/pg"
@@ -36,16 +37,23 @@ func (w *Wakes) HandlePushWake(wake contract.PushWake) {
 	if wake.Trace != nil && w.spans != nil {
 		defer w.spans.StartWake(w.d.tasks.Context(), wake).End()
 	}
-	w.handleWake(&wake.Tenant, wake.Queue, wake.Partition, wake.Claimed)
+	w.handleWake(&wake.Tenant, wake.Queue, wake.Partition, pushed{except: wake.Claimed, message: wake.Message})
 }
 
 // HandleWake takes a peer's notice that a partition may have messages. An empty partition means the whole queue. A
 // needless wake costs one empty claim or poll.
 func (w *Wakes) HandleWake(tenant *uuid.UUID, queue, partition string) {
-	w.handleWake(tenant, queue, partition, nil)
+	w.handleWake(tenant, queue, partition, pushed{})
 }
 
-func (w *Wakes) handleWake(tenant *uuid.UUID, queue, partition string, claimed []int64) {
+// pushed is what a wake says of its push. The zero value says nothing.
+type pushed struct {
+	// except are the groups that need no wake.
+	except  []int64
+	message delivery.Announcement
+}
+
+func (w *Wakes) handleWake(tenant *uuid.UUID, queue, partition string, push pushed) {
 	d := w.d
 	d.logs.Hint(tenant, queue, partition)
 
@@ -73,30 +81,30 @@ func (w *Wakes) handleWake(tenant *uuid.UUID, queue, partition string, claimed [
 	for _, id := range queues {
 		key := catalog.PartitionKey{QueueID: id, Name: partition}
 		if p := d.catalog.CachedPartition(key); p != nil {
-			w.wake(p, claimed)
+			w.wake(p, push)
 		} else {
 			unknown = append(unknown, key)
 		}
 	}
 	if len(unknown) > 0 {
-		w.wakeUnknown(unknown, claimed)
+		w.wakeUnknown(unknown, push)
 	}
 }
 
-// wake offers the partition to every group of its queue but the given ones.
-func (w *Wakes) wake(p *catalog.Partition, except []int64) {
+// wake offers the partition to every group of its queue that needs it.
+func (w *Wakes) wake(p *catalog.Partition, push pushed) {
 	w.d.mu.Lock()
 	defer w.d.unlock()
 	for _, s := range w.d.setsOf(p.History, p.QueueID) {
-		if !slices.Contains(except, s.key.group) {
-			s.partitions.Entry(p).Woken()
+		if !slices.Contains(push.except, s.key.group) {
+			s.mode.woken(p, push.message)
 			s.dispatch()
 		}
 	}
 }
 
 // wakeUnknown finds the partitions of one wake in the background, with one statement.
-func (w *Wakes) wakeUnknown(keys []catalog.PartitionKey, except []int64) {
+func (w *Wakes) wakeUnknown(keys []catalog.PartitionKey, push pushed) {
 	select {
 	case w.lookups <- struct{}{}:
 	default:
@@ -116,7 +124,7 @@ func (w *Wakes) wakeUnknown(keys []catalog.PartitionKey, except []int64) {
 			return
 		}
 		for _, p := range found {
-			w.wake(p, except)
+			w.wake(p, push)
 		}
 	})
 	if !hasStarted {

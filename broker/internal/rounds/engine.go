@@ -3,6 +3,7 @@ package rounds
 import (
 	"time"
 
+	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
@@ -28,6 +29,8 @@ type Config struct {
 	Slots *process.Slots
 	// Clock has the database's time.
 	Clock *process.Clock
+	// Catalog has the cached queues.
+	Catalog *catalog.Catalog
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
@@ -53,7 +56,7 @@ func New(c Config) *delivery.Engine {
 		DB: c.DB, Segments: c.Segments, Run: c.runRound, Spawn: c.Tasks.Go, ErrClosed: contract.ErrClosed,
 		Policy: c.deliveryPolicy, Decode: c.Codec.DecodeByID, Content: contentAt, Replay: c.replayContent,
 		Letter: c.messageLetter, Notify: c.RoundEnded, Holdback: c.Clock.Holdback(), Tick: c.Clock.Observe,
-		Keys: c.Keys, CacheBytes: c.CacheBytes,
+		Keys: c.Keys, CacheBytes: c.CacheBytes, NewerPolicy: c.newerPolicy,
 		Downloads: download.NewPool(c.Tasks.Context(), c.Objects, c.Tasks.Go),
 	})
 

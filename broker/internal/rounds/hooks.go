@@ -32,7 +32,19 @@ func (c *Config) runRound(ctx context.Context, work *pg.Bundle, lockWasHeld bool
 }
 
 func (c *Config) deliveryPolicy(group delivery.GroupRef, document []byte) delivery.Policy {
-	options, _ := options.Parse(document) // unreadable options count as defaults, as in the catalog
+	parsed, _ := options.Parse(document) // unreadable options count as defaults, as in the catalog
+	return c.policyOf(group, parsed)
+}
+
+func (c *Config) newerPolicy(group delivery.GroupRef, version int64) (*delivery.Policy, int64) {
+	q := c.Catalog.CachedByID(group.Queue)
+	if q == nil || q.History != group.History || q.Version <= version {
+		return nil, 0
+	}
+	return new(c.policyOf(group, q.Options)), q.Version
+}
+
+func (c *Config) policyOf(group delivery.GroupRef, options options.Options) delivery.Policy {
 	if group.Name == contract.SQSGroup {
 		options.DeliveryLimit = 0 // its consumers retry by letting leases expire
 	}

@@ -102,6 +102,8 @@ func TestAFullQueueRefusesOnEveryBrokerUntilItHasRoom(t *testing.T) {
 	f.step()
 	require.Equal(t, fault.QueueFull, push(tenant, "b").Cause.Reason)
 	require.Equal(t, broker.Duplicate, push(tenant, "a").Status)
+	peer = featuretest.Open(t, f.URL, nil).Env.Broker
+	require.Equal(t, broker.Duplicate, push(tenant, "a").Status, "on a broker that is new to the partition")
 	require.Equal(t, broker.Queued, push(uuid.New(), "b").Status)
 	require.True(t, f.size().Full)
 

@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"waggle/pg"
 )
 
 // MaxDirectRows is the most rows that a group may have for a direct write, which reads all of them.
@@ -22,10 +24,13 @@ var (
 
 // DirectStatements returns the texts that a Direct of the form may send.
 func DirectStatements(form Form) []string {
-	return []string{
-		directLock, directLockSkipping, directAck.text(form), directClaim.text(form),
-		statements.Text("read_changes"), readRows.text(form),
+	texts := []string{
+		directLock, directLockSkipping, directAck.text(form), directClaim.text(form), readChanges.text(form),
 	}
+	if form.Tracked {
+		texts = append(texts, insertHistory)
+	}
+	return texts
 }
 
 // Direct is a whole transaction on a group in one round trip. Each of its two writes happens only if the database
@@ -51,6 +56,8 @@ type Direct struct {
 	Matched bool
 	// Now is the server's time after the lock was granted.
 	Now time.Time
+	// Bodies has the segment of each message of the claim that has a SegmentTime.
+	Bodies []pg.Segment
 }
 
 // DirectAck completes leased messages.
@@ -59,6 +66,8 @@ type DirectAck struct {
 	Token int64
 	// Rows are the rows of the messages, each with only the members that stay open.
 	Rows []Row
+	// History is written if the messages are completed. The database sets the time at which the attempts have ended.
+	History []HistoryRow
 }
 
 // DirectClaim leases unread messages.
@@ -82,6 +91,9 @@ type NewMessage struct {
 	Place
 	// Key and ID are hashes of the key, 0 for none, and of the transaction ID.
 	Key, ID uint64
+	// SegmentTime, if set, says that the broker has not read the message. It must then be the only one of a segment
+	// with this time.
+	SegmentTime *time.Time
 }
 
 // Queue adds the statements to a batch, which fills in the results.
@@ -102,10 +114,32 @@ func (d *Direct) Queue(batch *pgx.Batch) {
 	if d.Ack != nil {
 		batch.Queue(directAck.text(d.Form), slices.Concat(shared, d.Ack.arguments(), trim)...)
 	}
+	if d.Ack != nil && len(d.Ack.History) > 0 {
+		batch.Queue(insertHistory, historyArguments(d.Group, nil, d.Ack.History, d.Ack.Token)...)
+	}
 	if d.Claim != nil {
 		batch.Queue(directClaim.text(d.Form), slices.Concat(shared, d.Claim.arguments(), trim)...)
+		d.queueBodies(batch)
 	}
-	d.queueChanges(batch)
+	queueChanges(batch, d.Form, d.Group, *d.Since, &d.Changes, &d.Rows)
+}
+
+func (d *Direct) queueBodies(batch *pgx.Batch) {
+	var partitions, bases []int64
+	for _, m := range d.Claim.Messages {
+		if m.SegmentTime != nil {
+			partitions = append(partitions, m.Partition)
+			bases = append(bases, m.Offset)
+		}
+	}
+	if len(bases) == 0 {
+		return
+	}
+
+	batch.Queue(statements.Text("read_bodies"), partitions, bases).Query(func(rows pgx.Rows) (err error) {
+		d.Bodies, err = scanBodies(rows, len(bases))
+		return err
+	})
 }
 
 // Partitions returns those of both writes, sorted.
@@ -159,6 +193,7 @@ func (c *DirectClaim) arguments() []any {
 	var partitions, offsets, cursors, firsts []int64
 	var hashes, keys [][]byte
 	var counts []int32
+	var segmentTimes []*time.Time
 	for i, m := range c.Messages {
 		key := binary.BigEndian.AppendUint64(nil, m.Key)
 		partitions = append(partitions, m.Partition)
@@ -173,10 +208,13 @@ func (c *DirectClaim) arguments() []any {
 			cursors = append(cursors, m.Partition)
 			firsts = append(firsts, m.Offset)
 			counts = append(counts, 0)
+			segmentTimes = append(segmentTimes, m.SegmentTime)
 		}
 		counts[len(counts)-1]++
 	}
 
 	lease := [16]byte(c.Lease)
-	return []any{c.Token, lease, c.LeaseTime, c.MaxLeased, partitions, offsets, hashes, keys, cursors, firsts, counts}
+	return []any{
+		c.Token, lease, c.LeaseTime, c.MaxLeased, partitions, offsets, hashes, keys, cursors, firsts, counts, segmentTimes,
+	}
 }

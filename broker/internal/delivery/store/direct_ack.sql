@@ -1,6 +1,6 @@
 -- Direct, under direct_lock.sql: completes leased messages of group $1, as a change with token $5. It deletes the rows $6, of which
 -- the first ones are replaced with the members $7 and hashes $8, and summarizes partitions $9 as write_cursors.sql does. It writes
--- nothing unless all those rows still exist and their leases have not expired.
+-- nothing unless all those rows still exist and their leases have not expired. The setting tells insert_history.sql that it has.
 with live as materialized (
   -- The same rows as in direct_claim.sql.
   select m.place, m.partition_id, m.first_offset, m.members, m.leased, m.replayed, m.due_at,
@@ -21,9 +21,11 @@ with live as materialized (
   returning m.*, l.ord, h.last_id
 ), inserted as (
   insert into waggle.open_message (group_id, id, partition_id, first_offset, members, hashes, leased, rejected, attempts, failures,
-                                   expiries, due_at, first_delivered_at, lease, last_error /*stamp , stamp stamp*/)
+                                   expiries, due_at, first_delivered_at, lease, last_error /*stamp , stamp stamp*/
+                                   /*tracked , cancelled, redelivered_at tracked*/)
   select $1, d.last_id + d.ord, d.partition_id, d.first_offset, ($7::bigint[])[d.ord], ($8::bytea[])[d.ord], true, d.rejected,
          d.attempts, d.failures, d.expiries, d.due_at, d.first_delivered_at, d.lease, d.last_error /*stamp , d.stamp stamp*/
+         /*tracked , d.cancelled, d.redelivered_at tracked*/
   from deleted d where d.ord <= cardinality($7::bigint[])
 ), summary as materialized (
   select c.place, s.*
@@ -56,3 +58,4 @@ with live as materialized (
 )
 insert into waggle.open_message_change (group_id, version, token, last_id, deleted)
 select $1, h.version + 1, $5, h.last_id + cardinality($7::bigint[]), $6 from head h
+returning set_config('waggle.acked', token::text, true)

@@ -7,6 +7,8 @@ import (
 	"waggle/pg"
 )
 
+var insertHistory = statements.Text("insert_history")
+
 // Happening is what the members of a history row have in common. It is zero for progress.
 type Happening struct {
 	// Attempt is the number of the attempt that has ended, or 0.
@@ -35,6 +37,15 @@ type HistoryRow struct {
 // QueueHistory writes the rows of a locked group when the bundle commits. It then deletes the attempts of the messages
 // at trimmed that no status lists any more.
 func QueueHistory(tx *pg.BundleTx, group int64, now time.Time, rows []HistoryRow, trimmed []Place) {
+	tx.Queue(insertHistory, historyArguments(group, &now, rows, 0)...)
+	if len(trimmed) > 0 {
+		partitions, offsets := placeColumns(trimmed)
+		tx.Queue(statements.Text("trim_history"), group, partitions, offsets, jobinfo.MaxAttempts+1)
+	}
+}
+
+// historyArguments takes either the time of a round, or the token of a direct ack.
+func historyArguments(group int64, now *time.Time, rows []HistoryRow, token int64) []any {
 	var partitions, firstOffsets, ordinals, members []int64
 	var started, ended []*time.Time
 	var attempts []int32
@@ -56,11 +67,8 @@ func QueueHistory(tx *pg.BundleTx, group int64, now time.Time, rows []HistoryRow
 		hashes = append(hashes, r.Hashes)
 		bodies = append(bodies, r.Body)
 	}
-	tx.Queue(statements.Text("insert_history"), group, now, partitions, firstOffsets, ordinals, members,
-		started, ended, attempts, sealed, outcomes, states, hashes, bodies)
-
-	if len(trimmed) > 0 {
-		partitions, offsets := placeColumns(trimmed)
-		tx.Queue(statements.Text("trim_history"), group, partitions, offsets, jobinfo.MaxAttempts+1)
+	return []any{
+		group, now, partitions, firstOffsets, ordinals, members, started, ended, attempts, sealed, outcomes, states,
+		hashes, bodies, token,
 	}
 }

@@ -3,14 +3,12 @@ package store
 import (
 	"context"
 	"fmt"
-	"strings"
+	"math"
 
 	"github.com/jackc/pgx/v5"
 
 	"waggle/pg"
 )
-
-var readPage = parseVariants(strings.NewReplacer("/*page", "", "page*/", "").Replace(statements.Text("read_rows")))
 
 // JobSettings are the columns that schema step 23 has added to a group. They change only with its generation.
 type JobSettings struct {
@@ -56,7 +54,7 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 		_, err := pgx.ForEachRow(found, []any{&l.Version, &l.Token, &l.LastID}, func() error { return nil })
 		return err
 	})
-	batch.Queue(readPage.text(form), group, after.LastID, limit).Query(func(found pgx.Rows) (err error) {
+	batch.Queue(readRows.text(form), group, after.LastID, limit).Query(func(found pgx.Rows) (err error) {
 		l.Rows, err = pgx.CollectRows(found, scanRow)
 		return err
 	})
@@ -66,10 +64,8 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 			&j.Flows)
 	})
 	if after.LastID > 0 {
-		batch.Queue(statements.Text("read_changes"), group, after.Version).Query(func(found pgx.Rows) (err error) {
-			l.Changes, err = pgx.CollectRows(found, scanLogged)
-			return err
-		})
+		noRows := Since{Version: after.Version, LastID: math.MaxInt64}
+		queueChanges(batch, form, group, noRows, &l.Changes, new([]Row))
 	}
 
 	if err := tx.SendBatch(ctx, batch).Close(); err != nil {

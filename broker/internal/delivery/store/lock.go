@@ -61,6 +61,8 @@ type Lock struct {
 	Replays ReplayBound
 	// Wanted are partitions whose positions are read too.
 	Wanted []Wanted
+	// InlineSize is the size up to which their segments come with bodies, if there are few.
+	InlineSize int
 	// Form is that of the cached settings.
 	Form
 
@@ -77,35 +79,30 @@ type Lock struct {
 // Queue adds the statements to a batch, which fills in the results.
 func (l *Lock) Queue(batch *pgx.Batch) {
 	batch.Queue(statements.Text("lock_group"), l.Group)
+	l.QueueUnlocked(batch)
+}
+
+// QueueUnlocked is Queue without the lock. The changes are then at least as new as the positions, and the group's row
+// is newer than both.
+func (l *Lock) QueueUnlocked(batch *pgx.Batch) {
+	if len(l.Wanted) > 0 {
+		arguments := positionArguments(l.Group, l.Wanted, l.InlineSize)
+		batch.Queue(readPositions.text(l.Form), arguments...).Query(func(rows pgx.Rows) (err error) {
+			l.Positions, err = scanPositions(rows, l.Wanted)
+			return err
+		})
+	}
+
+	if l.Since != nil {
+		queueChanges(batch, l.Form, l.Group, *l.Since, &l.Changes, &l.Rows)
+	}
+
 	read := batch.Queue(readGroup, l.Group, l.QueueVersion, l.Replays.ReplayedAt, l.Replays.ReplayID)
 	read.Query(func(rows pgx.Rows) (err error) {
 		l.Locked, err = pgx.CollectOneRow(rows, pgx.RowToAddrOfStructByPos[Locked])
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
 		}
-		return err
-	})
-
-	if l.Since != nil {
-		l.queueChanges(batch)
-	}
-
-	if len(l.Wanted) > 0 {
-		arguments := positionArguments(l.Group, l.Wanted)
-		batch.Queue(readPositions.text(l.Form), arguments...).Query(func(rows pgx.Rows) (err error) {
-			l.Positions, err = scanPositions(rows, l.Wanted)
-			return err
-		})
-	}
-}
-
-func (l *Lock) queueChanges(batch *pgx.Batch) {
-	batch.Queue(statements.Text("read_changes"), l.Group, l.Since.Version).Query(func(rows pgx.Rows) (err error) {
-		l.Changes, err = pgx.CollectRows(rows, scanLogged)
-		return err
-	})
-	batch.Queue(readRows.text(l.Form), l.Group, l.Since.LastID).Query(func(rows pgx.Rows) (err error) {
-		l.Rows, err = pgx.CollectRows(rows, scanRow)
 		return err
 	})
 }

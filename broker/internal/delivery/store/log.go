@@ -15,6 +15,9 @@ const (
 	// segmentsPerQuery is shared by the partitions of one ReadPositions, each of which gets at least minSegments.
 	segmentsPerQuery = 1024
 	minSegments      = 4
+	// maxInline bounds the partitions of a read that brings bodies, and the unread records of each. With more, the
+	// bodies are likely to be cached, or not needed yet.
+	maxInline = 16
 )
 
 var readPositions = parseVariants(statements.Text("read_positions"))
@@ -47,7 +50,7 @@ type Position struct {
 	Segments []Segment
 }
 
-// Segment describes a segment without its body.
+// Segment describes a segment.
 type Segment struct {
 	// Partition is the partition's row ID.
 	Partition int64
@@ -57,21 +60,36 @@ type Segment struct {
 	CreatedAt time.Time
 	// Count is the number of records, and Size their bytes before compression.
 	Count, Size int
+	// Inline is nil unless the body was read too.
+	Inline *pg.Segment
 }
 
 // End returns the offset after the last record.
 func (s *Segment) End() int64 { return s.Base + int64(s.Count) }
 
+// withBody completes a segment of which only the content was read. It returns nil if that is missing.
+func (s *Segment) withBody(stored pg.Segment) *pg.Segment {
+	if stored.Body == nil {
+		return nil
+	}
+	stored.Base, stored.CreatedAt, stored.Count = s.Base, s.CreatedAt, s.Count
+	return &stored
+}
+
 // ReadPositions returns an entry for each of wanted.
 func ReadPositions(ctx context.Context, tx pg.Tx, form Form, group int64, wanted []Wanted) ([]Position, error) {
-	rows, err := tx.Query(ctx, readPositions.text(form), positionArguments(group, wanted)...)
+	rows, err := tx.Query(ctx, readPositions.text(form), positionArguments(group, wanted, 0)...)
 	if err != nil {
 		return nil, fmt.Errorf("read positions: %w", err)
 	}
 	return scanPositions(rows, wanted)
 }
 
-func positionArguments(group int64, wanted []Wanted) []any {
+func positionArguments(group int64, wanted []Wanted, inlineSize int) []any {
+	if len(wanted) > maxInline || inlineSize == 0 {
+		inlineSize = -1
+	}
+
 	partitions := make([]int64, len(wanted))
 	from := make([]int64, len(wanted))
 	records := make([]int64, len(wanted))
@@ -80,7 +98,7 @@ func positionArguments(group int64, wanted []Wanted) []any {
 		from[i] = w.From
 		records[i] = int64(w.Records)
 	}
-	return []any{group, partitions, from, records, max(segmentsPerQuery/len(wanted), minSegments)}
+	return []any{group, partitions, from, records, max(segmentsPerQuery/len(wanted), minSegments), inlineSize, maxInline}
 }
 
 func scanPositions(rows pgx.Rows, wanted []Wanted) ([]Position, error) {
@@ -88,10 +106,11 @@ func scanPositions(rows pgx.Rows, wanted []Wanted) ([]Position, error) {
 	var index int
 	var found Position
 	var s Segment
+	var stored pg.Segment
 	var appendedAt, createdAt pgtype.Timestamptz
 	columns := []any{
 		&index, &found.Exists, &found.HasCursor, &found.Next, &found.Start, &found.End, &appendedAt,
-		&s.Base, &createdAt, &s.Count, &s.Size, &found.FirstCancelled,
+		&s.Base, &createdAt, &s.Count, &s.Size, &found.FirstCancelled, &stored.Format, &stored.IDs, &stored.Body,
 	}
 
 	_, err := pgx.ForEachRow(rows, columns, func() error {
@@ -101,6 +120,7 @@ func scanPositions(rows pgx.Rows, wanted []Wanted) ([]Position, error) {
 		if createdAt.Valid {
 			s.Partition = found.Partition
 			s.CreatedAt = createdAt.Time.UTC()
+			s.Inline = s.withBody(stored)
 			found.Segments = append(found.Segments, s)
 		}
 		positions[index] = found
@@ -115,7 +135,10 @@ func scanPositions(rows pgx.Rows, wanted []Wanted) ([]Position, error) {
 // FindSegments returns the segments that hold any of the places, in their order.
 func FindSegments(ctx context.Context, tx pg.Tx, places []Place) ([]Segment, error) {
 	partitions, offsets := placeColumns(places)
-	scan := pgx.RowToStructByPos[Segment]
+	scan := func(row pgx.CollectableRow) (s Segment, err error) {
+		err = row.Scan(&s.Partition, &s.Base, &s.CreatedAt, &s.Count, &s.Size)
+		return s, err
+	}
 	segments, err := pg.Collect(ctx, tx, scan, statements.Text("find_segments"), partitions, offsets)
 	if err != nil {
 		return nil, fmt.Errorf("find segments: %w", err)
@@ -137,11 +160,15 @@ func ReadBodies(ctx context.Context, tx pg.Tx, places []pg.Place) ([]pg.Segment,
 		return nil, fmt.Errorf("read segments: %w", err)
 	}
 
-	segments := make([]pg.Segment, len(places))
+	return scanBodies(rows, len(places))
+}
+
+func scanBodies(rows pgx.Rows, count int) ([]pg.Segment, error) {
+	segments := make([]pg.Segment, count)
 	var index int
 	var s pg.Segment
 	columns := []any{&index, &s.Base, &s.CreatedAt, &s.Count, &s.Format, &s.IDs, &s.Body}
-	_, err = pgx.ForEachRow(rows, columns, func() error {
+	_, err := pgx.ForEachRow(rows, columns, func() error {
 		s.CreatedAt = s.CreatedAt.UTC()
 		segments[index] = s
 		s = pg.Segment{}

@@ -1,8 +1,10 @@
 -- Lock, ReadPositions: where group $1 stands in partitions $2, with the segments that hold the next $4 records from offset $3 or
--- from its position, at most $5 of each partition. One row for each segment, and at least one for each partition. Locks nothing.
+-- from its position, at most $5 of each partition. One row for each segment, and at least one for each partition. A segment
+-- of up to $6 bytes comes with its body, unless the partition has more than $7 unread records. Locks nothing.
 select i.ord::int - 1, p.id is not null, c.next is not null, coalesce(c.next, 0), a.start, coalesce(n.next, 0), n.created_at,
        coalesce(s.base_offset, 0), s.created_at, coalesce(s.count, 0), coalesce(s.size, 0),
-       coalesce(/*tracked x.record_offset, tracked*/ -1::bigint)
+       coalesce(/*tracked x.record_offset, tracked*/ -1::bigint),
+       coalesce(s.format, 0::smallint), case when s.is_inline then s.ids end, case when s.is_inline then s.body end
 from unnest($2::bigint[], $3::bigint[], $4::bigint[]) with ordinality as i (partition_id, first, records, ord)
 left join lateral (select p.id from waggle.partition p where p.id = i.partition_id limit 1) p on true
 left join lateral (
@@ -22,7 +24,9 @@ cross join lateral (select coalesce(l.live_offset, 0) as start, greatest(c.next,
   order by x.record_offset limit 1
 ) x on true tracked*/
 left join lateral (
-  select s.base_offset, s.created_at, s.count, s.size from waggle.segment s
+  select s.base_offset, s.created_at, s.count, s.size, s.format, s.ids, s.body,
+         s.size <= $6::int and n.next - a.first <= $7::int as is_inline
+  from waggle.segment s
   where i.records > 0 and c.next is not null and a.first < n.next
     and s.partition_id = i.partition_id and s.base_offset < a.first + i.records and s.base_offset + s.count > a.first
     and s.base_offset >= coalesce((select max(b.base_offset) from waggle.segment b

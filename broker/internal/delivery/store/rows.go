@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -18,8 +20,9 @@ const (
 )
 
 var (
-	insertRows = parseVariants(statements.Text("insert_rows"))
-	readRows   = parseVariants(statements.Text("read_rows"))
+	insertRows  = parseVariants(statements.Text("insert_rows"))
+	readRows    = parseVariants(statements.Text("read_rows"))
+	readChanges = parseVariants(statements.Text("read_changes"))
 )
 
 // Row is a row of waggle.open_message. Schema step 16 describes the columns. Times are Unix microseconds, or 0.
@@ -98,18 +101,42 @@ type Change struct {
 	Cursors []Cursor
 }
 
-func scanLogged(row pgx.CollectableRow) (l Logged, err error) {
-	err = row.Scan(&l.Version, &l.Token, &l.LastID, &l.Deleted)
-	return l, err
+// queueChanges reads what has happened since a cached state. It sorts the changes by version.
+func queueChanges(batch *pgx.Batch, form Form, group int64, since Since, changes *[]Logged, inserted *[]Row) {
+	batch.Queue(readChanges.text(form), group, since.Version, since.LastID).Query(func(rows pgx.Rows) error {
+		*changes, *inserted = nil, nil
+		for rows.Next() {
+			var deleted []int64
+			r, err := scanRowAnd(rows, &deleted)
+			if err != nil {
+				return err
+			}
+
+			if deleted == nil {
+				*inserted = append(*inserted, r)
+				continue
+			}
+			head := Head{Version: r.ID, Token: r.Partition, LastID: r.FirstOffset}
+			*changes = append(*changes, Logged{Head: head, Deleted: deleted})
+		}
+
+		slices.SortFunc(*changes, func(a, b Logged) int { return cmp.Compare(a.Version, b.Version) })
+		return rows.Err()
+	})
 }
 
-func scanRow(row pgx.CollectableRow) (r Row, err error) {
+func scanRow(row pgx.CollectableRow) (Row, error) { return scanRowAnd(row) }
+
+func scanRowAnd(row pgx.CollectableRow, more ...any) (r Row, err error) {
 	var due, stamp, firstDelivered, redelivered *time.Time
 	var lease pgtype.UUID
 	var lastError []byte
-	err = row.Scan(&r.ID, &r.Partition, &r.FirstOffset, &r.Members, &r.Hashes, &r.Leased, &r.Rejected,
+	columns := []any{
+		&r.ID, &r.Partition, &r.FirstOffset, &r.Members, &r.Hashes, &r.Leased, &r.Rejected,
 		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError, &r.Replayed, &stamp,
-		&r.Cancelled, &redelivered)
+		&r.Cancelled, &redelivered,
+	}
+	err = row.Scan(append(columns, more...)...)
 
 	r.Due = micros(due)
 	r.Stamp = micros(stamp)
