@@ -52,8 +52,12 @@ func (s *Service) Declare(
 	}
 
 	d := &declaration{Service: s, Caller: caller, warnings: []string{}}
+	found, err := d.readQueues(ctx, queues...)
+	if err != nil {
+		return nil, err
+	}
 	for _, queue := range queues {
-		if err := d.declareQueue(ctx, queue); err != nil {
+		if err := d.declareQueue(ctx, queue, found[queue]); err != nil {
 			return nil, err
 		}
 	}
@@ -90,12 +94,10 @@ type queueState struct {
 
 // declareQueue writes the group before the options. The next call then completes an interrupted one, and retention
 // never sees the queue without the group.
-func (d *declaration) declareQueue(ctx context.Context, queue string) error {
+func (d *declaration) declareQueue(ctx context.Context, queue string, found queueState) error {
 	for {
-		found, err := d.readQueue(ctx, queue)
+		var err error
 		switch {
-		case err != nil:
-			return err
 		case !found.needsGroup && len(found.missing) == 0:
 			return nil
 		case !manages(ctx, queue):
@@ -110,6 +112,12 @@ func (d *declaration) declareQueue(ctx context.Context, queue string) error {
 		if err != nil && !errors.Is(err, broker.ErrVersionConflict) {
 			return err
 		}
+
+		states, err := d.readQueues(ctx, queue)
+		if err != nil {
+			return err
+		}
+		found = states[queue]
 	}
 }
 
@@ -142,24 +150,46 @@ func (d *declaration) configureGroup(ctx context.Context, queue string, found qu
 	return err
 }
 
-func (d *declaration) readQueue(ctx context.Context, queue string) (queueState, error) {
-	rows, err := d.env.DB.FindQueues(ctx, []pg.QueueName{{Tenant: d.Tenant, Name: queue}})
+// readQueues returns the state of each queue by its name, in two round trips.
+func (d *declaration) readQueues(ctx context.Context, queues ...string) (map[string]queueState, error) {
+	states := map[string]queueState{}
+	var names []pg.QueueName
+	for _, queue := range queues {
+		states[queue] = queueState{needsGroup: true}
+		names = append(names, pg.QueueName{Tenant: d.Tenant, Name: queue})
+	}
+	rows, err := d.env.DB.FindQueues(ctx, names)
 	if len(rows) == 0 {
-		return queueState{needsGroup: true}, err
+		return states, err
 	}
 
-	group, exists, err := d.env.DB.FindGroup(ctx, rows[0].ID, taskinfo.Group)
+	var keys []pg.GroupKey
+	for _, row := range rows {
+		keys = append(keys, pg.GroupKey{Queue: row.ID, Name: taskinfo.Group})
+	}
+	groups, err := d.env.DB.FindGroups(ctx, keys)
 	if err != nil {
-		return queueState{}, err
-	}
-	if exists && group.Settings.Delivery == string(broker.PerPartition) {
-		return queueState{}, feature.Refuse(http.StatusConflict, "delivery_mismatch",
-			"the group tasks of queue %s has partition delivery; change it to key delivery, or rename the app", queue)
+		return nil, err
 	}
 
-	missing, err := missingDefaults(rows[0].Options)
+	for i, row := range rows {
+		if states[row.Name], err = stateOf(row, groups[i]); err != nil {
+			return nil, err
+		}
+	}
+	return states, nil
+}
+
+// stateOf takes the zero group for one that does not exist.
+func stateOf(queue pg.Queue, group pg.Group) (queueState, error) {
+	if group.ID != 0 && group.Settings.Delivery == string(broker.PerPartition) {
+		return queueState{}, feature.Refuse(http.StatusConflict, "delivery_mismatch",
+			"the group tasks of queue %s has partition delivery; change it to key delivery, or rename the app", queue.Name)
+	}
+
+	missing, err := missingDefaults(queue.Options)
 	return queueState{
-		version: rows[0].Version, missing: missing,
+		version: queue.Version, missing: missing,
 		needsGroup: !pg.TracksMessages(group.ID), hasHistory: group.Settings.HistorySeconds > 0,
 	}, err
 }
