@@ -41,6 +41,7 @@ func (s *Server) submitFlow(ctx context.Context, x *exchange, body []byte) (any,
 	}
 
 	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	plan.Submit = parameters.text("submit")
 	origin := client.FlowOrigin{
 		Parent:  parameters.text("parent"),
 		Earlier: parameters.number("earlier", 0),

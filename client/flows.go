@@ -42,16 +42,15 @@ type FlowOrigin struct {
 	Headers string
 }
 
-func (r FlowOrigin) query() string {
+func (r FlowOrigin) query() url.Values {
 	if r.Parent == "" {
-		return ""
+		return url.Values{}
 	}
 
-	values := url.Values{
+	return url.Values{
 		"parent": {r.Parent}, "earlier": {strconv.Itoa(r.Earlier)}, "equal": {strconv.Itoa(r.Equal)},
 		"headers": {r.Headers},
 	}
-	return "?" + values.Encode()
 }
 
 // PlannedStage is jobs that start together.
@@ -174,14 +173,18 @@ type FlowJob struct {
 
 // SubmitFlow starts a flow, unless one with its ID exists.
 func (c *Client) SubmitFlow(ctx context.Context, plan FlowPlan) (id string, duplicate bool, _ error) {
+	mayExist := plan.ID != ""
 	plan.ID = cmp.Or(plan.ID, uuid.NewString())
+	query := plan.Origin.query()
+	query.Set("submit", uuid.NewString())
+
 	var response struct {
 		ID        string `json:"id"`
 		Duplicate bool   `json:"duplicate"`
 	}
-	k := call{method: http.MethodPost, path: flowsPath + plan.Origin.query(), key: plan.ID}
+	k := call{method: http.MethodPost, path: flowsPath + "?" + query.Encode(), key: plan.ID}
 	err := c.sendTask(ctx, k, plan, &response)
-	return response.ID, response.Duplicate, err
+	return response.ID, response.Duplicate && (mayExist || response.ID != plan.ID), err
 }
 
 // Flow returns a flow's status now. The error matches ErrNotFound if it does not exist.

@@ -105,3 +105,20 @@ func TestACountedFlowWithoutItsMessagesIsNeitherRepeatedNorTakenAsEqual(t *testi
 	require.NoError(t, err)
 	require.True(t, duplicate, "it was compared before")
 }
+
+func TestAFlowIsNoDuplicateForTheSubmitThatStartedIt(t *testing.T) {
+	f := newFixture(t)
+	plan := planOf("a 1")
+	isDuplicate := func(submit string) bool {
+		plan.Submit = submit
+		duplicate, err := f.Submit(t.Context(), tenant, "ana", plan)
+		require.NoError(t, err)
+		return duplicate
+	}
+
+	require.False(t, isDuplicate("first"))
+	require.False(t, isDuplicate("first"))
+	require.True(t, isDuplicate("second"))
+	require.True(t, isDuplicate(""))
+	require.Equal(t, 1, f.count("flow"))
+}

@@ -1,7 +1,9 @@
 package flow
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
@@ -40,6 +42,8 @@ var (
 type Plan struct {
 	// ID names the flow in its tenant, and Name describes it.
 	ID, Name string
+	// Submit, if set, is the same in all tries of one submit. The flow is no duplicate for the submit that started it.
+	Submit string
 	// Continues starts the next stage after failures too.
 	Continues bool
 	// Stages has at least one.
@@ -85,13 +89,26 @@ func (s *Service) Submit(ctx context.Context, tenant uuid.UUID, subject string, 
 // insertOnce inserts the flow, unless its ID is taken.
 func (s *Service) insertOnce(ctx context.Context, u *submission) (duplicate bool, _ error) {
 	for {
-		if _, err := s.findFor(ctx, u.flow.Tenant, u.flow.ID, grant.ToProduce); !errors.Is(err, ErrNotFound) {
-			return err == nil, err
+		found, err := s.findFor(ctx, u.flow.Tenant, u.flow.ID, grant.ToProduce)
+		if !errors.Is(err, ErrNotFound) {
+			return err == nil && !bytes.Equal(found.Ref[submitMark:], u.flow.Ref[submitMark:]), err
 		}
 		if err := s.insert(ctx, u); !lostRace(err) {
 			return false, err
 		}
 	}
+}
+
+// submitMark is where a flow's ref has the bytes that tell its submit from others. They are random for a plan without one.
+const submitMark = 9
+
+func newRef(tenant uuid.UUID, plan Plan) uuid.UUID {
+	ref := uuid.Must(uuid.NewV7())
+	if plan.Submit != "" {
+		digest := sha256.Sum256(fmt.Appendf(nil, "%s %s %s", tenant, plan.ID, plan.Submit))
+		copy(ref[submitMark:], digest[:])
+	}
+	return ref
 }
 
 func newSubmission(tenant uuid.UUID, subject string, plan Plan) (*submission, error) {
@@ -103,7 +120,7 @@ func newSubmission(tenant uuid.UUID, subject string, plan Plan) (*submission, er
 	}
 
 	u := &submission{flow: store.Flow{
-		Ref: uuid.Must(uuid.NewV7()), Tenant: tenant, ID: plan.ID, Name: plan.Name, Owner: []byte(subject),
+		Ref: newRef(tenant, plan), Tenant: tenant, ID: plan.ID, Name: plan.Name, Owner: []byte(subject),
 		Continues: plan.Continues, Queues: []string{},
 	}}
 	for number, stage := range plan.Stages {

@@ -1,4 +1,6 @@
 // The requests about one flow.
+import { randomUUID } from "node:crypto";
+
 import { RESPONSE_MS } from "../handle/api.js";
 import { POLL_INTERVAL_MS } from "../handle/waiter.js";
 import { stringifyJson } from "../json.js";
@@ -62,7 +64,8 @@ export class FlowApi {
   /** Submits the flow. With an origin, the broker can respond with the ID of an earlier flow that is equal. */
   submit(flow: EncodedFlow, origin: FlowOrigin | undefined, signal: Signal): Promise<Submitted> {
     const body = stringifyJson({ id: this.id, ...flow });
-    const request = { method: "POST", path: "/api/v1/flows", query: origin, body, signal };
+    const query = { ...origin, submit: randomUUID() };
+    const request = { method: "POST", path: "/api/v1/flows", query, body, signal };
     const isValid = (reply: Submitted): boolean => reply.id === this.id || (origin !== undefined && reply.duplicate);
 
     return callRoute(this.transport, request, isValid);

@@ -127,7 +127,8 @@ class Flow(Generic[R]):
         for app in sorted({job.task.app.name for job in jobs}):
             await connection.declaration(client, app).require(deadline)
 
-        response = await api.submit(client._transport, "flows", body, deadline, query=query)
+        with_submit = {**query, "submit": str(uuid.uuid4())}
+        response = await api.submit(client._transport, "flows", body, deadline, query=with_submit)
         if query:  # The broker may have found an equal flow under another ID.
             flow_id = response.read(lambda fields: str(fields["id"]))
         # A random ID is taken only if this request was repeated.
