@@ -27,7 +27,8 @@ var optionRows = []*row{
 
 	option("encryptionEnabled", list("true", "true", "true", "false"),
 		permit{variant: "true", effects: encrypts}, permit{variant: "false", effects: reveals}),
-	option("keyPartitions", list("3"), permit{effects: reorders, lasting: true}),
+	option("keyPartitions", list("3"), permit{effects: reorders, lasting: true},
+		permit{effects: duplicates, only: resentJobs}),
 	option("deliveryLimit", list("2"), permit{effects: buries, lasting: true}),
 	option("dedupWindowSeconds", list("0", "1"), permit{effects: duplicates, lasting: true, only: resentJobs}),
 	option("deadLetterRetentionSeconds", list("1"), permit{effects: discards, lasting: true}),
