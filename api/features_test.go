@@ -18,6 +18,7 @@ import (
 
 	"waggle/api"
 	"waggle/broker"
+	"waggle/internal/testkit"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )
@@ -85,9 +86,12 @@ func TestKeyValueOperations(t *testing.T) {
 	}
 	s.expect(`GET resources/kv/namespaces`, `200 {"namespaces":[{"namespace":"n","keys":3}]}`)
 
+	holder := testkit.ConnectTo(t, s.database.URL)
+	testkit.RunSQL(t, holder, `begin; select from waggle.kv for key share`) // keeps the leader from removing it
 	s.database.Administer(t, `update waggle.kv set expires_at = now() where key = 'c'`)
 	s.expect(`GET kv/n/c`, `200 …"found":false`)
 	s.expect(`POST resources/kv/list {"namespace":"n","prefix":"c","includeExpired":true}`, `200 …"expired":true…"bytes":3`)
+	testkit.RunSQL(t, holder, `rollback`)
 	op(`"op":"incr","key":"c","delta":1,"forever":true`, `200 …"value":1,`)
 	s.expect(`DELETE kv/n/c`, `200 …"applied":true`)
 
