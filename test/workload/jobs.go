@@ -22,6 +22,8 @@ type Jobs struct {
 	Delivery client.DeliveryMode
 	// Delay is the delay of each job.
 	Delay time.Duration
+	// RetriesAtOnce replaces the workers' back-off.
+	RetriesAtOnce bool
 	// Options are those of each queue, and Settings those of its group. Both may be nil.
 	Options  map[string]any
 	Settings *client.ConfigureGroupRequest
@@ -38,6 +40,7 @@ func (j Jobs) Start(t *testing.T, s *Site) *Traffic {
 
 	var handled counter
 	handler := worker.Handle(func(_ context.Context, m worker.Message[int]) error {
+		s.delivered()
 		last, err := j.Handle(m.Message)
 		if last {
 			handled.Add(1)
@@ -49,7 +52,10 @@ func (j Jobs) Start(t *testing.T, s *Site) *Traffic {
 	for _, queue := range s.Queues {
 		j.configure(t, s.clients[0], queue)
 		config := worker.Config{Queue: queue, Group: group, Delivery: j.Delivery, Logger: slog.New(slog.DiscardHandler)}
-		for _, c := range s.clients {
+		if j.RetriesAtOnce {
+			config.Backoff = func(int) time.Duration { return 0 }
+		}
+		for _, c := range s.clients[:s.consumingBrokers()] {
 			running.Go(func() { assert.NoError(t, worker.Run(t.Context(), c, config, handler)) })
 		}
 	}

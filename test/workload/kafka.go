@@ -42,7 +42,7 @@ func (k Kafka) Start(t *testing.T, s *Site) *Traffic {
 			options = append(options, kgo.ServerSideBalancer())
 		}
 		c := s.kafkaClient(t, options...)
-		running.Go(func() { k.consume(t.Context(), c, &fetched) })
+		running.Go(func() { k.consume(t.Context(), s, c, &fetched) })
 	}
 
 	var producers []*producer
@@ -72,10 +72,13 @@ func (s *Site) kafkaClient(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-func (k Kafka) consume(ctx context.Context, c *kgo.Client, fetched *counter) {
+func (k Kafka) consume(ctx context.Context, s *Site, c *kgo.Client, fetched *counter) {
 	defer c.Close()
 	for ctx.Err() == nil {
 		records := c.PollFetches(ctx).NumRecords()
+		if records > 0 {
+			s.delivered()
+		}
 		for k.CommitEach && ctx.Err() == nil && c.CommitUncommittedOffsets(ctx) != nil {
 			testkit.BackOff(ctx)
 		}

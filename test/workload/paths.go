@@ -52,10 +52,10 @@ func startSQS(t *testing.T, s *Site, fifo bool) *Traffic {
 		require.NoError(t, err)
 
 		urls = append(urls, created.QueueUrl)
-		for _, c := range clients {
+		for _, c := range clients[:s.consumingBrokers()] {
 			running.Go(func() {
 				for t.Context().Err() == nil {
-					if receiveAndDelete(t.Context(), c, created.QueueUrl, &deleted) != nil {
+					if s.receiveAndDelete(t.Context(), c, created.QueueUrl, &deleted) != nil {
 						testkit.BackOff(t.Context()) // a slow machine causes timeouts
 					}
 				}
@@ -79,7 +79,7 @@ func startSQS(t *testing.T, s *Site, fifo bool) *Traffic {
 }
 
 // receiveAndDelete makes one long poll, and deletes its messages.
-func receiveAndDelete(ctx context.Context, c *sqs.Client, url *string, deleted *counter) error {
+func (s *Site) receiveAndDelete(ctx context.Context, c *sqs.Client, url *string, deleted *counter) error {
 	input := &sqs.ReceiveMessageInput{QueueUrl: url, MaxNumberOfMessages: 10, WaitTimeSeconds: 20}
 	// A peer that saw the lease checks it once when it would end. That must not count as the cost of an idle queue.
 	input.VisibilityTimeout = 600
@@ -89,6 +89,7 @@ func receiveAndDelete(ctx context.Context, c *sqs.Client, url *string, deleted *
 	}
 
 	for _, m := range received.Messages {
+		s.delivered()
 		_, err := c.DeleteMessage(ctx, &sqs.DeleteMessageInput{QueueUrl: url, ReceiptHandle: m.ReceiptHandle})
 		if err != nil {
 			return err

@@ -52,6 +52,10 @@ type Site struct {
 	Direct *pgxpool.Pool
 	// Launch starts brokers with the protocol and the settings that the path needs.
 	Launch func(start StartCluster, settings ...string) testkit.Cluster
+	// OneConsumer runs consumers only on the first broker, where a path lets them choose.
+	OneConsumer bool
+	// OnDelivery, if set, is called as soon as a consumer has received something.
+	OnDelivery func()
 
 	brokers testkit.Cluster
 	// clients has a client for each broker that uses no other.
@@ -74,6 +78,20 @@ func (s *Site) start(t *testing.T, start StartCluster, settings ...string) {
 	s.brokers.AwaitLeader(t, s.brokers[0], 0)
 	for _, m := range s.brokers {
 		s.clients = append(s.clients, testkit.NewClient(t, m.URL))
+	}
+}
+
+// consumingBrokers returns how many of the first brokers have consumers.
+func (s *Site) consumingBrokers() int {
+	if s.OneConsumer {
+		return 1
+	}
+	return len(s.brokers)
+}
+
+func (s *Site) delivered() {
+	if s.OnDelivery != nil {
+		s.OnDelivery()
 	}
 }
 
