@@ -26,6 +26,8 @@ type waggleSetup struct {
 	variant jobVariant
 	// partitions is how many the producers name, or 0 if the broker chooses.
 	partitions int
+	// ownPartitionsFrom, if positive, is the first key that has a partition of its own.
+	ownPartitionsFrom int
 }
 
 func setupOf(variant jobVariant) waggleSetup {
@@ -101,6 +103,9 @@ func (w *waggleJobs) send(ctx context.Context, producer int, batch []message) er
 		}
 		if w.setup.partitions > 0 {
 			item.Partition = strconv.Itoa(m.key % w.setup.partitions)
+		}
+		if w.setup.ownPartitionsFrom > 0 && m.key >= w.setup.ownPartitionsFrom {
+			item.Partition = "customer-" + strconv.Itoa(m.key)
 		}
 		items[stream] = append(items[stream], item)
 	}

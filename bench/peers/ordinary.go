@@ -33,7 +33,8 @@ func (o *ordinaryOptions) register(flags *flag.FlagSet) {
 	flags.DurationVar(&o.quiet, "quiet", 2*time.Minute, "with -ordinary: time without jobs before a burst")
 }
 
-const ordinarySyntax = "use all, or a list of idle, calm, calm-one, burst, queues, trickle and fleet"
+const ordinarySyntax = "use all, or a list of idle, calm, calm-one, cold, cold-busy, customers, burst, queues, " +
+	"trickle and fleet"
 
 // ordinaryScenario is a load.
 type ordinaryScenario struct {
@@ -47,6 +48,10 @@ type ordinaryScenario struct {
 	rate int
 	// burst measures one second of jobs after a quiet time, without a warm-up.
 	burst bool
+	// cold measures the first jobs of the queues. Nothing has been sent before.
+	cold bool
+	// newPartitions sends every tenth job to a partition of its own.
+	newPartitions bool
 }
 
 const ordinaryHandlers = 8
@@ -55,6 +60,9 @@ var ordinaryScenarios = []ordinaryScenario{
 	{name: "idle", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 1},
 	{name: "calm", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 50},
 	{name: "calm-one", queues: 1, workers: 3, handler: 10 * time.Millisecond, rate: 50},
+	{name: "cold", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 50, cold: true},
+	{name: "cold-busy", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 200, cold: true},
+	{name: "customers", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 50, newPartitions: true},
 	{name: "burst", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 200, burst: true},
 	{name: "queues", queues: 50, workers: 3, handler: 10 * time.Millisecond, rate: 200},
 	{name: "trickle", queues: 1, workers: 3, handler: 10 * time.Millisecond, rate: 200},
@@ -162,7 +170,7 @@ func measureOrdinaryCases(ctx context.Context, o options, cases []*ordinaryCase)
 			if err != nil {
 				return fmt.Errorf("%s on %s: %w", c.scenario.name, c.system, err)
 			}
-			fmt.Fprintf(os.Stderr, "round %d, %-8s %-8s %v\n", round, c.scenario.name, c.system, sample)
+			fmt.Fprintf(os.Stderr, "round %d, %-9s %-8s %v\n", round, c.scenario.name, c.system, sample)
 			c.samples = append(c.samples, sample)
 		}
 	}
@@ -205,6 +213,7 @@ func (c *ordinaryCase) measure(
 		}
 	} else {
 		setup := waggleSetup{jobLayout: layout, brokers: 1, clients: clusterBrokers, keyed: true}
+		setup.ownPartitionsFrom = ordinaryKeys
 		if c.system == threeBrokers {
 			setup.brokers = clusterBrokers
 		}

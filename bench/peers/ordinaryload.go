@@ -20,6 +20,8 @@ const (
 	maxSettling = 5 * time.Second
 	// maxStartup is the longest time that the workers get to start before the first job.
 	maxStartup = 2 * time.Second
+	// coldStartup is that time for workers that must create their queues and groups.
+	coldStartup = 4 * time.Second
 	// minSettlingJobs keeps the background work for the warm-up's backlog out of a measurement at one job per second.
 	minSettlingJobs = 20
 	// minJobs makes a measurement at one job per second cover a whole long poll.
@@ -67,8 +69,10 @@ func (s ordinarySample) String() string {
 
 // measure warms the system up, runs the load, and checks that the database shows every job as completed.
 func (r *ordinaryRun) measure(ctx context.Context) (ordinarySample, error) {
-	if _, err := r.jobs.runBacklog(ctx, jobHandler{}, ordinaryKeys); err != nil {
-		return ordinarySample{}, fmt.Errorf("warm up: %w", err)
+	if !r.scenario.cold {
+		if _, err := r.jobs.runBacklog(ctx, jobHandler{}, ordinaryKeys); err != nil {
+			return ordinarySample{}, fmt.Errorf("warm up: %w", err)
+		}
 	}
 
 	load := r.runSchedule
@@ -112,6 +116,11 @@ func (r *ordinaryRun) plan() schedule {
 	interval := time.Second / time.Duration(r.scenario.rate)
 	if r.scenario.burst {
 		return schedule{start: time.Now().Add(r.quiet), interval: interval, size: r.scenario.rate}
+	}
+
+	if r.scenario.cold {
+		size := max(int(r.duration/interval), minJobs)
+		return schedule{start: time.Now().Add(coldStartup), interval: interval, size: size}
 	}
 
 	plan := schedule{start: time.Now().Add(min(r.duration, maxStartup)), interval: interval}
@@ -177,6 +186,9 @@ func (r *ordinaryRun) send(ctx context.Context, plan schedule) error {
 	for number := 0; number < plan.size && sending.Err() == nil; number++ {
 		planned, key, producer := plan.timeOf(number), random.IntN(ordinaryKeys), random.IntN(clusterBrokers)
 		batch := []message{{key, newPayload(random, stamp{int64(number), key, planned})}}
+		if r.scenario.newPartitions && number%10 == 0 {
+			batch[0].key = ordinaryKeys + number/10
+		}
 
 		time.Sleep(time.Until(planned))
 		sends.Go(func() error { return r.jobs.queue.send(sending, producer, batch) })
