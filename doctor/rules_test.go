@@ -193,10 +193,10 @@ func TestOnlyWhatBindsIsExpected(t *testing.T) {
 	t.Parallel()
 	for commit, want := range map[time.Duration]string{
 		time.Millisecond: "a commit takes 1.0 ms (1,000 per second): expect " +
-			"about 10,000 messages/s per CPU core with single-message pushes " +
-			"and about 100,000 messages/s per CPU core with batches of 100",
+			"about 20,000 messages/s per CPU core with single-message pushes " +
+			"and about 200,000 messages/s per CPU core with batches of 100",
 		20 * time.Millisecond: "a commit takes 20.0 ms (50 per second): expect " +
-			"up to 5,500 messages/s with single-message pushes and up to 38,000 messages/s with batches of 100",
+			"up to 5,300 messages/s with single-message pushes and up to 42,000 messages/s with batches of 100",
 	} {
 		require.Equal(t, want, expected(commit).Text)
 	}

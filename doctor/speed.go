@@ -15,7 +15,7 @@ type benchmark struct {
 }
 
 // published are the rows push1 and push100.
-var published = [2]benchmark{{0.0091, 100 * time.Microsecond}, {0.0013, 10 * time.Microsecond}}
+var published = [2]benchmark{{0.0095, 50 * time.Microsecond}, {0.0012, 5 * time.Microsecond}}
 
 const (
 	// A trip within a data centre takes less than a millisecond, and a commit on a disk for databases a few.
