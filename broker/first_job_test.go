@@ -110,8 +110,8 @@ func TestPartitionsThatAreCreatedAtOnceLoseNothing(t *testing.T) {
 				work.Wait()
 
 				// A deletion takes the pushes that came before it.
-				stored := j.number(`select count(*) from waggle.segment s join waggle.partition p on p.id = s.partition_id
-					where s.body is not null`)
+				stored := j.number(`select count(*) from waggle.segment s
+					join waggle.partition p on p.id = s.partition_id where s.body is not null`)
 				if removal == "idle partitions" {
 					require.Equal(t, brokers*partitions, stored)
 				}

@@ -206,7 +206,8 @@ func TestARoundReadsSmallBodiesWithItsLock(t *testing.T) {
 
 func TestAnAckWithHistoryTakesOneTrip(t *testing.T) {
 	t.Parallel()
-	const completions = "select count(*) from waggle.message_history where state = 'completed' and ended_at >= started_at"
+	const completions = `select count(*) from waggle.message_history
+		where state = 'completed' and ended_at >= started_at`
 	start := func(t *testing.T) (*tapped, AckItem) {
 		j := newTapped(t, PerKey, 1)
 		j.configure(ConfigureGroupRequest{HistorySeconds: new(3600)})

@@ -195,7 +195,8 @@ func (c *cursor) message(wakes []Wake) error {
 
 	for i := range wakes {
 		wakes[i].Message = Message{
-			Offset: int64(numbers[0]), Micros: int64(numbers[1]), Key: numbers[2], ID: numbers[3], Size: int64(numbers[4]),
+			Offset: int64(numbers[0]), Micros: int64(numbers[1]), Key: numbers[2], ID: numbers[3],
+			Size: int64(numbers[4]),
 		}
 	}
 	return c.skip(fields - len(numbers))

@@ -30,8 +30,8 @@ type Bundle struct {
 	// Relaxed lets an error of Decide return without waiting for the synchronous standbys. It is for bundles whose
 	// rollback tells no client that its work is done already.
 	Relaxed bool
-	// ReadOnly is for a bundle without Decide whose Locks neither lock nor write. It skips the version gate, and does not
-	// wait for standbys.
+	// ReadOnly is for a bundle without Decide whose Locks neither lock nor write. It skips the version gate, and does
+	// not wait for standbys.
 	ReadOnly bool
 	// Borrowed takes a connection of the flush pool. The caller must know that no flush needs it.
 	Borrowed bool

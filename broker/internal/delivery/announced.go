@@ -27,7 +27,8 @@ type Announcement struct {
 func Announce(message Content, offset int64) Announcement {
 	record := newRecord(0, offset, message)
 	return Announcement{
-		Offset: offset, Micros: message.CreatedAt.UnixMicro(), Key: record.key, ID: record.id, Size: int64(record.size()),
+		Offset: offset, Micros: message.CreatedAt.UnixMicro(), Key: record.key, ID: record.id,
+		Size: int64(record.size()),
 	}
 }
 

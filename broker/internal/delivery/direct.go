@@ -15,9 +15,10 @@ import (
 )
 
 // A direct round takes one round trip, and so never holds the group's lock while the network is crossed. It serves the
-// two requests of a group that keeps up with its producers: a claim of a few new messages, and acks that complete leased
-// messages. The cached state proposes the writes, and the database checks them against the current rows. A claim
-// follows a look, unless this broker has appended its messages or a peer has announced them. What is refused goes on to an ordinary round.
+// two requests of a group that keeps up with its producers: a claim of a few new messages, and acks that complete
+// leased messages. The cached state proposes the writes, and the database checks them against the current rows. A claim
+// follows a look, unless this broker has appended its messages or a peer has announced them. What is refused goes on to
+// an ordinary round.
 
 // maxDirectMisses caps the back-off after direct rounds that were refused, at 31 rounds.
 const maxDirectMisses = 6

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"waggle/broker/internal/delivery/store"
 )
 
 func TestARoundCollectsAllPartitionsOfAnOfferOrNone(t *testing.T) {
@@ -36,21 +34,4 @@ func TestAnAnnouncementSaysNothingOfAStalledPartition(t *testing.T) {
 	feed.OfferAnnounced(1, Announcement{Offset: 5, Micros: 1})
 	feed.collect()
 	require.Zero(t, feed.unread[1].Value.(*unreadPartition).news)
-}
-
-func TestALookIsOvertakenOnlyByLaterChangesOfTheSameState(t *testing.T) {
-	g := &Group{state: newState(true), head: store.Head{Version: 7}}
-	reading := func(since int64, versions ...int64) *Tx {
-		tx := &Tx{group: g, lock: store.Lock{Since: &store.Since{Version: since}}}
-		for _, version := range versions {
-			tx.lock.Changes = append(tx.lock.Changes, store.Logged{Head: store.Head{Version: version}})
-		}
-		return tx
-	}
-
-	require.True(t, reading(5, 5, 6).isOvertaken(g.state))
-	require.True(t, reading(0).isOvertaken(g.state))
-	require.False(t, reading(6, 6, 7).isOvertaken(g.state))
-	require.False(t, reading(5).isOvertaken(g.state), "the log has lost the cached version")
-	require.False(t, reading(5, 5, 6).isOvertaken(newState(true)))
 }

@@ -99,7 +99,7 @@ func (s *Service) insertOnce(ctx context.Context, u *submission) (duplicate bool
 	}
 }
 
-// submitMark is where a flow's ref has the bytes that tell its submit from others. They are random for a plan without one.
+// submitMark is where a flow's ref has the bytes that tell its submit from others. Without one, they are random.
 const submitMark = 9
 
 func newRef(tenant uuid.UUID, plan Plan) uuid.UUID {

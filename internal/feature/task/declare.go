@@ -184,7 +184,8 @@ func (d *declaration) readQueues(ctx context.Context, queues ...string) (map[str
 func stateOf(queue pg.Queue, group pg.Group) (queueState, error) {
 	if group.ID != 0 && group.Settings.Delivery == string(broker.PerPartition) {
 		return queueState{}, feature.Refuse(http.StatusConflict, "delivery_mismatch",
-			"the group tasks of queue %s has partition delivery; change it to key delivery, or rename the app", queue.Name)
+			"the group tasks of queue %s has partition delivery; change it to key delivery, or rename the app",
+			queue.Name)
 	}
 
 	missing, err := missingDefaults(queue.Options)

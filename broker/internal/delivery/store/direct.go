@@ -215,6 +215,7 @@ func (c *DirectClaim) arguments() []any {
 
 	lease := [16]byte(c.Lease)
 	return []any{
-		c.Token, lease, c.LeaseTime, c.MaxLeased, partitions, offsets, hashes, keys, cursors, firsts, counts, segmentTimes,
+		c.Token, lease, c.LeaseTime, c.MaxLeased, partitions, offsets, hashes, keys, cursors, firsts, counts,
+		segmentTimes,
 	}
 }

@@ -98,7 +98,8 @@ func positionArguments(group int64, wanted []Wanted, inlineSize int) []any {
 		from[i] = w.From
 		records[i] = int64(w.Records)
 	}
-	return []any{group, partitions, from, records, max(segmentsPerQuery/len(wanted), minSegments), inlineSize, maxInline}
+	segments := max(segmentsPerQuery/len(wanted), minSegments)
+	return []any{group, partitions, from, records, segments, inlineSize, maxInline}
 }
 
 func scanPositions(rows pgx.Rows, wanted []Wanted) ([]Position, error) {
