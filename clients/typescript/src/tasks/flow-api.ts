@@ -54,6 +54,8 @@ export class FlowApi {
   readonly transport: Transport;
   readonly id: string;
   readonly #path: string;
+  /** Tells the broker that repeated requests are one submit. */
+  readonly #submit: string = randomUUID();
 
   constructor(transport: Transport, id: string) {
     this.transport = transport;
@@ -64,7 +66,7 @@ export class FlowApi {
   /** Submits the flow. With an origin, the broker can respond with the ID of an earlier flow that is equal. */
   submit(flow: EncodedFlow, origin: FlowOrigin | undefined, signal: Signal): Promise<Submitted> {
     const body = stringifyJson({ id: this.id, ...flow });
-    const query = { ...origin, submit: randomUUID() };
+    const query = { ...origin, submit: this.#submit };
     const request = { method: "POST", path: "/api/v1/flows", query, body, signal };
     const isValid = (reply: Submitted): boolean => reply.id === this.id || (origin !== undefined && reply.duplicate);
 
