@@ -88,3 +88,13 @@ var badTaskRequests = [][2]string{
 	{"GET flows/f/inputs?position=1", "leaseId"},
 	{`POST ack {"retryLimit":-1}`, "retryLimit"},
 }
+
+func TestARepeatedSubmitOfAFlowIsNoDuplicate(t *testing.T) {
+	s := newFeatureServer(t, node.FeatureLimits{}, pgtest.Finalized())
+	s.expect(`POST tasks/declare {"app":"shop"}`, `200 `)
+	const flow = `{"id":"f","stages":[{"jobs":[{"queue":"shop.normal","payload":{}}]}]}`
+
+	s.expect("POST flows?submit=1 "+flow, `200 …"duplicate":false`)
+	s.expect("POST flows?submit=1 "+flow, `200 …"duplicate":false`)
+	s.expect("POST flows?submit=2 "+flow, `200 …"duplicate":true`)
+}

@@ -42,7 +42,8 @@ var deliveryBounds = map[string][]int{
 
 var retryBounds = map[client.DeliveryMode]int{client.PerPartition: 6, client.PerKey: 4}
 
-// delayedBounds include storing and firing the timer: for the first job of a queue, and for the next.
-var delayedBounds = []int{9, 6}
+// delayedBounds include storing and firing the timer: for the first job of a queue, and for the next. They take
+// 8 and 6, but the wait for the timer lets some background work in.
+var delayedBounds = []int{11, 8}
 
 const restartBound = 4
