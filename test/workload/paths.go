@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,7 @@ func SQSFIFO(t *testing.T, s *Site) *Traffic { return startSQS(t, s, true) }
 
 // startSQS runs a long poll for each queue on each broker.
 func startSQS(t *testing.T, s *Site, fifo bool) *Traffic {
-	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	require.NoError(t, os.Setenv("AWS_EC2_METADATA_DISABLED", "true")) // a parallel test cannot use t.Setenv
 	s.start(t, testkit.StartSQSCluster)
 	withRetries := func(o *sqs.Options) { o.Retryer = retry.NewStandard() }
 	var clients []*sqs.Client
