@@ -44,7 +44,7 @@ func TestTimeoutsDoNotCrashTheServer(t *testing.T) {
 
 	const queryCanceled = "57014"
 	for i := range 1000 {
-		query := fmt.Sprintf("select count(*) from generate_series(1, 3000) g where 'a' ~ ('(a|%d)[0-9]{1,40}x' || g)", i)
+		query := fmt.Sprintf("select 1 from generate_series(1, 3000) g where 'a' ~ ('(a|%d)[0-9]{1,40}x' || g)", i)
 		_, err := conn.Exec(t.Context(), query)
 
 		var failure *pgconn.PgError
