@@ -310,12 +310,21 @@ async def test_a_plain_function_stops_an_async_worker_and_completes_nothing(rig)
 @pytest.mark.parametrize("result", [{"success": False, "error": "lease expired"}, {"success": True, "noop": True}])
 async def test_a_key_does_not_move_on_after_a_refused_ack(rig, prefetching, result):
     rig.push(0, 1, 2, key="k")
-    rig.intercept = lambda request: reply(200, [result] * len(request.acks)) if request.acks else None
+    second_began = threading.Event()
     seen = []
+
+    def refuse(request):
+        if not request.acks:
+            return None
+        second_began.wait(DEADLINE)  # An earlier refusal would keep the second job from starting too.
+        return reply(200, [result] * len(request.acks))
+
+    rig.intercept = refuse
 
     async def handle(job):
         seen.append(job.data)
         if job.data == 1:
+            second_began.set()
             queue = rig.worker._scheduler._engines[0]._acks
             await until(lambda: rig.acks() and not queue.in_flight)
 
