@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
@@ -304,5 +305,44 @@ func TestAnExtensionAfterAStepBackKeepsTheLongerDuration(t *testing.T) {
 			require.NoError(t, err)
 			require.WithinDuration(t, time.Now().Add(max(extension, time.Hour)), extended.ExpiresAt, time.Minute, queue)
 		}
+	}
+}
+
+// stepBack has the effect of a step back by 8 hours on all stored times.
+const stepBack = `do $$ declare t record; begin
+	for t in select table_name, string_agg(format('%1$I = %1$I + interval ''8 hours''', column_name), ', ') as changes
+		from information_schema.columns join information_schema.tables using (table_schema, table_name)
+		where table_schema = 'waggle' and table_type = 'BASE TABLE' and data_type = 'timestamp with time zone'
+		group by table_name
+	loop execute format('update waggle.%I set %s', t.table_name, t.changes); end loop; end $$`
+
+// The second step may also come during the first repair, which leaves the same rows.
+func TestARepairedWaitIsRepairedAgainAfterAnotherStep(t *testing.T) {
+	t.Parallel()
+	plane := featuretest.New(t)
+	conn := testkit.ConnectTo(t, plane.URL)
+	const before = `with t as (select now() + interval '8 hours' as at, now() + interval '8 hours 1 minute' as ends) `
+	testkit.RunSQL(t, conn, `insert into waggle.consumer_group (queue_id, name) values (1, 'g')`)
+	testkit.RunSQL(t, conn, `insert into waggle.queue (tenant, name, options)
+		values (gen_random_uuid(), 'q', '{"dedupWindowSeconds": 60}')`)
+
+	for _, c := range repairCases {
+		if c.atOnce {
+			continue
+		}
+		i := slices.IndexFunc(store.Repairs, func(r store.Repair) bool { return r.Name == c.name })
+		_, table, _ := strings.Cut(c.ended, " from ")
+		deadline, _, _ := strings.Cut(c.ended, " <= ")
+		endsAfter := func(sinceStep time.Duration) (ended bool) {
+			_, err := store.Repairs[i].Run(t.Context(), plane.Env.DB, time.Now().Add(-sinceStep))
+			require.NoError(t, err, c.name)
+			require.NoError(t, conn.QueryRow(t.Context(), "select "+deadline+" <= now() from "+table).Scan(&ended))
+			return ended
+		}
+
+		testkit.RunSQL(t, conn, before+c.insert)
+		require.True(t, endsAfter(61*time.Second), c.name)
+		testkit.RunSQL(t, conn, stepBack)
+		assert.True(t, endsAfter(61*time.Second), c.name)
 	}
 }

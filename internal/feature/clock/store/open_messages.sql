@@ -1,7 +1,7 @@
 -- Repair, under open_message_groups.sql: ends the leases and retry delays of key and message delivery.
 -- scans open_message: it runs only after the clock was set back, when any row may be affected
 with ended as (
-  update waggle.open_message set due_at = $1::timestamptz + (due_at - stamp)
+  update waggle.open_message set due_at = $1::timestamptz + (due_at - stamp), stamp = $1
   where ctid = any (array(
     select ctid from waggle.open_message
     where stamp > clock_timestamp() + interval '2 seconds' and due_at > stamp

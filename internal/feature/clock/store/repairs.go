@@ -13,7 +13,8 @@ import (
 // Repair is a statement that corrects one kind of time after a step back. It is safe to run at any time, and twice.
 //
 // The statement takes the time of the step as $1. It changes a bounded number of rows, skips locked ones, and returns
-// the earliest time at which a row needs it, as of its own start, or null.
+// the earliest time at which a row needs it, as of its own start, or null. It moves a deadline together with its stamp,
+// so that the duration is still known if the clock steps back again.
 type Repair struct {
 	// Name is that of the statement's file.
 	Name string

@@ -1,7 +1,8 @@
 -- Repair: makes timers with a delay due. Those for a named time have no stamp.
 -- scans timer: it runs only after the clock was set back, when any row may be affected
 with ended as (
-  update waggle.timer set deliver_at = $1::timestamptz + (deliver_at - stamp), due_at = $1::timestamptz + (deliver_at - stamp)
+  update waggle.timer
+  set deliver_at = $1::timestamptz + (deliver_at - stamp), due_at = $1::timestamptz + (deliver_at - stamp), stamp = $1
   where ctid = any (array(
     select ctid from waggle.timer
     where stamp > clock_timestamp() + interval '2 seconds' and deliver_at > clock_timestamp()

@@ -12,7 +12,8 @@ with waggle_waiting as materialized (
 ), waggle_ended as (
   update "inbox" m
   set "scheduled_at" = case when m."state" = 'pending' then now() else m."scheduled_at" end,
-      "lease_expires_at" = case when m."state" = 'pending' then m."lease_expires_at" else now() end
+      "lease_expires_at" = case when m."state" = 'pending' then m."lease_expires_at" else now() end,
+      "claimed_at" = m."claimed_at" + (now() - w.due)
   from (select * from waggle_waiting where ends <= now() limit 10000) w
   where m."id" = w.id and w.due = case m."state" when 'pending' then m."scheduled_at" when 'processing' then m."lease_expires_at" end
 )
