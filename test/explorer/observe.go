@@ -30,6 +30,9 @@ func (q *sequence) observe(ctx context.Context, c *client.Client) error {
 			status = &client.JobStatus{State: client.JobSettled, LastError: err.Error()}
 		case err != nil:
 			return err
+		case status.State == client.JobLeased && q.may(loses, j):
+			// The backlog does not count a message that was removed during its lease. That lease must still end.
+			return fmt.Errorf("%s is leased until %s", j.marker, status.DueAt)
 		}
 		j.status = status
 		q.note("%s has the status %s", j.marker, encode(status))
