@@ -22,6 +22,8 @@ type Statistics struct {
 	do func(context.Context, func(context.Context, pgx.Tx) error) error
 	// walkedAt is when a pass of these last walked.
 	walkedAt time.Time
+	// swept says that Batch has looked for the sums of deleted queues.
+	swept bool
 	// behind says that the last pass left something, and restsUntil how long the passes after it take it slowly.
 	behind     bool
 	restsUntil time.Time
@@ -135,6 +137,12 @@ func (s *Statistics) Batch(ctx context.Context) (rows int64, more bool, err erro
 	if time.Since(s.walkedAt) >= walkEvery {
 		page = statisticsWalk
 	}
+	if !s.swept {
+		s.swept = true // a failure must not keep the counters from being updated
+		if err := s.do(ctx, deleteOrphanedSums); err != nil {
+			return 0, false, fmt.Errorf("delete the sums of deleted queues: %w", err)
+		}
+	}
 	if !s.behind {
 		s.restsUntil = time.Now().Add(restTime)
 	}
@@ -153,6 +161,11 @@ func (s *Statistics) Batch(ctx context.Context) (rows int64, more bool, err erro
 		return report.Counted, true, nil
 	}
 	return report.Counted, false, s.failures.end()
+}
+
+func deleteOrphanedSums(ctx context.Context, tx pgx.Tx) error {
+	_, err := tx.Exec(ctx, statement("statistics_orphans"))
+	return err
 }
 
 // endsSoon tells whether another pass may not come to its end.

@@ -373,3 +373,16 @@ func TestAQueueThatIsDeletedDuringItsFirstCountLeavesNoCounters(t *testing.T) {
 	require.Zero(t, b.count("from waggle.queue_stat"))
 	require.Zero(t, b.count("from waggle.partition_stat"))
 }
+
+func TestANewLeaderDeletesTheSumsThatAnEarlierReleaseHasLeft(t *testing.T) {
+	t.Parallel()
+	b := newLog(t, "{}")
+	b.segment(0)
+	b.refresh()
+	b.exec("insert into waggle.queue_stat (queue_id, partitions) values (4711, 1)")
+
+	_, _, err := b.db.Statistics().Batch(b.ctx)
+	require.NoError(t, err)
+	b.requireCounted()
+	require.EqualValues(t, 1, b.count("from waggle.queue_stat"))
+}
