@@ -411,3 +411,24 @@ func TestARewriteStoresTheHighestTimestampOfTheSurvivors(t *testing.T) {
 	f.settle()
 	require.EqualValues(t, 100, f.number("select max_timestamp from waggle.segment"))
 }
+
+func TestAPartitionThatIsBeingDeletedGetsNoCounters(t *testing.T) {
+	f := newFixture(t, nil, nil)
+	f.push("p", "a1")
+	place := store.Place{Partition: f.number("select id from waggle.partition")}
+
+	conn := testkit.ConnectTo(t, f.plane.URL)
+	testkit.RunSQL(t, conn, "begin; delete from waggle.partition")
+	merged := make(chan error)
+	go func() {
+		merged <- f.plane.Env.DB.Write(t.Context(), func(tx pg.Tx) error {
+			_, err := store.Mergeable(t.Context(), tx, 1, []store.Place{place}, time.Hour)
+			return err
+		})
+	}()
+	pgtest.AwaitBlocked(t, f.plane.URL, conn.PgConn().PID())
+	testkit.RunSQL(t, conn, "commit")
+
+	require.NoError(t, <-merged)
+	require.Zero(t, f.number("select count(*) from waggle.partition_stat"))
+}
