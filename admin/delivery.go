@@ -183,6 +183,12 @@ const (
 // Delivery gathers the facts; nil when the tenant has no such queue. An answer without partitions says that the queue has
 // none, or none of the name that was asked for.
 func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuestion) (*Delivery, error) {
+	return r.delivery(ctx, tenant, q, false)
+}
+
+// delivery reads more partitions for a backlog, and leaves out what only explains why a message waits.
+func (r *Reader) delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuestion, forBacklog bool,
+) (*Delivery, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	d, group := &Delivery{Queue: q.Queue, Group: q.Group, Partitions: []DeliveryPartition{}}, storable(q.Group)
@@ -216,7 +222,11 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 		d.PartitionCount, err = r.db.CountPartitions(ctx, row.ID)
 		return d, failedOrNil("count partitions", err)
 	}
-	partitions, err := r.db.DeliveryPartitions(ctx, row.ID, group, q.Partition, maxDeliveries)
+	limit := maxDeliveries
+	if forBacklog {
+		limit = maxBacklogPartitions
+	}
+	partitions, err := r.db.DeliveryPartitions(ctx, row.ID, group, q.Partition, limit)
 	if err != nil {
 		return nil, failed("read cursors", err)
 	}
@@ -226,30 +236,9 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 	if err := r.addDeliveryReplays(ctx, tenant, q, d); err != nil {
 		return nil, err
 	}
-	if err := r.tryToOpen(ctx, d, row, partitions); err != nil {
-		return nil, failed("read messages", err)
-	}
-	if q.CheckObjects {
-		if err := r.checkObjects(ctx, d, row, partitions); err != nil {
-			return nil, failed("check objects", err)
-		}
-	}
-	letters, err := r.db.DeliveryLetters(ctx, row.ID, group, q.Partition, storableOrNil(q.TransactionID))
-	if err != nil {
-		return nil, failed("count dead letters", err)
-	}
-	if letters != nil {
-		d.DeadLetters = DeliveryLetters{letters.Count, &DeliveryLetter{
-			Partition: letters.Partition, TransactionID: letters.TransactionID, Error: strings.ToValidUTF8(string(letters.Error), "\ufffd"),
-			RetryCount: letters.RetryCount, FailedAt: Moment(letters.FailedAt),
-		}}
-	}
-	if q.Partition != nil && q.TransactionID != nil && len(partitions) == 1 {
-		if d.Message, err = r.locate(ctx, &partitions[0], *q.TransactionID); err != nil {
-			return nil, failed("find message", err)
-		}
-		if err := r.markCompacted(ctx, row.ID, partitions[0].ID, d.Message); err != nil {
-			return nil, failed("find message", err)
+	if !forBacklog {
+		if err := r.addCauses(ctx, q, d, row, partitions); err != nil {
+			return nil, err
 		}
 	}
 
@@ -267,6 +256,39 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 		}
 	}
 	return d, nil
+}
+
+// addCauses adds the unreadable messages, the dead letters, and the message that was asked for.
+func (r *Reader) addCauses(ctx context.Context, q DeliveryQuestion, d *Delivery, row *pg.DeliveryQueue,
+	partitions []pg.DeliveryPartition,
+) error {
+	if err := r.tryToOpen(ctx, d, row, partitions); err != nil {
+		return failed("read messages", err)
+	}
+	if q.CheckObjects {
+		if err := r.checkObjects(ctx, d, row, partitions); err != nil {
+			return failed("check objects", err)
+		}
+	}
+	letters, err := r.db.DeliveryLetters(ctx, row.ID, storable(q.Group), q.Partition, storableOrNil(q.TransactionID))
+	if err != nil {
+		return failed("count dead letters", err)
+	}
+	if letters != nil {
+		d.DeadLetters = DeliveryLetters{letters.Count, &DeliveryLetter{
+			Partition: letters.Partition, TransactionID: letters.TransactionID, Error: strings.ToValidUTF8(string(letters.Error), "\ufffd"),
+			RetryCount: letters.RetryCount, FailedAt: Moment(letters.FailedAt),
+		}}
+	}
+	if q.Partition != nil && q.TransactionID != nil && len(partitions) == 1 {
+		if d.Message, err = r.locate(ctx, &partitions[0], *q.TransactionID); err != nil {
+			return failed("find message", err)
+		}
+		if err := r.markCompacted(ctx, row.ID, partitions[0].ID, d.Message); err != nil {
+			return failed("find message", err)
+		}
+	}
+	return nil
 }
 
 func (d *Delivery) add(ids *wireid.Codec, p *pg.DeliveryPartition) {

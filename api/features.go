@@ -54,6 +54,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.GroupActivity != nil {
 		present["group_activity"] = s.groupActivityRoutes()
 	}
+	if _, ok := s.parts.Reads.(backlogReader); ok {
+		present["backlog"] = s.backlogRoutes()
+	}
 	if s.parts.WorkerFilters != nil {
 		present["worker_filters"] = s.workerFilterRoutes()
 	}

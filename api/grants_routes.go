@@ -46,6 +46,7 @@ var routeResources = map[string]routeResource{
 	"GET /api/v1/status/queues":                   filtered,
 	"GET /api/v1/status/queues/:queue":            queueInPath(0, grant.ToInspect),
 	"GET /api/v1/status/delivery":                 deliveryOfGroup,
+	"GET /api/v1/status/backlog":                  backlogOfGroup,
 	"GET /api/v1/status/paused":                   filtered,
 	"GET /api/v1/status/dead-letters":             filtered,
 	"GET /api/v1/status/pending":                  filtered,

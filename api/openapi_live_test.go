@@ -153,6 +153,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	plain(200, "GET", "/api/v1/cluster/leader", "")
 	plain(200, "GET", "/api/v1/cluster/mesh", "")
 	plain(200, "GET", "/api/v1/cluster/schema", "")
+	check(200, "GET", "/api/v1/status/backlog", "/api/v1/status/backlog?queue=bills", "")
+	check(400, "GET", "/api/v1/status/backlog", "/api/v1/status/backlog", "")
 	plain(409, "POST", "/api/v1/system/cluster/leader/step-down", "")
 	check(404, "POST", "/api/v1/system/cluster/leader/jobs/{job}/run", "/api/v1/system/cluster/leader/jobs/none/run", "")
 	check(404, "POST", "/api/v1/system/cluster/leader/jobs/{job}", "/api/v1/system/cluster/leader/jobs/none", `{"enabled":true}`)

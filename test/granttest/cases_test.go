@@ -61,7 +61,7 @@ var walks = []struct {
 	{"inspect:{q}", "consume:{q} kv:{q}", []string{"GET timers/{q}/theirs"}},
 	{"inspect:{q}", "produce:{q} consume:{q}@other kv:{q}", []string{
 		"GET " + group, "GET resources/queues/{q}/depth?group=g", "GET status/delivery?queue={q}&group=g&brief=true",
-		"GET resources/worker-filters?queue={q}&group=g",
+		"GET resources/worker-filters?queue={q}&group=g", "GET status/backlog?queue={q}&group=g",
 		`POST /streams/v1/state/get {` + place + `}`,
 	}},
 	{"inspect:{q}", "produce:{q} consume:{q} kv:{q}", []string{

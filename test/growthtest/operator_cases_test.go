@@ -170,6 +170,7 @@ var queueOperations = []operation{
 	{do: "GET status/queues/old-stream", shows: "p9"},
 	{do: "GET status/protocols?queue=old-jobs&group=workers"},
 	{do: "GET resources/queues/old-jobs/depth?group=workers", shows: "p9"},
+	{do: "GET status/backlog?queue=old-jobs&group=workers", shows: "due"},
 	{do: "GET analytics/queue-ops?queue=old-jobs", shows: "old-jobs", maxPages: 150},
 	{do: "GET analytics/activity?queue=old-jobs&from={time}", shows: "pushed", maxPages: 250},
 	{do: "GET messages?queue=old-jobs&from={time}", shows: "old-jobs"},
