@@ -18,4 +18,12 @@ func TestTheClientsHaveTheBrokersVersion(t *testing.T) {
 		require.Equal(t, version, manifest.Version, name)
 	}
 	require.Contains(t, readFile(t, "clients/python/pyproject.toml"), "\nversion = \""+version+"\"\n")
+
+	for name, sdk := range map[string]string{
+		"client/call.go": "waggle-go",
+		"clients/python/src/waggle/_transport.py": "waggle-python",
+		"clients/typescript/src/transport.ts":     "waggle-typescript",
+	} {
+		require.True(t, strings.Contains(readFile(t, name), `"`+sdk+"/"+version+`"`), "the user agent in %s", name)
+	}
 }

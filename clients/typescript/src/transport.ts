@@ -386,7 +386,7 @@ export class Transport {
   }
 
   #headers(broker: Broker, request: TransportRequest, token: string): Record<string, string> {
-    const headers: Record<string, string> = { accept: "application/json", "user-agent": "waggle-typescript" };
+    const headers: Record<string, string> = { accept: "application/json", "user-agent": "waggle-typescript/0.7.0" };
     headers["waggle-worker"] = processName();
     if (request.body !== undefined) {
       headers["content-type"] = "application/json";
