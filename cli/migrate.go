@@ -12,6 +12,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/internal/domain/health"
+	"waggle/internal/storage/compat"
 	"waggle/internal/storage/objectref"
 	"waggle/pg/schema"
 )
@@ -19,6 +20,7 @@ import (
 // MigrateCmd groups the commands about the schema. They work on the database itself, whether brokers run or not.
 type MigrateCmd struct {
 	Status   MigrateStatusCmd   `cmd:"" help:"Show the schema versions of the database, this build and each live broker."`
+	Plan     migratePlanCmd     `cmd:"" help:"Print the steps of an upgrade or a rollback, and what is in their way."`
 	Versions MigrateVersionsCmd `cmd:"" help:"List migrations and whether they have been applied."`
 	Up       MigrateUpCmd       `cmd:"" help:"Create the schema or apply backward-compatible migrations, as broker startup does, and release any hold."`
 	Finalize MigrateFinalizeCmd `cmd:"" help:"Finish an upgrade: lock out builds that lack the latest migration, then apply the deferred migrations."`
@@ -263,8 +265,8 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 	}
 	defer m.Close(ctx)
 	result, err := m.Down(c.audited(ctx, s), c.TargetVersion)
-	if refusal, ok := errors.AsType[*schema.GroupSettingsError](err); ok {
-		return c.printConfiguredGroups(s, refusal)
+	if inUse, ok := errors.AsType[*compat.InUseError](err); ok {
+		return c.refuseDown(s, inUse)
 	}
 	if err != nil {
 		return c.blocked(s, err)

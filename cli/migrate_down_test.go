@@ -46,8 +46,8 @@ func TestMigrateDownPrintsTheCommandsThatResetGroups(t *testing.T) {
 	requireCode(t, ExitRefused, got)
 	lines := strings.Split(strings.TrimSpace(got.stdout), "\n")
 	require.Equal(t, []string{
-		"waggle group configure mail --queue 'a b' --delivery partition --max-in-flight 0 --rate 0",
-		"waggle group configure --queue=c --tenant " + tenant + " --no-paused -- -10",
+		"waggle group configure mail '--queue=a b' --delivery partition --max-in-flight 0 --rate 0",
+		"waggle group configure --queue=c --no-paused --tenant " + tenant + " -- -10",
 	}, lines[:2])
 	require.Equal(t, []string{"# and 2 more"}, lines[20:])
 	require.Contains(t, got.stderr, "waggle: 22 consumer groups have settings that earlier releases ignore")

@@ -1,49 +1,48 @@
 package cli
 
 import (
+	"errors"
 	"io"
 
+	"waggle/internal/storage/compat"
 	"waggle/pg/schema"
 )
 
-// printConfiguredGroups lists the groups that block a downgrade, as the commands that reset them.
-func (m *Migrator) printConfiguredGroups(s *Session, refusal *schema.GroupSettingsError) error {
+// refuseDown lists the groups that block a downgrade, as the commands that reset them. It prints no command for the
+// other features, because some of those delete data.
+func (m *Migrator) refuseDown(s *Session, inUse *compat.InUseError) error {
+	const advice = "`waggle migrate plan --to RELEASE` prints the commands that resolve this"
+	refusal := Fail(ExitRefused, errors.Join(inUse, errors.New(advice)))
+	groups, hasGroups := errors.AsType[*schema.GroupSettingsError](inUse)
+	if !hasGroups {
+		return refusal
+	}
+
 	result := struct {
 		Groups []schema.ConfiguredGroup `json:"groups"`
 		Total  int                      `json:"total"`
-	}{refusal.Groups, refusal.Total}
+	}{groups.Groups, groups.Total}
 
 	err := m.print(s.Stdout, result, func(w io.Writer) {
-		for _, group := range refusal.Groups {
-			printf(w, "%s\n", resetCommand(group))
-		}
-		if more := refusal.Total - len(refusal.Groups); more > 0 {
-			printf(w, "# and %d more\n", more)
+		for _, finding := range inUse.Findings {
+			if finding.Feature == compat.Named("group-settings") {
+				writeCommands(w, finding)
+			}
 		}
 	})
 	if err != nil {
 		return err
 	}
-	return Fail(ExitRefused, refusal)
+	return refusal
 }
 
-// resetCommand returns the command that restores a group's default settings.
-func resetCommand(group schema.ConfiguredGroup) string {
-	var flags []string
-	if group.Tenant != defaultTenant {
-		flags = append(flags, "--tenant "+group.Tenant.String())
+func writeCommands(w io.Writer, finding compat.Finding) {
+	for _, use := range finding.Uses {
+		for _, command := range finding.Commands(use, compat.Target{}) {
+			printf(w, "%s\n", shellLine(command))
+		}
 	}
-	if group.LeasesMessages {
-		flags = append(flags, "--delivery partition --max-in-flight 0")
+	if finding.More > 0 {
+		printf(w, "# and %d more\n", finding.More)
 	}
-	if group.RateLimited {
-		flags = append(flags, "--rate 0")
-	}
-	if group.Filtered {
-		flags = append(flags, "--topics '' --filter ''")
-	}
-	if group.Paused {
-		flags = append(flags, "--no-paused")
-	}
-	return configureCommand(group.Group, group.Queue, flags...)
 }

@@ -310,7 +310,7 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		return
 	}
 	look("restores and the floor", func(ctx context.Context) error {
-		return d.versions.read(ctx, config.DirectURL, d.Schema.Database.Current)
+		return d.versions.read(ctx, config.DirectURL, d.Schema.Database)
 	})
 	look("sequences", func(ctx context.Context) (err error) {
 		d.SequencesBehind, d.SequencesRepair, err = e.SequencesBehind(ctx)

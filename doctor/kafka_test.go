@@ -84,9 +84,9 @@ func TestAPendingUpgradeMentionsTheListeners(t *testing.T) {
 		Build:    schema.BuildStatus{Verdict: schema.Admitted, PendingFinalize: []int{16, 17, migration.Kafka}},
 	}
 	findings := gate(&Facts{Database: &DatabaseFacts{Schema: status}})
-	require.Contains(t, findings[0].Text, "Kafka and SQS listeners stay closed")
+	require.Contains(t, findings[0].Text, "compaction; the Kafka protocol")
 
 	status.Build.PendingFinalize = []int{migration.SQS}
 	findings = gate(&Facts{Database: &DatabaseFacts{Schema: status}})
-	require.Contains(t, findings[0].Text, "; an SQS listener stays closed")
+	require.Contains(t, findings[0].Text, "`waggle migrate finalize`: the SQS protocol")
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	jobstore "waggle/internal/feature/job/store"
+	"waggle/internal/storage/compat"
 	leftovers "waggle/internal/storage/leftover/store"
 	"waggle/internal/storage/migration"
 	"waggle/internal/storage/pgconnect"
@@ -18,17 +18,18 @@ type versionFacts struct {
 	incomplete string
 	// newer and undropped are tables that a restore has not replaced, and olderFlows are rows of one.
 	newer, undropped, olderFlows []string
-	exposed                      jobstore.Exposure
+	// exposed are the features in use that an older release could still reach.
+	exposed []*compat.Feature
 }
 
-func (v *versionFacts) read(ctx context.Context, url string, current int) error {
+func (v *versionFacts) read(ctx context.Context, url string, at schema.DatabaseStatus) error {
 	conn, err := pg.Connect(ctx, url, "waggle doctor")
 	if err != nil {
 		return err
 	}
 	defer pgconnect.Close(conn)
 
-	for step := current + 1; step <= schema.BuildKnows; step++ {
+	for step := at.Current + 1; step <= schema.BuildKnows; step++ {
 		tables, err := leftovers.FindNewer(ctx, conn, step)
 		if err != nil {
 			return err
@@ -36,16 +37,16 @@ func (v *versionFacts) read(ctx context.Context, url string, current int) error 
 		v.newer = append(v.newer, tables...)
 	}
 
+	v.exposed, err = compat.FindExposed(ctx, conn, at.Current, at.Floor, compat.Features)
+	if err != nil {
+		return err
+	}
 	v.undropped, err = leftovers.FindUndropped(ctx, conn)
-	if err != nil || current < migration.Tasks {
+	if err != nil || at.Current < migration.Tasks {
 		return err
 	}
 
 	v.olderFlows, err = leftovers.FindOlderFlows(ctx, conn)
-	if err != nil {
-		return err
-	}
-	v.exposed, err = jobstore.FindExposure(ctx, conn)
 	return err
 }
 
@@ -75,10 +76,16 @@ func restores(f *Facts) []Finding {
 	return findings
 }
 
-// taskFloor finds tasks and flows that an older release could still reach.
-func taskFloor(f *Facts) []Finding {
-	if f.Database == nil || !f.Database.versions.exposed.Any() {
+// unprotectedFeatures finds features in use that an older release could still reach.
+func unprotectedFeatures(f *Facts) []Finding {
+	if f.Database == nil {
 		return nil
 	}
-	return []Finding{found("tasks-unprotected", "tasks or flows are in use, but release 0.5.0 is not locked out")}
+
+	var findings []Finding
+	for _, exposed := range f.Database.versions.exposed {
+		const format = "releases before %s are not locked out, although this is in use: %s. An older broker would %s"
+		findings = append(findings, found("feature-unprotected", format, exposed.Release, exposed.Title, exposed.Older))
+	}
+	return findings
 }

@@ -66,11 +66,11 @@ func TestATableThatARestoreCouldNotReplaceIsFound(t *testing.T) {
 func TestFlowsThatAnOlderReleaseCouldFailAreFound(t *testing.T) {
 	t.Parallel()
 	url := pgtest.New(t, pgtest.Finalized()).URL
-	require.False(t, examine(t, Config{DirectURL: url}).Has("tasks-unprotected"))
+	require.False(t, examine(t, Config{DirectURL: url}).Has("feature-unprotected"))
 
 	execute(t, url, insertFlow)
-	requireFinding(t, examine(t, Config{DirectURL: url}), "tasks-unprotected")
+	requireFinding(t, examine(t, Config{DirectURL: url}), "feature-unprotected")
 
 	execute(t, url, "update waggle.gate set system_floor = 27")
-	require.False(t, examine(t, Config{DirectURL: url}).Has("tasks-unprotected"))
+	require.False(t, examine(t, Config{DirectURL: url}).Has("feature-unprotected"))
 }

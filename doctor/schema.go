@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"waggle/internal/domain/health"
-	"waggle/internal/storage/migration"
+	"waggle/internal/storage/compat"
 	"waggle/pg/schema"
 )
 
@@ -55,11 +55,8 @@ func gate(f *Facts) []Finding {
 		if slices.ContainsFunc(f.Database.Schema.Brokers, func(m schema.Member) bool { return m.Blocks }) {
 			finding = found("upgrade-not-finalized", "%s must wait until older builds are no longer needed", steps)
 		}
-		switch {
-		case slices.Contains(b.PendingFinalize, migration.Kafka):
-			finding.Text += "; Kafka and SQS listeners stay closed until `waggle migrate finalize` has run"
-		case slices.Contains(b.PendingFinalize, migration.SQS):
-			finding.Text += "; an SQS listener stays closed until `waggle migrate finalize` has run"
+		if waiting := compat.WaitingFor(b.PendingFinalize); len(waiting) > 0 {
+			finding.Text += "; these wait for `waggle migrate finalize`: " + strings.Join(compat.Titles(waiting), "; ")
 		}
 		out = append(out, finding)
 	}

@@ -137,9 +137,9 @@ var table = []Kind{
 		"Run `waggle flow cancel ID`, and submit the flow again under a new ID.",
 	},
 	{
-		"tasks-unprotected", Warning,
-		"A 0.5.0 broker may still start. It would fail flows, repeat unique jobs and ignore the retry limits of tasks.",
-		"Replace all 0.5.0 brokers, and start one of release 0.7.0 or later, which locks them out.",
+		"feature-unprotected", Warning,
+		"A broker of an older release may still start, and would get a feature wrong that is in use.",
+		"Replace all such brokers, and start one of release 0.7.0 or later, which locks them out.",
 	},
 	{
 		"sequences-behind", Problem, "Rows were copied without their sequences, so new rows would get IDs in use.",
@@ -194,7 +194,10 @@ var table = []Kind{
 		"mesh-off", Remark, "Brokers are running without the mesh. Delivery to their consumers is delayed by up to one second.",
 		"Remove --mesh=off.",
 	},
-	{"mixed-versions", Remark, "Brokers are running different versions. This is supported.", "Finish the upgrade."},
+	{
+		"mixed-versions", Remark, "Brokers are running different versions. This is supported.",
+		"Finish the upgrade; `waggle migrate plan` prints the remaining steps.",
+	},
 	{
 		"clock-skew", Warning, "A clock is off by more than 5 s. Tokens expire early or late and log timestamps do not line up. Ordering and leases are not affected.",
 		"Synchronize the clocks with NTP or chrony.",

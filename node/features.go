@@ -17,6 +17,7 @@ import (
 	"waggle/internal/feature/flow"
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
+	"waggle/internal/feature/lockout"
 	"waggle/internal/feature/sizelimit"
 	"waggle/internal/feature/task"
 	"waggle/internal/feature/timer"
@@ -60,6 +61,7 @@ type features struct {
 	clock      *clock.Monitor
 	connectors *host.Host
 	gate       *fairshare.Gate
+	env        feature.Env
 	// loops are woken by an invalidation of their name under the nil tenant, which earlier releases take for an unknown queue.
 	loops   map[string]*feature.Loop
 	running sync.WaitGroup
@@ -75,6 +77,7 @@ func (n *Node) featureEnv() feature.Env {
 func (n *Node) startFeatures(ctx context.Context) (err error) {
 	limits, env := n.config.Features, n.featureEnv()
 	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
+	f.env = env
 	f.gate = n.newGate()
 	f.jobs = job.New(env, f.timers)
 	f.schedules = cron.New(env, f.timers, f.jobs, cmp.Or(limits.Schedules, 10_000))
@@ -101,8 +104,8 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, err := f.jobs.ProtectTasks(ctx); err != nil {
-		return &DatabaseError{fmt.Errorf("lock out builds without tasks: %w", err)}
+	if _, err := lockout.Protect(ctx, env); err != nil {
+		return &DatabaseError{fmt.Errorf("lock out builds that lack a feature in use: %w", err)}
 	}
 
 	flows := n.parts.start("flows", func(ctx context.Context) error {
@@ -149,7 +152,7 @@ func (f *features) lead(ctx context.Context, fenced *pg.Fenced) <-chan struct{} 
 		loops.Go(func() { f.schedules.Run(ctx) })
 		loops.Go(func() { f.sizes.Run(ctx, fenced) })
 		loops.Go(func() { f.flows.Lead(ctx) })
-		loops.Go(func() { f.jobs.Lead(ctx) })
+		loops.Go(func() { lockout.Lead(ctx, f.env) })
 		loops.Wait()
 		close(ended)
 	})

@@ -29,9 +29,9 @@ func TestDownRefusesWhileBinaryPayloadsAreStored(t *testing.T) {
 	require.NoError(t, m.SetRecordFormat(t.Context(), 4, false))
 
 	for _, holder := range []struct{ named, removal string }{
-		{"queue 'scans'", "update waggle.queue set read_floor = 3"},
-		{"timer 'later'", `update waggle.timer set content = '\x000301013f'`},
-		{"schedule 'daily'", "delete from waggle.schedule"},
+		{`queue "scans"`, "update waggle.queue set read_floor = 3"},
+		{`timer "later"`, `update waggle.timer set content = '\x000301013f'`},
+		{`schedule "daily"`, "delete from waggle.schedule"},
 		{"new queues", "update waggle.setting set value = '3' where name = 'record_format'"},
 	} {
 		_, err := m.Down(t.Context(), lastStepOf030)

@@ -17,7 +17,7 @@ func TestDownRefusesACompactedQueueBeforeItChangesAnything(t *testing.T) {
 
 	_, err := m.Down(t.Context(), lastStepOf030)
 	require.ErrorAs(t, err, new(*schema.RefusedError))
-	require.ErrorContains(t, err, `["prices"], so nothing was changed`)
+	require.ErrorContains(t, err, `nothing was changed, because this is in use: compaction (queue "prices"`)
 
 	execute(t, conn, "delete from waggle.queue")
 	_, err = m.Down(t.Context(), lastStepOf030)

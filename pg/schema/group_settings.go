@@ -1,23 +1,17 @@
 package schema
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
-	"waggle/internal/storage/migration"
-
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/storage/compat"
 )
 
-const (
-	// maxConfiguredGroups is how many groups a GroupSettingsError names.
-	maxConfiguredGroups = 20
-	// raiseException is the SQLSTATE with which a down migration refuses to run.
-	raiseException = "P0001"
-)
+// raiseException is the SQLSTATE with which a down migration refuses to run.
+const raiseException = "P0001"
 
 // ConfiguredGroup is a consumer group with settings that releases up to 0.3.0 ignore.
 type ConfiguredGroup struct {
@@ -64,33 +58,20 @@ func (e *GroupSettingsError) Error() string {
 // Unwrap lets callers treat the error like any other refusal.
 func (e *GroupSettingsError) Unwrap() error { return &RefusedError{Text: e.Error()} }
 
-// checkGroupSettings returns a *GroupSettingsError if going from step current down to target would drop settings.
-func checkGroupSettings(ctx context.Context, q rowsQuerier, current, target int) error {
-	if target >= migration.OpenMessages {
-		return nil
+func groupSettingsError(finding compat.Finding, interrupted bool) *GroupSettingsError {
+	refusal := &GroupSettingsError{Total: len(finding.Uses) + finding.More, Interrupted: interrupted}
+	for _, use := range finding.Uses {
+		refusal.Groups = append(refusal.Groups, ConfiguredGroup{
+			Tenant: use.Tenant, Queue: use.Queue, Group: use.Name,
+			LeasesMessages: use.Has(compat.GroupDelivery), Paused: use.Has(compat.GroupPause),
+			RateLimited: use.Has(compat.GroupRate), Filtered: use.Has(compat.GroupFilter),
+		})
 	}
-
-	refusal := &GroupSettingsError{Interrupted: current < migration.OpenMessages}
-	scan := func(row pgx.CollectableRow) (ConfiguredGroup, error) {
-		var g ConfiguredGroup
-		err := row.Scan(&g.Tenant, &g.Queue, &g.Group, &g.LeasesMessages, &g.Paused, &g.RateLimited, &g.Filtered,
-			&refusal.Total)
-		return g, err
-	}
-	groups, err := collect(ctx, q, scan, sqlText("configured_groups"), maxConfiguredGroups)
-	if err != nil {
-		return fmt.Errorf("read group settings: %w", err)
-	}
-	if refusal.Total == 0 {
-		return nil
-	}
-
-	refusal.Groups = groups
 	return refusal
 }
 
 // explainLateRefusal describes a down migration that refused to run after the migration history was shortened. A broker
-// can configure a group after checkGroupSettings, until its next heartbeat. Other errors are returned unchanged.
+// can configure a group after checkFeatures, until its next heartbeat. Other errors are returned unchanged.
 func explainLateRefusal(err error) error {
 	failure, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || failure.Code != raiseException {

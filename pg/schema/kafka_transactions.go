@@ -5,25 +5,10 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
-
-	"waggle/internal/storage/migration"
 )
 
 const endTransactions = "so nothing was changed; stop transactional producers, and keep a broker running until their " +
 	"transactions have ended or timed out"
-
-// checkKafkaTransactions returns a *RefusedError if going down to target would lose an open transaction.
-func checkKafkaTransactions(ctx context.Context, tx pgx.Tx, target int) error {
-	if target >= migration.KafkaTransactions {
-		return nil
-	}
-
-	open, err := queryKafkaTransactions(ctx, tx, sqlText("open_kafka_transaction"))
-	if err != nil || len(open) == 0 {
-		return err
-	}
-	return &RefusedError{Text: fmt.Sprintf("the Kafka transaction %q is open, %s", open[0], endTransactions)}
-}
 
 // checkStagedRecords returns a *RefusedError if a commit could add records in a format that their queue has left. The
 // job that rewrites a queue does not see staged records.

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/domain/brief"
-	"waggle/internal/storage/migration"
+	"waggle/internal/storage/compat"
 	"waggle/pg/internal/sequences"
 )
 
@@ -428,34 +428,10 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 		if err := m.needMore(ctx, tx, target, nil); err != nil {
 			return err
 		}
-		if err := checkDirect(ctx, tx, at.current, target); err != nil {
+		if err := checkFeatures(ctx, tx, at.current, target); err != nil {
 			return err
 		}
-		if err := checkReferences(ctx, tx, at.current, target); err != nil {
-			return err
-		}
-		if err := checkAPIKeys(ctx, tx, target); err != nil {
-			return err
-		}
-		if err := checkKafkaTransactions(ctx, tx, target); err != nil {
-			return err
-		}
-		if err := checkFlows(ctx, tx, at.current, target); err != nil {
-			return err
-		}
-		if err := checkJobControl(ctx, tx, at.current, target); err != nil {
-			return err
-		}
-		if err := checkCompaction(ctx, tx, target); err != nil {
-			return err
-		}
-		if err := checkBinary(ctx, tx, at.current, target); err != nil {
-			return err
-		}
-		if err := checkGroupSettings(ctx, tx, at.current, target); err != nil {
-			return err
-		}
-		topics, err := findTopics(ctx, tx, target)
+		topics, err := findTopics(ctx, tx, at.current, target)
 		if err != nil {
 			return err
 		}
@@ -517,10 +493,10 @@ func (m *Migration) floorAt(target int) (floor int) {
 	return floor
 }
 
-// floorAfterDown keeps a floor that the first use of tasks or direct writes has raised, while their additive migration
-// stays applied.
+// floorAfterDown keeps a floor that the first use of a feature has raised, while its additive migration stays applied.
 func (m *Migration) floorAfterDown(floor, target int) int {
-	if floor == migration.Tasks && target >= migration.Tasks {
+	hasRaisedIt := func(f *compat.Feature) bool { return f.FirstUse && f.Step == floor }
+	if floor <= target && slices.ContainsFunc(compat.Features, hasRaisedIt) {
 		return floor
 	}
 	return max(m.floorAt(target), 1)

@@ -35,8 +35,10 @@ var unmeasured = map[string][]string{
 		"GET /api/v1/pop", "POST /api/v1/ack", "POST /api/v1/transaction", "POST /api/v1/lease/:leaseId/extend",
 		"POST /streams/v1/queries", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST /inbox/:source",
 	},
-	"reads or rewrites everything by design": {"waggle copy", "waggle migrate down", "waggle objects verify"},
-	"needs stopped brokers":                  {"waggle migrate new-identity"},
+	"reads or rewrites everything by design": {
+		"waggle copy", "waggle migrate down", "waggle migrate plan", "waggle objects verify",
+	},
+	"needs stopped brokers": {"waggle migrate new-identity"},
 	"runs the statements of `waggle api-key`": {
 		"POST /api/v1/api-keys", "POST /api/v1/api-keys/:name/rotate", "DELETE /api/v1/api-keys/:name",
 	},

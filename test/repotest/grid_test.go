@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/storage/compat"
 	"waggle/mesh"
 	"waggle/pg/schema"
 )
@@ -19,7 +20,8 @@ const upgradeGuide = "docs/reference/compatibility.md"
 
 // The grids of the upgrade guide are what the functions say that decide when brokers run.
 func TestTheGridsOfTheUpgradeGuide(t *testing.T) {
-	for name, grid := range map[string]string{"builds": buildGrid(), "frames": frameGrid(), "records": recordGrid(), "releases": releaseGrid()} {
+	grids := map[string]string{"builds": buildGrid(), "features": featureGrid(), "releases": releaseGrid()}
+	for name, grid := range grids {
 		t.Run(name, func(t *testing.T) {
 			text := readFile(t, upgradeGuide)
 			begin, end := "<!-- grid: "+name+" -->\n", "<!-- end of grid -->\n"
@@ -136,58 +138,33 @@ func verdict(r schema.Release, state schema.State) string {
 	return code
 }
 
-func frameGrid() string {
-	type end struct {
-		name       string
-		FrameRange mesh.FrameRange
-	}
-	var ends []end
-	for _, r := range schema.Releases {
-		ends = append(ends, end{r.Version, frames(r)})
-	}
-	ends = append(ends, end{"any, `--mesh-frame-max=1`", mesh.FrameRange{Min: 1, Max: 1}})
-	head, line := "| From, to |", "|---|"
-	for _, to := range ends {
-		head += " " + to.name + " |"
-		line += "---|"
-	}
-	grid := head + "\n" + line + "\n"
-	for _, from := range ends {
-		grid += "| " + from.name + " |"
-		for _, to := range ends {
-			version, common := mesh.VersionFor(from.FrameRange, to.FrameRange)
-			if common {
-				grid += fmt.Sprintf(" %d |", version)
-			} else {
-				grid += " none |"
-			}
+func featureGrid() string {
+	grid := "| Feature | Release | Needs | An older broker |\n|---|---|---|---|\n"
+	for _, f := range compat.Features {
+		var needs []string
+		if f.Step > 0 && !f.Early {
+			needs = append(needs, fmt.Sprint("migration ", f.Step))
 		}
-		grid += "\n"
+		if f.RecordFormat > 0 {
+			needs = append(needs, fmt.Sprint("format ", f.RecordFormat))
+		}
+
+		older := capitalized(f.Older)
+		if f.FirstUse {
+			older = "**Is locked out by its first use.** It would " + f.Older
+		} else if f.Effect == compat.LockedOut {
+			older = "**Is locked out.** It would " + f.Older
+		}
+
+		page := strings.TrimPrefix("../"+f.Page, "../reference/")
+		page = strings.TrimPrefix(page, "compatibility.md")
+		grid += fmt.Sprintf("| [%s](%s) | %s | %s | %s |\n", capitalized(f.Title), page, f.Release,
+			strings.Join(needs, ", "), older)
 	}
 	return grid
 }
 
-func recordGrid() string {
-	head, line := "| Build |", "|---|"
-	highest := schema.Releases[len(schema.Releases)-1].RecordKnows
-	for format := 1; format <= highest; format++ {
-		head += fmt.Sprintf(" format %d |", format)
-		line += "---|"
-	}
-	grid := head + "\n" + line + "\n"
-	for _, r := range schema.Releases {
-		grid += "| " + r.Version + " |"
-		for format := 1; format <= highest; format++ {
-			if schema.Decide(schema.RecordNeeds, r.RecordKnows, schema.RecordNeeds, format) == schema.Admitted {
-				grid += " reads and writes |"
-			} else {
-				grid += " " + schema.CodeDatabaseNewer + " |"
-			}
-		}
-		grid += "\n"
-	}
-	return grid
-}
+func capitalized(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
 func releaseGrid() string {
 	grid := "| Release | Minimum schema version | Latest schema version | Record formats | Frames | PostgreSQL |\n|---|---|---|---|---|---|\n"

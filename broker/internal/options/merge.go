@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"waggle/internal/domain/queuesize"
-	"waggle/internal/storage/migration"
+	"waggle/internal/storage/compat"
 	"waggle/internal/storage/objectref"
 )
 
@@ -61,13 +61,7 @@ var optionRules = map[string]func(any) (any, bool){
 
 // Since has, for each option that older releases would ignore to the harm of data, the migration that a build knows if
 // it knows the option.
-var Since = map[string]int{
-	"deadLetterRetentionSeconds": migration.DeadLetterTime,
-	"retryBackoffMs":             migration.Isolation,
-	"deliveryLimit":              migration.Isolation,
-	"paused":                     migration.Isolation,
-	DefaultPartitionOption:       migration.OpenMessages,
-}
+var Since = compat.OptionSteps()
 
 // placingOptions decide which partition a message goes to, and where its body is kept. They survive replace, so that a
 // program that does not know them moves no data.

@@ -19,8 +19,10 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/flow/store"
 	"waggle/internal/feature/job"
+	"waggle/internal/feature/lockout"
 	"waggle/internal/feature/pushitem"
 	"waggle/internal/feature/timer"
+	"waggle/internal/storage/compat"
 	"waggle/pg"
 )
 
@@ -184,7 +186,7 @@ func (s *Service) admit(ctx context.Context, flow *store.Flow) error {
 	if err := s.gate.Allow(flow.Tenant, 1); err != nil {
 		return err
 	}
-	return s.jobs.RequireTasks(ctx)
+	return lockout.Require(ctx, s.env, compat.Named("flows"))
 }
 
 func (s *Service) insert(ctx context.Context, u *submission) error {

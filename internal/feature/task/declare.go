@@ -13,6 +13,8 @@ import (
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/feature"
+	"waggle/internal/feature/lockout"
+	"waggle/internal/storage/compat"
 	"waggle/pg"
 )
 
@@ -47,7 +49,7 @@ func (s *Service) Declare(
 	if err != nil {
 		return nil, err
 	}
-	if err := s.jobs.RequireTasks(ctx); err != nil {
+	if err := lockout.Require(ctx, s.env, compat.Named("tasks")); err != nil {
 		return nil, err
 	}
 

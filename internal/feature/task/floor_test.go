@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/feature/lockout"
 	"waggle/pg/schema"
 )
 
@@ -49,13 +50,13 @@ func TestTasksThatAnEarlierReleaseBeganAreProtected(t *testing.T) {
 			f.lowerFloor()
 			require.NoError(t, f.AdmitRelease(t, "0.5.0"))
 
-			waits, err := f.jobs.ProtectTasks(t.Context())
+			waits, err := lockout.Protect(t.Context(), f.Env)
 			require.NoError(t, err)
-			require.Equal(t, row.alone && !row.besideOlder, waits)
+			require.Equal(t, !row.besideOlder, waits)
 			require.Equal(t, row.besideOlder, f.count("gate where system_floor = 27") == 1)
 
 			f.exec("update waggle.broker set left_at = now()")
-			f.must(f.jobs.ProtectTasks(t.Context()))
+			f.must(lockout.Protect(t.Context(), f.Env))
 			require.Equal(t, row.alone, f.count("gate where system_floor = 27") == 1)
 		})
 	}

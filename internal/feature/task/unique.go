@@ -17,8 +17,10 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/job"
 	jobstore "waggle/internal/feature/job/store"
+	"waggle/internal/feature/lockout"
 	"waggle/internal/feature/task/store"
 	"waggle/internal/feature/timer"
+	"waggle/internal/storage/compat"
 	"waggle/pg"
 )
 
@@ -100,7 +102,7 @@ func (u *submission) admit(ctx context.Context) error {
 	if err := grant.Require(ctx, grant.ToProduce(u.Message.Queue)); err != nil {
 		return err
 	}
-	if err := u.jobs.RequireTasks(ctx); err != nil {
+	if err := lockout.Require(ctx, u.env, compat.Named("unique-jobs")); err != nil {
 		return err
 	}
 	return u.route(ctx)

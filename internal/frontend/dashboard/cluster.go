@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -77,38 +76,6 @@ func spoolCell(view client.Cluster) cell {
 }
 
 type maintenanceModes struct{ MaintenanceMode, PopMaintenanceMode bool }
-
-type schemaState struct {
-	Database struct {
-		Current int
-		Hold    *json.RawMessage
-	}
-	Build   struct{ Knows int }
-	Brokers []struct {
-		Name, Version string
-		Knows         int
-		Blocks        bool
-	}
-}
-
-func (v *visit) upgrade() {
-	state, err := get[schemaState](v, "cluster/schema", "brief", "true")
-	if !v.ok(err) {
-		return
-	}
-	s := v.section("Upgrade", "Blocks finalize", "Reason").orElse(fmt.Sprintf("The schema is up to date, at step %d.", state.Database.Current), "")
-	if state.Database.Current < state.Build.Knows {
-		s.orElse(fmt.Sprintf("The schema is at step %d of %d, and no broker blocks the rest:", state.Database.Current, state.Build.Knows), "waggle migrate finalize")
-	}
-	if state.Database.Hold != nil {
-		s.add(badge("hold", "warn"), text(string(*state.Database.Hold)))
-	}
-	for _, b := range state.Brokers {
-		if b.Blocks || b.Knows < state.Build.Knows {
-			s.add(badge(b.Name, "warn"), text(fmt.Sprintf("Still runs %s, which supports schema step %d of %d", b.Version, b.Knows, state.Build.Knows)))
-		}
-	}
-}
 
 func (v *visit) maintenance() {
 	modes, err := get[maintenanceModes](v, "system/maintenance")

@@ -3,8 +3,12 @@
 package migration
 
 const (
+	// Settings creates waggle.setting.
+	Settings = 4
 	// DeadLetterTime indexes dead letters by time. Its builds know deadLetterRetentionSeconds.
 	DeadLetterTime = 10
+	// DeadLetterOnce keeps a message from being dead-lettered twice for one group.
+	DeadLetterOnce = 11
 	// Isolation is needed by deliveryLimit. Its builds read record format 3, and know retry delays and pauses.
 	Isolation = 12
 	// KVTimers creates the tables of keys, timers and schedules.
@@ -46,6 +50,8 @@ const (
 	ConnectionShares = JobEndings
 	// DirectWrites is the same migration. Its builds know storage=direct, whose first use raises the floor to it.
 	DirectWrites = JobEndings
+	// KafkaConsumers is the same migration. The first use of Kafka's consumer protocol raises the floor to it.
+	KafkaConsumers = JobEndings
 	// Ticks adds what a schedule remembers of the ticks that it has fired.
 	Ticks = 28
 )

@@ -11,10 +11,13 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/domain/tally"
+	"waggle/internal/feature"
+	"waggle/internal/feature/lockout"
 	"waggle/internal/frontend/kafka/group/assign"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/compat"
 )
 
 // maxSubscribed bounds the topics that one member names.
@@ -46,6 +49,9 @@ func (c *Coordinator) beat(ctx context.Context, key Key, request *state.Beat) (r
 
 	if request.Epoch != state.JoinEpoch {
 		ctx = asMember(ctx, request.MemberID)
+	} else if err := c.lockOutOlder(ctx); err != nil {
+		c.noteFailure(err)
+		return reply, err
 	}
 	_, err = c.transition(ctx, key, func(ctx context.Context, tx *store.Tx) (err error) {
 		if request.Epoch == state.JoinEpoch {
@@ -69,6 +75,15 @@ func (c *Coordinator) beat(ctx context.Context, key Key, request *state.Beat) (r
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	return reply, c.seedMissing(ctx, key, assigned)
+}
+
+// lockOutOlder precedes a join. An older broker that is live at that time has no Kafka listener, so it may stay.
+func (c *Coordinator) lockOutOlder(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+
+	_, err := lockout.Try(ctx, feature.Env{DB: c.db, Logger: c.log}, compat.Named("kafka-consumer-protocol"))
+	return err
 }
 
 // checkBeat also makes the request's texts fit for the database.

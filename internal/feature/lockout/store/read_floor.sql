@@ -1,0 +1,2 @@
+-- ReadFloor: the minimum compatible version. Locks nothing.
+select system_floor from waggle.gate

@@ -1,0 +1,168 @@
+package compat
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/storage/compat/store"
+)
+
+// maxUses is how many uses of one feature a finding lists.
+const maxUses = 20
+
+// defaultTenant owns the queues of requests that name no tenant.
+var defaultTenant = uuid.MustParse("00000000-0000-0000-0000-000000000001")
+
+// probe is a statement of package store.
+type probe struct {
+	statement string
+	// step is the migration that the statement needs.
+	step int
+	// kind is the noun for the Name of its uses, such as "flow".
+	kind      string
+	arguments []any
+}
+
+// Use is one thing that uses a feature.
+type Use struct {
+	store.Use
+	kind string
+}
+
+// String describes the use, as in: consumer group "billing" of queue "orders".
+func (u Use) String() string {
+	var parts []string
+	if u.Name != "" {
+		parts = append(parts, fmt.Sprintf("%s %q", u.kind, u.Name))
+	}
+	if u.Queue != "" {
+		parts = append(parts, fmt.Sprintf("queue %q", u.Queue))
+	}
+	if u.hasOwnTenant() {
+		parts = append(parts, "tenant "+u.Tenant.String())
+	}
+	if len(parts) == 0 {
+		return u.kind
+	}
+
+	text := strings.Join(parts, " of ")
+	if len(u.Details) > 0 {
+		text += ", with " + strings.Join(u.Details, " and ")
+	}
+	return text
+}
+
+func (u Use) hasOwnTenant() bool { return u.Tenant != uuid.Nil && u.Tenant != defaultTenant }
+
+// Has reports whether the probe has noted a detail.
+func (u Use) Has(detail string) bool { return slices.Contains(u.Details, detail) }
+
+// Finding is a feature that is in use.
+type Finding struct {
+	*Feature
+	// Uses lists some of them. It is empty for a feature that is always in use.
+	Uses []Use
+	// More counts the others. In a large table it stops at about a thousand.
+	More int
+}
+
+// Commands returns those that end a use before a rollback to the target. There is none if it ends by itself, or if
+// clients have to change.
+func (f Finding) Commands(use Use, target Target) []Command {
+	if f.commands == nil {
+		return nil
+	}
+	return f.commands(use, target)
+}
+
+// Find returns those of the features that are in use on a database with this schema version. It locks nothing.
+func Find(ctx context.Context, db store.Querier, current int, features []*Feature) ([]Finding, error) {
+	var findings []Finding
+	for _, f := range features {
+		finding, err := f.run(ctx, db, current, f.probes)
+		if err != nil {
+			return nil, err
+		}
+		if len(finding.Uses) > 0 || f.Always && current >= f.Step {
+			findings = append(findings, finding)
+		}
+	}
+	return findings, nil
+}
+
+// FindExposed returns those of the features whose first use should have raised the floor, but has not. That happens
+// if an earlier release began the use, or if an older broker was live then.
+func FindExposed(ctx context.Context, db store.Querier, current, floor int, features []*Feature) ([]*Feature, error) {
+	var exposed []*Feature
+	for _, f := range features {
+		if !f.FirstUse || floor >= f.Step {
+			continue
+		}
+
+		probes := f.traces
+		if probes == nil {
+			probes = f.probes
+		}
+
+		finding, err := f.run(ctx, db, current, probes)
+		if err != nil {
+			return nil, err
+		}
+		if len(finding.Uses) > 0 {
+			exposed = append(exposed, f)
+		}
+	}
+	return exposed, nil
+}
+
+// FindObstacles returns the features that keep `migrate down` from going to the target version.
+func FindObstacles(ctx context.Context, db store.Querier, current, target int) ([]Finding, error) {
+	var reverted []*Feature
+	losesFormat := false // a later record format includes the earlier ones, and can be in use without its migration
+	for _, f := range Select(func(f *Feature) bool { return f.Effect == LockedOut && !f.DownProceeds }) {
+		isFormat := f.RecordFormat > 0
+		if target < f.Step && (current >= f.Step || f.Early || isFormat && losesFormat) {
+			reverted = append(reverted, f)
+			losesFormat = losesFormat || isFormat
+		}
+	}
+	return Find(ctx, db, current, reverted)
+}
+
+func (f *Feature) run(ctx context.Context, db store.Querier, current int, probes []probe) (Finding, error) {
+	finding := Finding{Feature: f}
+	for _, p := range probes {
+		if current < p.step {
+			continue
+		}
+
+		rows, err := store.Probe(ctx, db, p.statement, maxUses, p.arguments...)
+		if err != nil {
+			return finding, fmt.Errorf("find uses of %s: %w", f.Title, err)
+		}
+		for _, row := range rows {
+			finding.Uses = append(finding.Uses, Use{Use: row, kind: p.kind})
+		}
+		if len(rows) > 0 {
+			finding.More += rows[0].Total - len(rows)
+		}
+	}
+	return finding, nil
+}
+
+// InUseError is the refusal of `migrate down`, with the features that caused it.
+type InUseError struct {
+	// Findings are the features.
+	Findings []Finding
+	// Refusal is the error of package schema.
+	Refusal error
+}
+
+func (e *InUseError) Error() string { return e.Refusal.Error() }
+
+// Unwrap returns the refusal.
+func (e *InUseError) Unwrap() error { return e.Refusal }
