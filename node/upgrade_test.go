@@ -63,6 +63,14 @@ func TestUpgrade(t *testing.T) {
 		oldest, previous := releases[len(releases)-2], releases[len(releases)-1]
 		threeReleases(t, upgradesFrom(t, oldest.Version, binaryOf(t, oldest))[0], binaryOf(t, previous))
 	})
+	t.Run("four releases", func(t *testing.T) {
+		t.Parallel()
+		var programs []string
+		for _, version := range fourReleasesFrom {
+			programs = append(programs, binaryOf(t, releasetest.Named(t, version)))
+		}
+		fourReleases(t, append(programs, testkit.Program(t)))
+	})
 }
 
 // run runs the scenarios that apply to the differences between the old release and this build.
@@ -107,10 +115,8 @@ func (u upgrade) run(t *testing.T) {
 		c := u.start(t, url, 2)
 		replace(t, c[0], testkit.Program(t))
 		page := testkit.Call(t, http.MethodGet, c[0].URL+"/ui/cluster", "").Body
-		require.Regexp(t, c[1].Name+".*"+u.version, page)
-		if u.release.Knows < schema.BuildKnows {
-			require.Regexp(t, c[1].Name+".*Still runs "+u.version, page)
-		}
+		require.Regexp(t, c[1].Name+".*Runs "+u.version, page)
+		require.Regexp(t, "Replace these brokers with .*: "+c[1].Name, page)
 		require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, c[0].URL+"/ui/", "").Status)
 	})
 	if u.finalizeRejectsOld() {
