@@ -2,6 +2,7 @@
 # roll.sh: replaces the brokers of the running compose project, one at a time, by ones of the image that WAGGLE_IMAGE names. A new
 # broker is ready before an old one is told to stop, so that there are never fewer than before. One that does not become ready is
 # removed again: the same command with the old image is then the way back.
+# It first runs `waggle migrate plan`, unless SKIP_PLAN is set.
 # COMPOSE is the command to use, with its -f and -p; they have to be those that the brokers were started with.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -26,10 +27,10 @@ await_ready() {
 # label NAME ID: what compose has noted about a container.
 label() { docker inspect --format "{{index .Config.Labels \"com.docker.compose.$1\"}}" "$2"; }
 
-# brokers, those too that do not run; compose's own list differs from version to version.
+# brokers [FILTER...], those too that do not run; compose's own list differs from version to version.
 brokers() {
 	docker ps --all --quiet --filter label=com.docker.compose.project="$project" --filter label=com.docker.compose.service=broker \
-		--filter label=com.docker.compose.oneoff=False
+		--filter label=com.docker.compose.oneoff=False "$@"
 }
 
 # files ID: the compose files that a container was made from. Some versions of compose note their folders, too.
@@ -56,6 +57,7 @@ count=$(echo "$old" | wc -l)
 image=${WAGGLE_IMAGE:-waggle:latest}
 docker image inspect "$image" >"$said" 2>&1 || docker pull "$image" >"$said" 2>&1 ||
 	{ echo "there is no image $image: $(tail -n 1 "$said")" >&2; exit 1; }
+[ -n "${SKIP_PLAN:-}" ] || COMPOSE=$compose deploy/compose/plan.sh "$image" $(brokers --filter status=running)
 for id in $old; do
 	before=$(brokers)
 	$compose up --no-start --no-build --no-deps --no-recreate --scale broker=$((count + 1)) broker >"$said" 2>&1 || { cat "$said" >&2; exit 1; }
