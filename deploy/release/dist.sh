@@ -1,6 +1,6 @@
 #!/bin/sh
 # dist.sh OS/ARCH...: replaces dist/ with an archive per platform, a Debian package per Linux platform, the
-# npm tarball and the wheel of the clients, and checksums.txt. CLIENTS=no leaves the clients out.
+# Helm chart, the npm tarball and the wheel of the clients, and checksums.txt. CLIENTS=no leaves the clients out.
 set -eu
 nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
@@ -26,6 +26,10 @@ mkdir -p "$work/dist" "$files/completions" "$files/systemd"
 if [ "${CLIENTS:-yes}" != no ]; then
 	deploy/release/dist-clients.sh "$work/dist"
 fi
+
+helm=$(deploy/dev/ensure-helm.sh)
+"$helm" package deploy/helm/waggle --version "$version" --app-version "$version" --destination "$work" >/dev/null
+mv "$work/waggle-$version.tgz" "$work/dist/waggle-chart-$version.tgz" # the npm tarball has the other name
 
 install -m 644 cli/completions/waggle.* "$files/completions"
 install -m 644 LICENSE README.md CHANGELOG.md "$files"

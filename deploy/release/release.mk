@@ -10,7 +10,7 @@ CLIENTS   ?= yes
 install: ## Install waggle and its shell completions under PREFIX (/usr/local).
 	@GO="$(GO)" DESTDIR="$(DESTDIR)" deploy/release/install.sh "$(PREFIX)"
 
-dist: ## Write archives, Debian packages and the clients' packages to dist/. PLATFORMS=linux/amd64 selects platforms.
+dist: ## Write archives, Debian packages, the Helm chart and the clients' packages to dist/. PLATFORMS=linux/amd64 selects platforms.
 	@GO="$(GO)" CLIENTS="$(CLIENTS)" deploy/release/dist.sh $(PLATFORMS)
 
 check-api: ### Check that the released names of the Go, TypeScript and Python APIs, commands, flags, variables and routes still exist.

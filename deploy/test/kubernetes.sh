@@ -265,22 +265,9 @@ inside)
 	;;
 esac
 
-[ "$(uname -s)" = Linux ] && [ "$(id -u)" = 0 ] || fail "this takes root on Linux"
+deploy/test/ensure-kube.sh
 deploy/test/ensure-engine.sh || fail "images are built with Docker"
-for needed in /usr/bin/containerd:containerd /usr/sbin/runc:runc /usr/lib/cni/bridge:containernetworking-plugins \
-	/usr/sbin/iptables:iptables /usr/bin/curl:curl /usr/bin/openssl:openssl /usr/bin/pgrep:procps; do
-	[ -e "${needed%:*}" ] || missing="${missing:-} ${needed#*:}"
-done
-if [ -n "${missing:-}" ]; then
-	echo "installing$missing from the system's packages" >&2
-	apt-get update -qq || true
-	DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends $missing >/dev/null || fail "cannot install$missing"
-fi
-
-say "Kubernetes, from its source: ten minutes of two processors the first time"
 module=deploy/test/kubernetes kube=$PWD/bin/kube
-version=$(go -C $module list -m -f '{{.Version}}' k8s.io/kubernetes)
-go -C $module build -ldflags "-s -w -X k8s.io/component-base/version.gitVersion=$version" -o "$kube" .
 
 say "images"
 folder=$(mktemp -d)

@@ -121,6 +121,12 @@ func All(o Options) []Suite {
 			Verbose:   true,
 		}},
 	}, {
+		Name:    "helm",
+		Summary: "The chart in a local cluster: an upgrade and a rollback under load. Needs root on Debian",
+		Usual:   8 * time.Minute,
+		Setup:   []string{build},
+		Steps:   []Step{{Command: "deploy/test/helm.sh"}},
+	}, {
 		Name:    "install",
 		Summary: "make install, the archive, the Debian package, the clients' packages, and use as a Go module",
 		Setup:   []string{build, postgres, clientTools},
@@ -189,6 +195,10 @@ func All(o Options) []Suite {
 			Flags:     []string{"-timeout=30m", "-p=1"},
 			Race:      true,
 		}},
+	}, {
+		Name:    "manifests",
+		Summary: "The Helm chart and the kustomize manifests, without a cluster. Installs Helm",
+		Steps:   []Step{{Command: "$GO -C deploy/kubernetes test -count=1 ."}},
 	}, {
 		Name:    "manual",
 		Summary: "The tutorial and the recipes in Go, TypeScript and Python",
@@ -331,14 +341,18 @@ func All(o Options) []Suite {
 		Owns: []string{"./test/triptest"},
 	}, {
 		Name:    "upgrade",
-		Summary: "Rolling upgrades from each release, and rollbacks, under load. ONLY=0.6.0",
-		Usual:   13 * time.Minute,
+		Summary: "Rolling upgrades and rollbacks under load, and each feature on the release before it. ONLY=0.6.0",
+		Usual:   15 * time.Minute,
 		Setup:   []string{postgres},
 		Steps: []Step{{
 			Packages:  []string{"./node"},
 			Variables: []string{"WAGGLE_TEST_UPGRADE=1"},
 			Flags:     []string{"-timeout=45m", "-run=^TestUpgrade$/" + o.Only},
 			Verbose:   true,
+		}, {
+			Packages:  []string{"./test/upgradetest"},
+			Variables: []string{"WAGGLE_TEST_UPGRADE=1"},
+			Flags:     []string{"-timeout=20m", "-run=/" + o.Only},
 		}},
 	}}
 }

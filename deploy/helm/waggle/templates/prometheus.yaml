@@ -1,0 +1,33 @@
+{{- if .Values.prometheus.podMonitor }}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "waggle.name" . }}
+  labels:
+    {{- include "waggle.labels" . | nindent 4 }}
+    {{- with .Values.prometheus.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  selector:
+    matchLabels: {{- include "waggle.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: http
+      path: /metrics/prometheus
+      interval: 10s
+      relabelings:
+        # The alert rules and the Grafana dashboard take a job whose name begins with waggle for one cluster.
+        - targetLabel: job
+          replacement: waggle/{{ .Release.Namespace }}/{{ .Release.Name }}
+        - sourceLabels: [__meta_kubernetes_pod_name]
+          targetLabel: instance
+{{- end }}
+{{- if .Values.prometheus.rules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "waggle.name" . }}
+  labels:
+    {{- include "waggle.labels" . | nindent 4 }}
+    {{- with .Values.prometheus.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec: {{- .Files.Get "files/alerts.yml" | nindent 2 }}
+{{- end }}
