@@ -51,7 +51,7 @@ func (u upgrade) keyDelivery(t *testing.T) {
 	target := "--target-version=" + strconv.Itoa(u.step)
 	refused := migrate(t, testkit.Program(t), database.URL, "down", target)
 	require.Equal(t, 4, refused.code, "%+v", refused)
-	require.Contains(t, refused.stdout, "waggle group configure g --queue q --delivery partition")
+	require.Contains(t, refused.stdout, "waggle group configure g --queue=q --delivery partition")
 
 	pushKeyed(t, upgraded, 10, 12)
 	_, err = upgraded.ConfigureGroup(
