@@ -11,7 +11,7 @@ import (
 // refuseDown lists the groups that block a downgrade, as the commands that reset them. It prints no command for the
 // other features, because some of those delete data.
 func (m *Migrator) refuseDown(s *Session, inUse *compat.InUseError) error {
-	const advice = "`waggle migrate plan --to RELEASE` prints the commands that resolve this"
+	const advice = "`waggle migrate plan`, with the older release in --to, prints the commands that resolve this"
 	refusal := Fail(ExitRefused, errors.Join(inUse, errors.New(advice)))
 	groups, hasGroups := errors.AsType[*schema.GroupSettingsError](inUse)
 	if !hasGroups {

@@ -429,7 +429,7 @@ func TestTheGuideAppliesWhatIsThere(t *testing.T) {
 	t.Parallel()
 	guide := read(t, root+"/docs/operate/kubernetes.md")
 	require.Contains(t, guide, "kind load docker-image waggle:"+read(t, root+"/version.txt")+"\n")
-	named := appliedFolder.FindAllStringSubmatch(guide, -1)
+	named := appliedFolder.FindAllStringSubmatch(read(t, root+"/docs/reference/deployment.md"), -1)
 	require.NotEmpty(t, named)
 	for _, m := range named {
 		require.Contains(t, kustomizations, m[1])

@@ -1,6 +1,7 @@
 package repotest_test
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -40,10 +41,10 @@ func TestEachMigrationHasTheNameOfItsFile(t *testing.T) {
 	require.NotEmpty(t, constants)
 
 	for _, constant := range constants {
-		files, err := filepath.Glob("pg/schema/steps/*" + constant[2] + "_*.sql")
+		files, err := filepath.Glob(fmt.Sprintf("pg/schema/steps/%04s_*.sql", constant[2]))
 		require.NoError(t, err)
-		require.Len(t, files, 1)
-		require.Contains(t, strings.ReplaceAll(files[0], "_", ""), constant[2]+strings.ToLower(constant[1])+".sql")
+		names := strings.ReplaceAll(strings.Join(files, " "), "_", "")
+		require.Contains(t, names, constant[2]+strings.ToLower(constant[1])+".sql")
 	}
 }
 

@@ -64,7 +64,7 @@ var Features = []*Feature{
 		Name: "outbox", Title: "the outbox", Page: "guides/outbox.md",
 		Release: "0.3.0", Step: migration.Outbox,
 		Effect: Delays, Older: "relays no rows. They are sent after the next upgrade",
-		Loses:  "The table `waggle.outbox`, if it has no rows or grants. Inserts into it then fail",
+		Loses:  "The built-in outbox table, if it has no rows or grants. Inserts into it then fail",
 		probes: []probe{{statement: "outbox_rows", step: migration.Outbox}},
 	},
 	{
