@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -73,6 +72,8 @@ type Cluster struct {
 	db       *pg.DB
 	brokers  []*brokerProcess
 	exits    chan exit
+	// picked has the ports that were chosen for --port 0.
+	picked []int
 }
 
 type exit struct {
@@ -236,29 +237,6 @@ func (d *Cluster) restartPostgres(ctx context.Context) error {
 	d.postgres = server
 	d.say("PostgreSQL was restarted in %.1f s", time.Since(began).Seconds())
 	return nil
-}
-
-// freePorts takes what is asked for and refuses ports in use before anything else has been started.
-func (d *Cluster) freePorts(flag string, first, count int) ([]int, error) {
-	ports := make([]int, count)
-	for i := range ports {
-		port := 0
-		if first != 0 {
-			port = first + i
-		}
-		listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-		if err != nil {
-			cause := "address already in use"
-			if flag != "port" {
-				cause = "port already in use (--port 0 picks free ports)"
-			}
-			return nil, d.config.AddressError(flag, strconv.Itoa(port), errors.New(cause))
-		}
-		// Kept open until all are chosen, so that the kernel does not give the same one twice.
-		defer listener.Close()
-		ports[i] = listener.Addr().(*net.TCPAddr).Port
-	}
-	return ports, nil
 }
 
 func (d *Cluster) launch(b *brokerProcess) error {
