@@ -232,7 +232,7 @@ func (s site) withoutTheFlag(t *testing.T) {
 	_, complaint := run(t, 2, "serve --listen 127.0.0.1:0 --mesh-listen 127.0.0.1:0", database, "WAGGLE_API_KEYS=true")
 	require.Contains(t, complaint, "pass --api-keys")
 	_, complaint = run(t, 4, "migrate down --target-version 24", database)
-	require.Contains(t, complaint, "revoke each key")
+	require.Contains(t, complaint, "revoke the keys")
 
 	open := testkit.NewMember(t, "open", s.database)
 	open.Restart(t)

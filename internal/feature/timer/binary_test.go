@@ -82,5 +82,5 @@ func TestATimerRoutedByAWireKeyPreventsARollback(t *testing.T) {
 	require.NoError(t, err)
 	defer migration.Close(t.Context())
 	_, err = migration.Down(t.Context(), lastStepOf030)
-	require.ErrorContains(t, err, "timer 'later'")
+	require.ErrorContains(t, err, `timer "later" of queue "q"`)
 }

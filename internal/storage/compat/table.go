@@ -111,8 +111,8 @@ var Features = []*Feature{
 		Name: "binary", Title: "binary payloads", Page: "guides/binary.md",
 		Release: "0.4.0", Step: migration.OpenMessages, RecordFormat: 4,
 		Effect: LockedOut, Older: "fail to read them",
-		Stop: "Remove the messages, dead letters, timers and schedules that have one, move the queue to an " +
-			"earlier format, and wait until the leader has rewritten it",
+		Stop: "Remove the messages, dead letters, timers and schedules that have one, run " +
+			"`waggle migrate queue down QUEUE --target-version 3`, and wait until the leader has rewritten the queue",
 		probes: append(queuesInFormat(4),
 			probe{statement: "binary_timers", step: migration.KVTimers, kind: "timer"},
 			probe{statement: "binary_schedules", step: migration.KVTimers, kind: "schedule"}),
@@ -232,8 +232,8 @@ var Features = []*Feature{
 		Name: "object-storage", Title: "object storage", Page: "operate/object-storage.md",
 		Release: "0.5.0", Step: migration.Objects, RecordFormat: 5,
 		Effect: LockedOut, Older: "fail to read the queue",
-		Stop: "Bring the messages back to the database, move the queue to an earlier format, and wait until " +
-			"the leader has rewritten it",
+		Stop: "Set `storage=database`, run `waggle migrate queue down QUEUE --target-version 4`, and wait until " +
+			"the leader has rewritten the queue",
 		Loses: "Pending deletions of objects, which stay in the bucket. The next upgrade pauses deletion, " +
 			"as a restore does",
 		probes: queuesInFormat(5), commands: lowerFormat,
@@ -273,7 +273,7 @@ var Features = []*Feature{
 		Name: "direct-writes", Title: "direct writes", Page: "operate/object-storage.md#direct-writes",
 		Release: "0.6.0", Step: migration.DirectWrites,
 		Effect: LockedOut, Older: "move the queue's messages into the database", FirstUse: true,
-		Stop:     "Set `storage=tiered`. The messages stay readable",
+		Stop:     "Run `waggle queue configure QUEUE storage=tiered`. The messages stay readable",
 		probes:   queuesWhere(`$.storage == "direct"`),
 		commands: setOption("storage=tiered"),
 	},
