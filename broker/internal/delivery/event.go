@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/taskinfo"
 )
 
 // maxReadyListed is the number of ready partitions from which an Event concerns all pops.
@@ -29,6 +30,8 @@ type Event struct {
 	Counts Counts
 	// Settled has the messages that it has settled, if the group has jobs of flows.
 	Settled []jobinfo.Place
+	// Attempts has what has ended of the jobs of tasks, if the group is routed and the transaction committed.
+	Attempts []taskinfo.Attempt
 }
 
 // event publishes the state's view, and describes a transaction that has written the cursors of these partitions.

@@ -13,6 +13,10 @@ const (
 	ReplayOfHeader = "waggle-replay-of"
 	// ReplayOfInfix puts that ID at the end of the copy's own instead, if the headers have no room.
 	ReplayOfInfix = ":replay-of:"
+	// FirstIDHeader holds the message ID that the job had before its first such replay.
+	FirstIDHeader = "waggle-first-id"
+	// FirstIDInfix puts that ID in the copy's transaction ID instead, before any ReplayOfInfix.
+	FirstIDInfix = ":first-id:"
 )
 
 // OriginalID returns the transaction ID that a job and all its copies share. replayOf is the job's ReplayOfHeader. It

@@ -54,4 +54,10 @@ const (
 	KafkaConsumers = JobEndings
 	// Ticks adds what a schedule remembers of the ticks that it has fired.
 	Ticks = 28
+	// TaskRouting adds routing, limits and pauses by task.
+	TaskRouting = 29
+	// TaskActivity adds the workers and figures of tasks.
+	TaskActivity = 30
+	// ReplayedJobs records where the copies of replayed jobs are.
+	ReplayedJobs = 31
 )

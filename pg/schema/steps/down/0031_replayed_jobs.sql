@@ -1,0 +1,1 @@
+drop table if exists waggle.replayed_job;
