@@ -88,6 +88,8 @@ type JobStatus struct {
 	DueAt time.Time `json:"dueAt,omitzero"`
 	// LastError is from the last negative ack of an open job, or from the timer of a delayed one.
 	LastError string `json:"lastError,omitempty"`
+	// Details is set only by DescribeJob, for the job of a task whose message or dead letter is kept.
+	Details *JobDetails `json:"details,omitempty"`
 }
 
 // JobAttempt is one delivery that has ended.
@@ -112,7 +114,17 @@ func (c *Client) JobStatus(ctx context.Context, job JobRef) (*JobStatus, error) 
 // AwaitJobStatus is JobStatus as one long poll of at most 5 minutes. It returns when the state is final, at the
 // timeout, or when the broker stops. JobHandle.Wait repeats it.
 func (c *Client) AwaitJobStatus(ctx context.Context, job JobRef, timeout time.Duration) (*JobStatus, error) {
-	query := url.Values{}
+	return c.readJobStatus(ctx, job, timeout, url.Values{})
+}
+
+// DescribeJob is JobStatus that also reads the job's message for JobStatus.Details. Brokers before 0.7.0 omit that.
+func (c *Client) DescribeJob(ctx context.Context, job JobRef) (*JobStatus, error) {
+	return c.readJobStatus(ctx, job, 0, url.Values{"details": {"true"}})
+}
+
+func (c *Client) readJobStatus(
+	ctx context.Context, job JobRef, timeout time.Duration, query url.Values,
+) (*JobStatus, error) {
 	set(query, "id", job.ID)
 	set(query, "partition", job.Partition)
 	set(query, "key", job.Key)

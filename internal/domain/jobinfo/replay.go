@@ -3,6 +3,8 @@ package jobinfo
 import (
 	"cmp"
 	"strings"
+
+	"github.com/google/uuid"
 )
 
 // A replay with the scope queue appends a copy of a dead letter under a new transaction ID.
@@ -28,6 +30,24 @@ func OriginalID(transactionID, replayOf string) string {
 	_, suffix, _ := strings.Cut(transactionID, ReplayOfInfix)
 	return cmp.Or(suffix, replayOf, transactionID)
 }
+
+// FirstID returns the message ID that a job and all its copies share, which is its idempotency key. header is the job's
+// FirstIDHeader. It counts only on a copy, because a handler may pass its headers on to other jobs.
+func FirstID(messageID, transactionID, header string) string {
+	if !strings.HasPrefix(transactionID, CopyPrefix) {
+		return messageID
+	}
+
+	own, _, _ := strings.Cut(transactionID, ReplayOfInfix)
+	_, suffix, _ := strings.Cut(own, FirstIDInfix)
+	if len(suffix) >= idBytes && uuid.Validate(suffix[:idBytes]) == nil {
+		return suffix[:idBytes]
+	}
+	return cmp.Or(header, messageID)
+}
+
+// idBytes is the length of a message ID's text.
+const idBytes = 36
 
 // The limits of a push's headers, as in package pushitem, which the broker cannot import.
 const maxHeaders, maxHeaderBytes = 64, 16 << 10
