@@ -1,4 +1,4 @@
-// Command recipes runs the recipes of docs/guides/recipes.md. Run `make up`, then `go run ./examples/recipes NAME`.
+// Command recipes runs the recipes of docs/guides/jobs.md. Run `make up`, then `go run ./examples/recipes NAME`.
 package main
 
 import (

@@ -463,7 +463,7 @@ var unexpectedStatus = regexp.MustCompile(`(?m)^HTTP (000|40[0-8]|4[1-9]\d|5\d\d
 // themselves or a container engine, run other tests, or start one more broker, are only parsed.
 var executed = []string{
 	"README.md", "docs/internals/mesh.md", "docs/internals/leader.md", "docs/reference/compatibility.md",
-	"docs/guides/consumers.md", "docs/guides/jobs.md", "docs/guides/job-control.md", "docs/guides/filters.md",
+	"docs/guides/consumers.md", "docs/guides/jobs.md", "docs/reference/job-routes.md", "docs/guides/filters.md",
 	"docs/operate/audit.md", "docs/operate/mesh-keys.md", "docs/reference/task-routes.md",
 }
 
@@ -499,7 +499,7 @@ func TestTheDocumentsRunAsWritten(t *testing.T) {
 		require.Contains(t, readme, expected)
 	}
 	require.Contains(t, outputs["docs/guides/jobs.md"], `"template":"welcome"`)
-	require.Contains(t, outputs["docs/guides/job-control.md"], `"result":{"pages":12}`)
+	require.Contains(t, outputs["docs/reference/job-routes.md"], `"result":{"pages":12}`)
 	require.Contains(t, outputs["docs/guides/filters.md"], `"amount":2500`)
 	require.NotContains(t, outputs["docs/guides/filters.md"], `"amount":40`)
 	requireFeaturePagesRun(t, c)

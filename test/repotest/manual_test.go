@@ -78,7 +78,7 @@ func copyClients(t *testing.T, clone string) {
 
 func TestTheManualShowsEachStepInEveryLanguage(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"docs/start/tutorial.md", "docs/guides/recipes.md"} {
+	for _, page := range []string{"docs/start/tutorial.md", "docs/guides/jobs.md"} {
 		var names strings.Builder
 		for _, m := range languageSection.FindAllStringSubmatch(readFile(t, page), -1) {
 			names.WriteString(m[1] + " ")
@@ -203,7 +203,7 @@ func TestTheRecipesShowTheirSource(t *testing.T) {
 			source.WriteString(leadingSpace.ReplaceAllString(readFile(t, file), ""))
 		}
 
-		for _, block := range fencedBlocks(t, "docs/guides/recipes.md", language.fence) {
+		for _, block := range fencedBlocks(t, "docs/guides/jobs.md", language.fence) {
 			if !strings.Contains(source.String(), "\n"+leadingSpace.ReplaceAllString(block, "")) {
 				t.Errorf("these lines are not in %s:\n%s", language.recipeFiles, block)
 			}
@@ -234,7 +234,7 @@ func followConceptsAndRecipes(t *testing.T, ts *terminals, language manualLangua
 	}
 
 	printed := map[string][]string{}
-	for _, m := range language.blocks(t, "docs/guides/recipes.md") {
+	for _, m := range language.blocks(t, "docs/guides/jobs.md") {
 		if m[1] != "console" {
 			continue
 		}

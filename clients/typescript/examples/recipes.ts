@@ -1,4 +1,4 @@
-// The recipes of docs/guides/recipes.md, which says how to run them.
+// The recipes of docs/guides/jobs.md, which says how to run them.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type Job, Worker, WorkerPool } from "waggle";
 
