@@ -7,6 +7,7 @@ export type { Flow, FlowJob, FlowOptions } from "./tasks/flow.js";
 export type { FlowHandle, FlowWaitOptions } from "./tasks/flow-handle.js";
 export type { FlowState, FlowStatus, StageStatus } from "./tasks/flow-status.js";
 export type { TaskHandle } from "./tasks/handle.js";
+export type { Limit } from "./tasks/limit.js";
 export type { Middleware, OutgoingJob } from "./tasks/middleware.js";
 export type { Priority } from "./tasks/names.js";
 export { JobFailedError, type JobOutcome, type Outcomes } from "./tasks/outcomes.js";

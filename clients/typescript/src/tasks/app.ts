@@ -3,13 +3,13 @@ import { InvalidRequestError } from "../errors.js";
 import { checkHandler } from "../worker/options.js";
 import type { ArgsSchema } from "./args.js";
 import { AppCore, type AppOptions, cores } from "./core.js";
-import { define, type RemoteTaskOptions, type TaskHandler, type TaskOptions } from "./definition.js";
+import { define, type OptionsBy, REMOTE_OPTIONS, type RemoteTaskOptions, type TaskHandler } from "./definition.js";
 import { Flow, type JobResult, type StageJobs, type StageResult } from "./flow.js";
 import { FlowApi } from "./flow-api.js";
 import { FlowHandle } from "./flow-handle.js";
 import type { Middleware } from "./middleware.js";
 import { Task } from "./task.js";
-import type { NoArgs, ResultOf, Unchanged } from "./types.js";
+import type { ArgumentName, NoArgs, ResultOf, Unchanged } from "./types.js";
 import { TaskWorker, type TaskWorkerOptions } from "./worker.js";
 
 type AnyHandler = TaskHandler<never, unknown>;
@@ -45,16 +45,16 @@ export class App {
   /** Defines a task with a schema. Senders pass the schema's input, and the handler gets its output. */
   task<Input, Args, Result>(
     name: string,
-    options: TaskOptions & { args: ArgsSchema<Input, Args> },
+    options: OptionsBy<ArgumentName<Input>> & { args: ArgsSchema<Input, Args> },
     handler: TaskHandler<Args, Result>,
   ): Task<Input, ResultOf<Awaited<Result>>>;
   /** Defines a task with options, whose types are those of its handler. */
   task<Args extends object | NoArgs = NoArgs, Result = void>(
     name: string,
-    options: TaskOptions & { args?: undefined },
+    options: OptionsBy<ArgumentName<Args>> & { args?: undefined },
     handler: TaskHandler<Args, Result>,
   ): Task<Unchanged<Args>, ResultOf<Awaited<Result>>>;
-  task(name: string, ...rest: [AnyHandler] | [TaskOptions, AnyHandler]): Task<never, unknown> {
+  task(name: string, ...rest: [AnyHandler] | [OptionsBy<string>, AnyHandler]): Task<never, unknown> {
     const [options, handler] = rest.length === 2 ? rest : [{}, rest[0]];
     const definition = define(name, options, this.#core.logger);
     if (typeof handler !== "function") {
@@ -72,9 +72,9 @@ export class App {
   /** Describes a task whose handler is in another program, in any language. This app's workers leave its jobs alone. */
   remoteTask<Args extends object | NoArgs = NoArgs, Result = unknown>(
     name: string,
-    options: RemoteTaskOptions<Args> = {},
+    options: RemoteTaskOptions<Args, unknown, ArgumentName<Args>> = {},
   ): Task<Args, Result> {
-    checkOptions(options, ["args", "priority"]);
+    checkOptions(options, REMOTE_OPTIONS);
     return new Task(this.#core, define(name, options, this.#core.logger));
   }
 

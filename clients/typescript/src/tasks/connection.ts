@@ -27,6 +27,8 @@ export interface Admission extends CallOptions {
   readonly unique?: string | undefined;
   readonly delayMs?: number | undefined;
   readonly debounceMs?: number | undefined;
+  /** The partition of a push. The broker places a unique job itself. */
+  readonly partition?: string | undefined;
   /** How long the submit has waited for the declaration. */
   readonly spentMs?: number | undefined;
 }
@@ -54,10 +56,11 @@ export class Connection {
   }
 
   /** Sends a job: a unique one with its own request, and any other through the client's producer. */
-  async submit(job: EncodedJob, { unique, delayMs, debounceMs, spentMs, signal }: Admission): Promise<Submitted> {
+  async submit(job: EncodedJob, admission: Admission): Promise<Submitted> {
+    const { unique, delayMs, debounceMs, partition, spentMs, signal } = admission;
     const { queue, key, headers, payload } = job;
     if (unique === undefined) {
-      const options = { group: GROUP, key, headers, delayMs, signal, [SPENT_MS]: spentMs };
+      const options = { group: GROUP, key, partition, headers, delayMs, signal, [SPENT_MS]: spentMs };
       const handle = await this.#client.queue(queue).submit(payload, options);
       return { job: JobHandle.nameOf(handle), duplicate: false };
     }

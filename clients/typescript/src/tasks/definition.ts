@@ -5,25 +5,35 @@ import type { ActiveJob } from "../worker/job.js";
 import { type Logger, safeLogger } from "../worker/log.js";
 import { defaultBackoffMs, type JobRules, MAX_DURATION_MS } from "../worker/options.js";
 import { ArgsCodec, type ArgsSchema } from "./args.js";
+import { checkLimit, type Limit } from "./limit.js";
 import { checkPriority, checkShortName, type Priority } from "./names.js";
 import type { Outcomes } from "./outcomes.js";
 import { describeWithStack } from "./stack.js";
 import type { Task } from "./task.js";
 
-const OPTIONS = ["args", "retries", "backoffMs", "timeoutMs", "priority", "cron", "timezone", "catchUp", "overlap"];
+/** The names in RemoteTaskOptions. */
+export const REMOTE_OPTIONS = ["args", "priority", "limit"];
+
+const OPTIONS = [...REMOTE_OPTIONS, "retries", "backoffMs", "timeoutMs", "cron", "timezone", "catchUp", "overlap"];
 const DEFAULT_TIMEOUT_MS = 600_000;
 const MAX_RETRIES = 2 ** 31 - 1;
 
-/** The options of a task that runs in another program. */
-export interface RemoteTaskOptions<Input = unknown, Args = unknown> {
+/** The options of a task that runs in another program. `By` is the names that `limit.by` may have. */
+export interface RemoteTaskOptions<Input = unknown, Args = unknown, By extends string = never> {
   /** Validates the arguments after JSON has encoded and decoded them. By default, only the compiler checks them. */
   args?: ArgsSchema<Input, Args> | undefined;
   /** The priority of jobs that are given none. The default is "normal". */
   priority?: Priority | undefined;
+  /**
+   * Bounds the task's jobs over all workers, which state it when they start. Its jobs cannot have another priority.
+   * On a remote task, repeat the worker's limit, so that one value's backlog delays no other. The default is none.
+   */
+  limit?: Limit<By> | undefined;
 }
 
 /** The options of a task. */
-export interface TaskOptions<Input = unknown, Args = unknown> extends RemoteTaskOptions<Input, Args> {
+export interface TaskOptions<Input = unknown, Args = unknown, By extends string = never>
+  extends RemoteTaskOptions<Input, Args, By> {
   /** How often a failed job is tried again. The default is the queue's `retryLimit`, which an app sets to 19. */
   retries?: number | undefined;
   /** Returns the delay after a failed attempt, counted from 1. The default is the queue's: 1 s doubling to 4 hours. */
@@ -43,6 +53,9 @@ export interface TaskOptions<Input = unknown, Args = unknown> extends RemoteTask
   /** With false, each job of `cron` waits until the previous one has ended, including its retries. Default true. */
   overlap?: boolean | undefined;
 }
+
+/** The options of a task whose `limit.by` may have these names. */
+export type OptionsBy<By extends string> = TaskOptions<unknown, unknown, By>;
 
 /** The job that a task's handler works on. */
 export interface TaskJob extends ActiveJob {
@@ -74,6 +87,7 @@ export interface Definition {
   readonly name: string;
   readonly args: ArgsCodec;
   readonly priority: Priority;
+  readonly limit: Limit | undefined;
   readonly schedule: TaskSchedule | undefined;
   readonly rules: JobRules & { readonly handlerTimeoutMs: number };
 }
@@ -84,7 +98,7 @@ export interface LocalTask extends Definition {
 }
 
 /** Applies the defaults. Throws an InvalidRequestError for an invalid or unknown option. */
-export function define(name: string, options: TaskOptions, logger: Logger): Definition {
+export function define(name: string, options: OptionsBy<string>, logger: Logger): Definition {
   checkShortName("a task's name", name);
   checkOptions(options, OPTIONS);
 
@@ -102,6 +116,7 @@ export function define(name: string, options: TaskOptions, logger: Logger): Defi
     name,
     args: new ArgsCodec(name, options.args, taskLogger),
     priority,
+    limit: options.limit === undefined ? undefined : checkLimit(options.limit),
     schedule: scheduleOf(name, priority, options),
     rules: {
       handlerTimeoutMs: checkPositive("timeoutMs", timeoutMs, MAX_DURATION_MS),
@@ -113,7 +128,7 @@ export function define(name: string, options: TaskOptions, logger: Logger): Defi
   };
 }
 
-function scheduleOf(task: string, priority: Priority, options: TaskOptions): TaskSchedule | undefined {
+function scheduleOf(task: string, priority: Priority, options: OptionsBy<string>): TaskSchedule | undefined {
   const { cron, timezone, catchUp, overlap = true } = options;
   if (cron === undefined) {
     const given = (["timezone", "catchUp", "overlap"] as const).find((name) => options[name] !== undefined);

@@ -1,3 +1,4 @@
+import { InvalidRequestError } from "../errors.js";
 import { parseJson } from "../json.js";
 import { encodeMetadata } from "../message.js";
 import type { EncodedArgs } from "./args.js";
@@ -6,7 +7,8 @@ import type { AppCore } from "./core.js";
 import type { Definition } from "./definition.js";
 import { workHeaders } from "./flow-id.js";
 import { type OutgoingJob, wrapSend } from "./middleware.js";
-import { FLOW_HEADER, TASK_HEADER } from "./names.js";
+import { FLOW_HEADER, type Priority, TASK_HEADER } from "./names.js";
+import { partitionOf } from "./routing.js";
 import type { TaskJobOptions } from "./task.js";
 import { injectTrace, loadTracing } from "./tracing.js";
 
@@ -20,7 +22,7 @@ export class Draft {
   /** Copies the arguments and options. */
   constructor(app: AppCore, task: Definition, args: unknown, options: TaskJobOptions) {
     const { key, headers = {} } = encodeMetadata(options);
-    const queue = app.queue(options.priority ?? task.priority);
+    const queue = app.queue(priorityOf(task, options));
     const isRemote = app.tasks.get(task.name)?.args !== task.args;
 
     this.app = app;
@@ -37,6 +39,12 @@ export class Draft {
   /** The headers that the caller has set. */
   get headers(): Readonly<Record<string, string>> {
     return this.#job.headers ?? {};
+  }
+
+  /** The partition of a push. A key selects its own. */
+  get partition(): string | undefined {
+    const { key, payload } = this.#job;
+    return key === undefined ? partitionOf(this.task.name, this.task.limit?.by, payload) : undefined;
   }
 
   /** Describes what the caller has asked for, without what middleware adds. */
@@ -69,4 +77,16 @@ export class Draft {
     injectTrace(headers);
     return { ...this.#job, headers };
   }
+}
+
+/** A limit holds for each priority, so a job with another one would escape it. */
+function priorityOf(task: Definition, options: TaskJobOptions): Priority {
+  const priority = options.priority ?? task.priority;
+  if (task.limit !== undefined && priority !== task.priority) {
+    throw new InvalidRequestError(
+      `task ${task.name} has a limit, so its jobs keep the priority "${task.priority}"; ` +
+        "leave priority out, or define a second task",
+    );
+  }
+  return priority;
 }

@@ -23,7 +23,7 @@ const MAX_DEBOUNCE_MS = 90 * 24 * 60 * 60 * 1000;
 export interface TaskJobOptions {
   /** Jobs with the same key and priority run in order. Up to 1,024 bytes. The default is no key. */
   key?: string | undefined;
-  /** The default is the task's priority. */
+  /** The default is the task's priority. A task with a limit refuses any other. */
   priority?: Priority | undefined;
   /** Further headers. The default is none. */
   headers?: Readonly<Record<string, string>> | undefined;
@@ -71,7 +71,8 @@ export class Task<in Args, out Result> {
       }
       const spentMs = Math.floor(Math.min(performance.now() - beganAt, connection.declaration.waitMs));
 
-      const submitted = await draft.send((job) => connection.submit(job, { ...admission, spentMs }));
+      const { partition } = draft;
+      const submitted = await draft.send((job) => connection.submit(job, { ...admission, partition, spentMs }));
       return new TaskHandle(connection.transport, submitted.job, submitted.duplicate);
     });
   }

@@ -6,6 +6,9 @@ type Primitive = string | number | bigint | boolean;
 // biome-ignore lint/suspicious/noConfusingVoidType: only void lets a caller leave a generic parameter out
 export type NoArgs = Record<string, never> | void;
 
+/** The names of a task's arguments. */
+export type ArgumentName<Args> = unknown extends Args ? string : Args extends object ? keyof Args & string : never;
+
 /** Keeps a sender from passing a Date that the handler expects as a Date, and would receive as a string. */
 export type Unchanged<T> = T extends Primitive
   ? T

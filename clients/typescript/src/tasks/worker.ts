@@ -9,6 +9,8 @@ import type { RunOptions } from "../worker/worker.js";
 import type { AppCore } from "./core.js";
 import type { LocalTask } from "./definition.js";
 import { GROUP, TASK_HEADER, WEIGHTS } from "./names.js";
+import { Registration } from "./registration.js";
+import { taskDigests } from "./routing.js";
 import { runTask } from "./run.js";
 import { loadTracing } from "./tracing.js";
 import { UnknownTasks } from "./unknown.js";
@@ -32,7 +34,10 @@ export class TaskWorker {
     this.#app = app;
     this.#tasks = new Map(app.tasks);
     this.#unknown = new UnknownTasks(app.logger);
-    this.#engine = new Engine(options.concurrency ?? DEFAULT_CONCURRENCY);
+
+    // A limit counts leases. A job that waits for a slot would use it up, and then start together with later ones.
+    const prefetches = [...this.#tasks.values()].every((task) => task.limit === undefined);
+    this.#engine = new Engine(options.concurrency ?? DEFAULT_CONCURRENCY, prefetches);
 
     const handler = (job: ActiveJob): Promise<void> => this.#dispatch(job);
     for (const [priority, weight] of WEIGHTS) {
@@ -42,7 +47,10 @@ export class TaskWorker {
     }
   }
 
-  /** Creates the app's queues and schedules, and then works as `Worker.run` does. It outlasts outages in both. */
+  /**
+   * Creates the app's queues and schedules, registers its tasks and limits, and then works as `Worker.run` does. It
+   * outlasts outages throughout. With a limit, it rejects until the upgrade to release 0.7.0 has been finalized.
+   */
   async run(options: RunOptions = {}): Promise<void> {
     checkOptions(options, ["signal"]);
     check(this.#running === undefined, "run has already been called; create another worker with app.worker()");
@@ -68,15 +76,25 @@ export class TaskWorker {
       ...settingsOf(queue, { ...options, group: GROUP, logger: this.#app.logger }),
       // The thread that renews leases cannot tell which handler holds the event loop.
       handlerTimeoutMs: Math.max(...timeouts),
+      taskDigests: taskDigests([...this.#tasks.keys()]),
       rulesOf: (headers) => this.#tasks.get(headers[TASK_HEADER] ?? "")?.rules,
     };
   }
 
   async #work(): Promise<void> {
-    const schedules = [...this.#tasks.values()].flatMap((task) => task.schedule ?? []);
+    const { name, connection, logger } = this.#app;
+    const tasks = [...this.#tasks.values()];
+    const schedules = tasks.flatMap((task) => task.schedule ?? []);
+    const registration = new Registration(name, tasks, connection.transport, logger);
+
     await loadTracing();
-    await this.#app.connection.declaration.forWorker(schedules, this.#stop.signal);
-    await this.#engine.run(this.#stop.signal);
+    await connection.declaration.forWorker(schedules, this.#stop.signal);
+    try {
+      await registration.start(this.#stop.signal);
+      await this.#engine.run(this.#stop.signal);
+    } finally {
+      await registration.stop();
+    }
   }
 
   #dispatch(job: ActiveJob): Promise<void> {

@@ -39,6 +39,7 @@ export class MemoryBroker {
   async #respond({ method, path, query = {}, body = "" }: TransportRequest): Promise<unknown> {
     switch (path) {
       case "/api/v1/tasks/declare":
+      case "/api/v1/tasks/register":
         return { warnings: [] };
       case "/api/v1/tasks/cancel": {
         const { id } = parseName(JSON.parse(body).job);

@@ -176,7 +176,7 @@ export class GroupApi {
     acks: readonly Ack[],
     limits: PopLimits | undefined,
   ): Pick<TransportRequest, "method" | "path" | "query" | "body"> {
-    const { queue, group, delivery, leaseMs, skipExisting } = this.#settings;
+    const { queue, group, delivery, leaseMs, skipExisting, taskDigests } = this.#settings;
     const pop = limits && {
       consumerGroup: group,
       subscriptionMode: skipExisting ? "new" : "all",
@@ -189,14 +189,15 @@ export class GroupApi {
       wait: limits.waitMs > 0 ? true : undefined,
       timeout: limits.waitMs > 0 ? limits.waitMs : undefined,
     };
+    const routing = pop && { taskDigests };
     if (acks.length === 0) {
-      return { method: "GET", path: this.#popPath, query: pop };
+      return { method: "GET", path: this.#popPath, query: { ...pop, ...routing } };
     }
 
     const body = { consumerGroup: group, acknowledgments: acks, pop: pop && { queue, ...pop } };
     // JSON.stringify is faster, but cannot include encoded values.
     const encode = acks.some((ack) => ack.result !== undefined) ? stringifyJson : JSON.stringify;
-    return { method: "POST", path: "/api/v1/ack/batch", body: encode(body) };
+    return { method: "POST", path: "/api/v1/ack/batch", query: routing, body: encode(body) };
   }
 
   /** Returns why the pop failed, if it did. It hands back messages that the worker cannot use. */

@@ -12,11 +12,14 @@ export class Engine {
   /** The number of slots. */
   readonly concurrency: number;
 
+  readonly #prefetches: boolean;
   readonly #stop = new AbortController();
   #running: Promise<void> | undefined;
 
-  constructor(concurrency: number) {
+  /** Without `prefetches`, it pops only for slots that are free. */
+  constructor(concurrency: number, prefetches = true) {
     this.concurrency = concurrency;
+    this.#prefetches = prefetches;
   }
 
   /** Whether `run` has been called. */
@@ -45,7 +48,7 @@ export class Engine {
       this.#stop.abort();
     }
 
-    const slots = new Slots(this.concurrency);
+    const slots = new Slots(this.concurrency, this.#prefetches);
     const watching: Promise<void>[] = [];
     try {
       for (const { api, settings } of this.queues) {

@@ -65,6 +65,8 @@ export interface Settings extends JobRules {
   readonly skipExisting: boolean;
   readonly topics: readonly string[];
   readonly filter: string;
+  /** Names the tasks that the worker can run, so that it receives no others. */
+  readonly taskDigests?: string | undefined;
   /** Returns the rules of a job that has its own. Its timeout must not exceed `handlerTimeoutMs`. */
   readonly rulesOf?: (headers: Readonly<Record<string, string>>) => JobRules | undefined;
 }

@@ -10,10 +10,15 @@ const WINDOW = 256;
 
 /** Estimates how many jobs the handlers will get through soon. Without observations, it allows no prefetch. */
 export class Pace {
+  readonly #maxPrefetch: number;
   /** Also limits the estimates, so that a few fast calls cannot cause a large prefetch. */
   #calls = 0;
   #callMs = 0;
   #popMs = 0;
+
+  constructor(prefetches = true) {
+    this.#maxPrefetch = prefetches ? MAX_PREFETCH : 0;
+  }
 
   /** Records the duration of a handler call. */
   observeCall(tookMs: number): void {
@@ -36,6 +41,6 @@ export class Pace {
   prefetch(slots: number): number {
     const horizonMs = Math.min(Math.max(POPS_PER_HORIZON * this.#popMs, MIN_HORIZON_MS), MAX_HORIZON_MS);
     const expected = (slots * horizonMs) / Math.max(this.#callMs, 0.001);
-    return Math.floor(Math.min(expected, this.#calls));
+    return Math.floor(Math.min(expected, this.#calls, this.#maxPrefetch));
   }
 }

@@ -45,7 +45,7 @@ export interface Source {
  * that finish together share a request.
  */
 export class Slots {
-  readonly pace = new Pace();
+  readonly pace: Pace;
   readonly throttle = new Throttle(performance.now());
 
   readonly #concurrency: number;
@@ -56,7 +56,8 @@ export class Slots {
   #isStepScheduled = false;
 
   /** Keeps the process alive until `close`, even if every handler waits for a plain promise. */
-  constructor(concurrency: number) {
+  constructor(concurrency: number, prefetches = true) {
+    this.pace = new Pace(prefetches);
     this.#concurrency = concurrency;
     this.#ticker = setInterval(() => this.#tick(), TICK_MS);
   }
