@@ -155,3 +155,7 @@ class App:
     def _definitions(self) -> list[Definition]:
         """Return a copy, because another thread may be importing more tasks."""
         return list(self._tasks.values())
+
+    def _runnable(self) -> list[Definition]:
+        """Return the tasks that have a handler here."""
+        return [task for task in self._definitions() if not task.is_external]

@@ -9,6 +9,7 @@ from .._json import utf8
 from .._message import Message, metadata_fields
 from .._worker.options import Backoff, JobRules
 from ..errors import InvalidRequestError
+from .limit import Limit
 
 Priority = Literal["high", "normal", "low"]
 
@@ -37,6 +38,8 @@ class TaskOptions(TypedDict, total=False):
     """When an attempt is cancelled and fails. The default is 10 minutes, and None means never."""
     priority: Priority
     """The priority of its jobs, unless a send sets one. Default "normal"."""
+    limit: Limit | None
+    """Bounds its jobs over all workers, which store it at their start. A send cannot then change the priority."""
     cron: str | None
     """Runs the task without arguments on this schedule, which a worker stores at its start."""
     timezone: str | None
@@ -57,7 +60,7 @@ class SubmitOptions(TypedDict, total=False):
     delay: Duration | None
     """Postpones the job by up to 90 days."""
     priority: Priority | None
-    """Replaces the task's priority."""
+    """Replaces the priority of a task without a limit."""
     unique: str | None
     """While a job of this task and value is unfinished, `submit` returns its handle. Up to 1,024 bytes."""
     debounce: Duration | None

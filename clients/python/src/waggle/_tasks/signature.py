@@ -31,6 +31,11 @@ def check_function(function: Callable[..., object]) -> None:
             )
 
 
+def names_outcomes(parameter: inspect.Parameter) -> bool:
+    """Report whether a parameter's annotation mentions Outcomes, without evaluating it."""
+    return _OUTCOMES.search(str(parameter.annotation)) is not None
+
+
 class Signature:
     """The parameters and result of a function. Create it once the function's module has defined all its types."""
 
@@ -160,7 +165,7 @@ class Signature:
 
     def _add(self, parameter: inspect.Parameter, hint: Any) -> None:
         # The type of the results may be imported only for type checkers.
-        is_unresolved = hint is Any and _OUTCOMES.search(str(parameter.annotation))
+        is_unresolved = hint is Any and names_outcomes(parameter)
         if hint is Outcomes or is_unresolved:
             self.outcomes[parameter.name] = Any
         elif typing.get_origin(hint) is Outcomes:

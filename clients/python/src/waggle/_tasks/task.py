@@ -22,6 +22,7 @@ from ..outbox import OutboxMessage
 from . import api, tracing
 from .flow_id import work_headers
 from .handle import TaskHandle
+from .limit import check_limit
 from .middleware import Send, sending
 from .options import (
     GROUP,
@@ -34,6 +35,7 @@ from .options import (
     rules_of,
     schedule_fields,
 )
+from .routing import task_partition, value_number
 from .signature import Signature, check_function
 
 if TYPE_CHECKING:
@@ -58,6 +60,10 @@ class Definition:
         self.is_external = is_external
         self.rules = rules_of(options)
         self.priority = options.get("priority", "normal")
+        self.limit = options.get("limit")
+        if self.limit is not None:
+            check_limit(self.limit, function)
+
         self.cron = options.get("cron")
         self.schedule_fields = schedule_fields(options)
         # Is told of an attempt whose call does not return to the worker, and of the cause.
@@ -70,6 +76,14 @@ class Definition:
         if self._signature is None:
             self._signature = Signature(self.function, self.name, self.is_external)
         return self._signature
+
+    def check_priority(self, priority: str | None) -> None:
+        """Refuse another priority for a limited task, because each priority has a limit of its own."""
+        if self.limit is not None and priority not in (None, self.priority):
+            raise InvalidRequestError(
+                f"the task {self.name!r} has a limit, which holds only within its priority {self.priority!r}; "
+                "remove priority"
+            )
 
 
 class Task(Generic[P, R]):
@@ -99,6 +113,7 @@ class Task(Generic[P, R]):
         changed = copy.copy(self)
         changed._options = self._options | options
         check_submit_options(changed._options)
+        self._definition.check_priority(changed._options.get("priority"))
         return changed
 
     def submit(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskHandle[R]:
@@ -143,7 +158,7 @@ class Submission:
         self.task = task
         self.queue = f"{task.app.name}.{options.get('priority') or task.priority}"
         self.transaction_id = str(uuid.uuid4())
-        # Without it or a key, the producer chooses one partition for each batch.
+        # Replaces the task's partition in a push.
         self.partition: str | None = None
         self._options = options
         self._send_timeout = check_send_timeout(options.get("send_timeout")) or task.app._send_timeout
@@ -188,10 +203,15 @@ class Submission:
     def _new_send(self) -> Send:
         return Send(task=self.task.name, queue=self.queue, arguments=self._arguments, headers=dict(self.headers))
 
-    def _message(self, send: Send) -> Message[Any]:
+    def _message(self, send: Send, partition: str | None = None) -> Message[Any]:
         key = self._options.get("key")
         delay = self._options.get("delay") or None
-        return Message(send.arguments, key=key, headers=send.headers, delay=delay, partition=self.partition)
+        return Message(send.arguments, key=key, headers=send.headers, delay=delay, partition=partition)
+
+    def _push_partition(self, send: Send) -> str | None:
+        if self._options.get("key"):
+            return None
+        return self.partition or task_partition(self.task.name, value_number(self.task.limit, send.arguments))
 
     async def _try_to_declare(self, client: AsyncClient, deadline: Deadline) -> None:
         with deadline.enforced(may_store=False):
@@ -203,10 +223,10 @@ class Submission:
 
     async def _send(self, client: AsyncClient, send: Send) -> TaskHandle[Any]:
         deadline = client._producer.deadline(self._send_timeout)
-        message = self._message(send)
         if self._options.get("unique") is not None:
-            return await self._send_unique(client, message, deadline)
+            return await self._send_unique(client, self._message(send), deadline)
 
+        message = self._message(send, self._push_partition(send))
         item = encode_item(self.queue, message, self.transaction_id)
         await self._try_to_declare(client, deadline)
         results = await client._producer.send(self.queue, [item], deadline)

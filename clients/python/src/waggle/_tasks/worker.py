@@ -6,7 +6,8 @@ import asyncio
 import contextlib
 import itertools
 import logging
-from collections.abc import Callable, Mapping, Sequence
+import uuid
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -24,6 +25,8 @@ from ..errors import ConflictError, InvalidRequestError, WaggleError
 from . import api, hosted, loss
 from .handler_loop import HandlerLoop
 from .options import GROUP
+from .registration import Registration, renewed
+from .routing import digests_of
 from .unknown import UnknownJobs
 
 if TYPE_CHECKING:
@@ -51,7 +54,7 @@ class TaskWorker(Consumer[Client]):
             )
 
     def run(self) -> None:
-        """Declare the app with its schedules, and work until `stop` or a signal.
+        """Declare the app with its schedules and limits, and work until `stop` or a signal.
 
         Outages are logged and outlasted. It raises only for a refusal that cannot pass, such as a missing grant.
         """
@@ -98,18 +101,27 @@ class TaskWorker(Consumer[Client]):
         loss.report_ended_child(task, job, error, began_ns)
 
     async def _declare_and_work(self, transport: Transport, runner: Runner) -> None:
-        for app in self._apps:
-            declaring = asyncio.create_task(_declare(transport, app))
-            try:
-                while not declaring.done():
-                    if self._stop_requested:
-                        return
-                    await asyncio.wait([declaring], timeout=_STOP_CHECK_INTERVAL)
-                declaring.result()
-            finally:
-                declaring.cancel()
+        worker_id = str(uuid.uuid4())
+        registrations = [Registration(transport, app, worker_id) for app in self._apps]
+        async with renewed(registrations):
+            for app, registration in zip(self._apps, registrations, strict=True):
+                if not await self._unless_stopped(_declare(transport, app, registration)):
+                    return
 
-        await self._work(transport, runner)
+            await self._work(transport, runner)
+
+    async def _unless_stopped(self, step: Coroutine[Any, Any, None]) -> bool:
+        """Run a step of the start. Report whether it has ended before a stop."""
+        task = asyncio.create_task(step)
+        try:
+            while not task.done():
+                if self._stop_requested:
+                    return False
+                await asyncio.wait([task], timeout=_STOP_CHECK_INTERVAL)
+            task.result()
+            return True
+        finally:
+            task.cancel()
 
 
 class TaskQueue(Options):
@@ -122,11 +134,26 @@ class TaskQueue(Options):
         super().__init__(queue, handler, group=GROUP, weight=app._queues[queue], **options)
         self._app = app
         self._application = Application()
+        # The digests, and how many tasks the app had then. Another thread may be importing more.
+        self._digests: str | None = None
+        self._digested_tasks = -1
 
     def rules_for(self, headers: Mapping[str, str]) -> JobRules:
         """See Options."""
         task = self._app._task_for(headers)
         return JobRules() if task is None else task.rules
+
+    def task_digests(self) -> str | None:
+        """See Options."""
+        count = len(self._app._tasks)
+        if count != self._digested_tasks:
+            self._digested_tasks = count
+            self._digests = digests_of([task.name for task in self._app._runnable()])
+        return self._digests
+
+    def may_prefetch(self) -> bool:
+        """See Options. A limited job that waits for a slot would use up its limit, and could start in a burst."""
+        return all(task.limit is None for task in self._app._runnable())
 
     def abandoned(self, job: Job[Any]) -> None:
         """See Options. The application's code gets a thread of its own, because this is the client's event loop."""
@@ -189,12 +216,13 @@ class _Router:
         self._for_async.close()
 
 
-async def _declare(transport: Transport, app: App) -> None:
+async def _declare(transport: Transport, app: App, registration: Registration) -> None:
     logger = logging.getLogger("waggle")
     schedules = _schedules(app)
     for failures in itertools.count(1):
         try:
             await api.declare(transport, app.name, schedules)
+            await registration.begin()
             break
         except WaggleError as error:
             if is_permanent(error) or isinstance(error, ConflictError):
@@ -202,7 +230,7 @@ async def _declare(transport: Transport, app: App) -> None:
             logger.warning("app %r is not declared yet; retrying: %s", app.name, error)
             await asyncio.sleep(max(retry_delay(failures, longest=5), error.retry_after or 0))
 
-    names = sorted(task.name for task in app._definitions() if not task.is_external)
+    names = sorted(task.name for task in app._runnable())
     logger.info("app %r: the worker runs the tasks %s", app.name, names)
 
 

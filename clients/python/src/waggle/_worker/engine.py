@@ -113,7 +113,7 @@ class Engine:
     def headroom(self) -> int:
         """Return how many more jobs the queue's own concurrency allows it to hold."""
         concurrency = self.options.concurrency
-        prefetch = 0 if self.options.delivery == "partition" else self._shared.pace.prefetch(concurrency)
+        prefetch = 0 if self.options.delivery == "partition" else self._shared.prefetch(concurrency)
         return concurrency - self.slots.running + prefetch - self.slots.waiting
 
     def advance(self, poll_size: int) -> None:
@@ -228,7 +228,7 @@ class Engine:
 
         # One slot runs a key's messages in turn, so it gets as many as it can finish soon.
         batch = min(batch, capacity)
-        per_key = min(max(self._shared.pace.prefetch(1), 1), batch) if options.delivery == "key" else None
+        per_key = min(max(self._shared.prefetch(1), 1), batch) if options.delivery == "key" else None
         return PopRequest(batch=batch, max_bytes=allowance, wait=self._idle, per_key=per_key)
 
     def _send(self, acks: list[PendingAck], pop: PopRequest | None) -> None:

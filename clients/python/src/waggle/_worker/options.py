@@ -97,6 +97,14 @@ class Options:
         """Return the rules for a job with these headers. Only a worker for tasks tells jobs apart."""
         return self._rules
 
+    def task_digests(self) -> str | None:
+        """Return the tasks that a pop asks for, or None for all messages. Only a worker for tasks names any."""
+        return None
+
+    def may_prefetch(self) -> bool:
+        """Report whether the pool may lease jobs before it has slots for them."""
+        return True
+
     def abandoned(self, job: "Job[Any]") -> None:
         """Learn of a job whose handler ignores its cancellation. Only a worker for tasks acts on it."""
 

@@ -30,7 +30,8 @@ class Scheduler:
     def __init__(self, transport: Transport, queues: Sequence[Options], concurrency: int, runner: Runner) -> None:
         self._concurrency = concurrency
         self._loop = asyncio.get_running_loop()
-        self._shared = Shared(runner, self._changed, self._fail)
+        may_prefetch = all(options.may_prefetch() for options in queues)
+        self._shared = Shared(runner, self._changed, self._fail, may_prefetch=may_prefetch)
         self._advance_scheduled = False
         self._fatal: BaseException | None = None
         # Cleared once all queues are prepared, so that a low priority cannot take the slots by being ready first.
@@ -105,7 +106,7 @@ class Scheduler:
             engine.slots.hand_back_overdue()
 
         # What queues of lower priority hold does not count against higher ones.
-        unfilled = self._concurrency - self._shared.running + self._shared.pace.prefetch(self._concurrency)
+        unfilled = self._concurrency - self._shared.running + self._shared.prefetch(self._concurrency)
         reserved = 0
         for peers in self._ranks:
             unfilled -= sum(engine.slots.waiting for engine in peers)

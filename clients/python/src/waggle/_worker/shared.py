@@ -22,3 +22,8 @@ class Shared:
     pace: Pace = field(default_factory=Pace)
     # The occupied slots of all queues.
     running: int = 0
+    may_prefetch: bool = True
+
+    def prefetch(self, slots: int) -> int:
+        """Return how many jobs to fetch for this many slots before they are free."""
+        return self.pace.prefetch(slots) if self.may_prefetch else 0

@@ -17,6 +17,7 @@ from .._tasks.context import current_job
 from .._tasks.flow import Flow
 from .._tasks.flow_handle import FlowHandle, FlowStatus, StageStatus
 from .._tasks.handle import TaskHandle
+from .._tasks.limit import Limit
 from .._tasks.middleware import Send
 from .._tasks.options import SubmitOptions, TaskOptions
 from .._tasks.outcomes import JobFailedError, Outcome, Outcomes
@@ -30,6 +31,7 @@ __all__ = [
     "FlowJob",
     "FlowStatus",
     "JobFailedError",
+    "Limit",
     "Outcome",
     "Outcomes",
     "Send",

@@ -1,0 +1,248 @@
+"""What senders and workers tell the brokers about tasks: digests, partitions, limits and presence."""
+
+import asyncio
+import json
+import threading
+
+import pytest
+import tasks_support
+from tasks_support import WAIT, python, working
+from worker_support import reply, until
+
+from waggle import Client, ForbiddenError, InvalidRequestError, UnsupportedError
+from waggle._tasks import registration, routing
+from waggle._tasks.worker import TaskWorker
+from waggle.tasks import App, Limit, Outcomes
+from waggle.testing import TaskHarness
+
+REGISTER = "/api/v1/tasks/register"
+RESIZE = "rNUy2J"
+
+
+def resize(photo: str = "") -> str:
+    return photo.upper()
+
+
+def sync(customer: object = None, order: int = 0) -> None: ...
+
+
+def registrations(rig):
+    return [json.loads(request.body) for request in list(rig.requests) if request.path == REGISTER]
+
+
+def respond_to_registrations(rig, respond):
+    rig.intercept = lambda request: respond(json.loads(request.body)) if request.path == REGISTER else None
+
+
+@pytest.fixture
+def app(rig, name, monkeypatch):
+    monkeypatch.setattr(registration, "_MIN_INTERVAL", 0.01)
+    monkeypatch.setattr(registration, "_DEFAULT_INTERVAL", 0.01)
+    monkeypatch.setattr(registration, "_STOP_TIMEOUT", WAIT)
+    with Client(rig.url) as client:
+        yield App(name, client)
+
+
+@pytest.fixture
+def direct_app(urls, name):
+    with Client(urls) as client:
+        yield App(name, client)
+
+
+def test_digests_are_sorted_and_bounded():
+    assert routing.digests_of(["resize"]) == RESIZE
+    assert routing.digests_of([]) == "------"
+    assert routing.digests_of([str(number) for number in range(1001)]) is None
+
+    digests = routing.digests_of([str(number) for number in range(1000)])
+    parts = [digests[start : start + 6] for start in range(0, 6000, 6)]
+    assert parts == sorted(set(parts))
+
+
+def test_every_pop_names_the_tasks_that_its_app_can_run(app, rig):
+    other = App(f"{app.name}-other", app.client)
+    other.external_task(resize)
+    app.external_task(sync)
+    task = app.task(resize)
+    handles = [task.submit("a") for _ in range(5)]
+
+    worker = TaskWorker([app, other], 1, 30, 30, handle_signals=False)
+    running = threading.Thread(target=worker.run)
+    running.start()
+    try:
+        assert [handle.result(WAIT) for handle in handles] == ["A"] * 5
+    finally:
+        worker.stop()
+        running.join(WAIT)
+
+    pops = [request for request in rig.requests if request.pop]
+    assert any(request.acks for request in pops)
+    named = {("-other." in request.pop.get("queue", request.path), request.pop["taskDigests"]) for request in pops}
+    assert named == {(False, RESIZE), (True, "------")}
+    tasks = {body["app"]: body["tasks"] for body in registrations(rig)}
+    assert tasks == {app.name: [{"name": "resize"}], other.name: []}
+
+
+def test_a_running_worker_receives_a_task_that_is_imported_later(app, rig):
+    with working(app):
+        tasks_support.until(rig.pops)
+        assert app.task(resize).submit("a").result(WAIT) == "A"
+        tasks_support.until(lambda: rig.pops()[-1]["taskDigests"] == RESIZE)
+
+
+@pytest.mark.slow
+def test_a_worker_with_child_processes_names_its_tasks(app, rig):
+    command = ["-m", "waggle.tasks", "chores:app", "--processes", "1"]
+    with python(*command, CHORES_APP=app.name, WAGGLE_URL=rig.url) as worker:
+        tasks_support.until(rig.pops)
+        worker.terminate()
+        assert worker.wait(WAIT) == 0
+
+    names = [task["name"] for task in registrations(rig)[0]["tasks"]]
+    assert "pid" in names
+    assert {pop["taskDigests"] for pop in rig.pops()} == {routing.digests_of(names)}
+
+
+def test_only_pushes_without_a_key_name_their_tasks_partition():
+    app = App("shop")
+    plain = app.task(resize, limit=Limit(rate=1))
+    by_customer = app.external_task(sync, limit=Limit(concurrency=1, by="customer"))
+    with TaskHarness(app) as harness:
+        plain.submit()
+        plain.options(delay=5).submit()
+        for customer in ("ana", 7, {"id": "é"}, None):
+            by_customer.submit(customer)
+        by_customer.submit(order=1)
+        plain.options(key="k").submit()
+        plain.options(unique="u").submit()
+        plain.options(transaction=object()).submit()
+        app.flow(plain.job()).submit()
+
+        spread = [f"task.{number}:sync" for number in (36, 57, 54, 52, 52)]
+        assert [message.partition for message in harness.sent()] == [*["task:resize"] * 2, *spread, *[None] * 4]
+
+
+def test_handles_find_their_jobs_in_a_tasks_partition(direct_app):
+    task = direct_app.task(resize)
+    cancelled = task.options(delay=3600).submit("a")
+    handles = [task.submit("b"), task.options(delay=0.01).submit("c")]
+    assert cancelled.cancel() == "cancelled"
+
+    with working(direct_app):
+        assert [task.handle(str(handle)).result(WAIT) for handle in handles] == ["B", "C"]
+    assert {handle.status().partition for handle in handles} == {"task:resize"}
+
+
+def test_bad_limits_are_refused():
+    def gather(results: Outcomes[int], **rest: int): ...
+
+    app = App("shop")
+    limited = app.task(resize, limit=Limit(rate=1), priority="low")
+    external = app.external_task(sync, limit=Limit(rate=1))
+    mistakes = [
+        ("needs concurrency, rate or both", lambda: Limit(by="customer")),
+        ("concurrency must", lambda: Limit(concurrency=0)),
+        ("concurrency must", lambda: Limit(concurrency=True)),
+        ("concurrency must", lambda: Limit(concurrency=1_000_001)),
+        ("rate must", lambda: Limit(rate=0)),
+        ("rate must", lambda: Limit(rate=float("nan"))),
+        ("rate must", lambda: Limit(rate="5/s")),
+        ("by must", lambda: Limit(rate=1, by="order.customer")),
+        ("by must", lambda: Limit(rate=1, by=["customer"])),
+        ("limit must be a waggle.tasks.Limit", lambda: app.task(gather, limit=5)),
+        (r"choose from \['customer', 'order'\]", lambda: app.task(sync, limit=Limit(rate=1, by="client"))),
+        ("not an argument", lambda: app.task(gather, limit=Limit(rate=1, by="results"))),
+        ("not an argument", lambda: app.task(gather, limit=Limit(rate=1, by="rest"))),
+        ("within its priority 'low'", lambda: limited.options(priority="normal")),
+        ("within its priority 'normal'", lambda: external.options(priority="high").job()),
+    ]
+    for problem, mistake in mistakes:
+        with pytest.raises(InvalidRequestError, match=problem):
+            mistake()
+    limited.options(priority="low")
+
+
+def test_a_worker_registers_renews_and_stops(app, rig, caplog):
+    app.task(resize)
+    app.task(sync, limit=Limit(rate=0.5, concurrency=3, by="customer"))
+    app.external_task(resize, name="foreign", limit=Limit(rate=1))
+    accepted = reply(200, {"routed": True, "warnings": ["a limit was kept"], "renewMs": 10})
+    forbidden = reply(403, {"error": "no grant", "code": "missing_grant"})
+    responses = iter([reply(503, {}), accepted, reply(503, {}), forbidden, forbidden, reply(200, [])])
+    respond_to_registrations(rig, lambda _: next(responses, accepted))
+
+    with working(app):
+        tasks_support.until(lambda: len(registrations(rig)) >= 8)
+
+    first, retried, *renewals = registrations(rig)
+    limit = {"concurrency": 3, "rate": 0.5, "by": "customer"}
+    tasks = [{"name": "resize"}, {"name": "sync", "limit": limit}]
+    assert first == retried == {"app": app.name, "worker": first["worker"], "tasks": tasks}
+    assert [body for body in renewals if body != first | {"renew": True}] == [first | {"renew": True, "stopped": True}]
+    assert (caplog.text.count("a limit was kept"), caplog.text.count("was not renewed")) == (1, 1)
+
+
+def test_a_worker_with_too_many_tasks_registers_only_its_limits(app, rig):
+    respond_to_registrations(rig, lambda _: reply(200, {"routed": True}))
+    app.task(sync, limit=Limit(rate=1))
+    for number in range(routing.MAX_TASKS):
+        app.task(resize, name=f"resize{number}")
+
+    with working(app):
+        tasks_support.until(rig.pops)
+    assert registrations(rig)[0]["tasks"] == [{"name": "sync", "limit": {"rate": 1}}]
+    assert "taskDigests" not in rig.pops()[0]
+
+
+@pytest.mark.parametrize(("status", "code"), [(404, "no_such_route"), (404, None), (409, "migration_required")])
+def test_only_a_limit_needs_brokers_that_route(app, rig, caplog, status, code):
+    respond_to_registrations(rig, lambda _: reply(status, {"code": code}))
+    task = app.task(resize)
+    with working(app):
+        assert task.submit("a").result(WAIT) == "A"
+        tasks_support.until(lambda: len(registrations(rig)) >= 3)
+    assert caplog.text == ""
+
+    app.task(sync, limit=Limit(rate=1))
+    rig.requests.clear()
+    with pytest.raises(UnsupportedError, match=r"'sync' has a limit.*upgrade every broker.*migrate finalize"):
+        app.worker().run()
+    assert rig.pops() == []
+
+
+def test_a_worker_that_may_not_store_its_limit_does_not_start(app, rig):
+    respond_to_registrations(rig, lambda _: reply(403, {"error": "needs manage", "code": "missing_grant"}))
+    app.task(sync, limit=Limit(rate=1))
+    with pytest.raises(ForbiddenError, match="needs manage"):
+        app.worker().run()
+
+
+async def test_a_silent_broker_does_not_hold_up_a_stop(app, rig, monkeypatch):
+    monkeypatch.setattr(registration, "_STOP_TIMEOUT", 0.01)
+    released = threading.Event()
+
+    def respond(body):
+        if body.get("stopped"):
+            released.wait(WAIT)
+        return reply(200, {"routed": True})
+
+    respond_to_registrations(rig, respond)
+    worker = app.worker(handle_signals=False)
+    running = asyncio.create_task(worker.run_async())
+    await until(rig.pops)
+    worker.stop()
+    await asyncio.wait_for(running, 10)
+    released.set()
+
+
+@pytest.mark.usefixtures("prefetching")
+@pytest.mark.parametrize(("limit", "most"), [(None, 12), (Limit(concurrency=100), 2)])
+def test_a_worker_with_a_limit_leases_only_what_it_can_start(app, rig, limit, most):
+    respond_to_registrations(rig, lambda _: reply(200, {"routed": True}))
+    task = app.task(resize, limit=limit)
+    handles = [task.options(key="k").submit() for _ in range(5)]
+    with working(app, concurrency=2):
+        handles[-1].result(WAIT)
+
+    assert max(int(pop["batch"]) for pop in rig.pops()) == most
+    assert (max(int(pop["perKey"]) for pop in rig.pops()) == 1) == (limit is not None)
