@@ -154,6 +154,7 @@ type popObject struct {
 	Partitions   int          `json:"partitions,omitempty"`
 	Delivery     DeliveryMode `json:"delivery,omitempty"`
 	PerKey       int          `json:"perKey,omitempty"`
+	TaskDigests  string       `json:"taskDigests,omitempty"`
 	Conflation   bool         `json:"conflation,omitempty"`
 	Autopilot    bool         `json:"autopilot,omitempty"`
 	Wait         bool         `json:"wait,omitempty"`
@@ -167,6 +168,7 @@ func newPopObject(r PopRequest) popObject {
 		Queue: r.Queue, Partition: r.Partition, Group: r.Group, Mode: r.Mode, From: r.From,
 		Batch: r.Batch, MaxBytes: max(0, r.MaxBytes), Partitions: r.Partitions, PerKey: r.PerKey,
 		Conflation: r.Conflation, Autopilot: r.Autopilot, Wait: r.Wait, AutoAck: r.AutoAck,
+		TaskDigests: r.TaskDigests,
 	}
 	if r.Queue == "" {
 		pop.Namespace, pop.Task = r.Namespace, r.Task

@@ -60,6 +60,9 @@ type PopRequest struct {
 	// PerKey is how many consecutive messages of one key the lease may hold with PerKey delivery, up to 10,000. The
 	// default is 1.
 	PerKey int
+	// TaskDigests selects the jobs of some tasks from an app's queue. Package task sets it, in the form that
+	// docs/reference/task-routes.md describes. The default is every task. Brokers up to 0.6.0 ignore it.
+	TaskDigests string
 }
 
 // PopAnswer is a claim of one or more partitions under one lease.
@@ -234,6 +237,7 @@ func popPath(r PopRequest) (string, error) {
 	if r.PerKey != 0 {
 		query.Set("perKey", strconv.Itoa(r.PerKey))
 	}
+	set(query, "taskDigests", r.TaskDigests)
 	if r.Conflation {
 		query.Set("conflation", "true")
 	}

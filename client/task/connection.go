@@ -3,34 +3,27 @@ package task
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
 )
 
-// spreadPartitions is the number of partitions for jobs without a key, as in a client.Stream.
-const spreadPartitions = 16
-
 // connection is what an app keeps for one client.
 type connection struct {
 	client *client.Client
-	queues map[Priority]*queue
+	// streams send the plain and delayed jobs.
+	streams map[Priority]*client.Stream[[]byte]
 	// declarations holds a *declaration for this *App, and for each other one that has had a job in its flows.
 	declarations sync.Map
 }
 
 func newConnection(c *client.Client, app string) *connection {
-	conn := &connection{client: c, queues: map[Priority]*queue{}}
+	conn := &connection{client: c, streams: map[Priority]*client.Stream[[]byte]{}}
 	for _, priority := range taskinfo.Priorities {
-		q := &queue{stream: client.NewStreamWithCodec(c, taskinfo.Queue(app, priority), encodedJSON{})}
-		q.turn.Store(rand.Uint32())
-		conn.queues[Priority(priority)] = q
+		conn.streams[Priority(priority)] = client.NewStreamWithCodec(c, taskinfo.Queue(app, priority), encodedJSON{})
 	}
 	return conn
 }
@@ -41,23 +34,6 @@ func (c *connection) declarationOf(app *App) *declaration {
 		d, _ = c.declarations.LoadOrStore(app, &declaration{app: app, client: c.client})
 	}
 	return d.(*declaration)
-}
-
-// queue sends the plain and delayed jobs of one priority.
-type queue struct {
-	stream *client.Stream[[]byte]
-	// turn selects the partition of jobs without a key, and advances about once per request. The stream would select by
-	// transaction ID, so that every request wrote to all partitions.
-	turn atomic.Uint32
-}
-
-func (q *queue) submit(ctx context.Context, item client.Item, turn uint32) (*client.JobHandle, error) {
-	defer q.turn.CompareAndSwap(turn, turn+1)
-
-	if item.Key == "" {
-		item.Partition = strconv.Itoa(int(turn % spreadPartitions))
-	}
-	return q.stream.Submit(ctx, taskinfo.Group, item.Payload, func(sent *client.Item) { *sent = item })
 }
 
 // clientFromEnvironment reads the variables of the command line.

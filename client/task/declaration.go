@@ -105,20 +105,8 @@ func (d *declaration) start(ctx context.Context, maxAge time.Duration) *declareR
 
 // forWorker also stores the schedules. It retries until a broker responds, and returns nil if the context ends first.
 func (d *declaration) forWorker(ctx context.Context, schedules []client.TaskSchedule) error {
-	backoff := outageBackoff.Start()
-	for ctx.Err() == nil {
-		err := d.send(ctx, schedules)
-		if err == nil || ctx.Err() != nil {
-			break
-		}
-		if isRefusal(err) {
-			return err
-		}
-
-		d.app.logger().WarnContext(ctx, "cannot declare the app; retrying", "error", err)
-		_ = backoff.Wait(ctx) // the loop checks the context
-	}
-	return nil
+	declare := func() error { return d.send(ctx, schedules) }
+	return retryUnlessRefused(ctx, d.app.logger(), "cannot declare the app; retrying", declare)
 }
 
 func (d *declaration) send(ctx context.Context, schedules []client.TaskSchedule) error {

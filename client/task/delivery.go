@@ -10,8 +10,11 @@ import (
 
 // Delivery is the job that a handler is running. Its fields are for reading.
 type Delivery struct {
-	// ID is the message ID.
+	// ID is the message ID. A replay of a dead letter can change it.
 	ID string
+	// IdempotencyKey is the job's first message ID, for services that must not act twice. It is the same in every
+	// attempt, and after a replay, except one with the scope queue before `waggle migrate finalize`.
+	IdempotencyKey string
 	// Task is the task's name.
 	Task string
 	// Queue is APP.PRIORITY.
@@ -22,6 +25,8 @@ type Delivery struct {
 	Args json.RawMessage
 	// Headers are the message's.
 	Headers map[string]string
+	// Tags are those of [WithTag], including inherited ones. The map is not nil.
+	Tags map[string]string
 	// Attempt counts the job's deliveries from 1, including snoozes.
 	Attempt int
 

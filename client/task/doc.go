@@ -15,6 +15,9 @@
 // task's name in the header waggle-task and its arguments as a JSON object, so any SDK can send or run it. Delivery is
 // at least once.
 //
+// A worker receives only the tasks that it defines. [Limited] bounds a task's concurrency or rate over all workers, and
+// [App.Jobs] finds jobs, for example by the tags of [WithTag].
+//
 // A [Flow] runs stages of jobs one after another. Package outbox sends jobs in the application's transaction, and
 // package waggletest runs them without a broker.
 //

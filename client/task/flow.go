@@ -116,7 +116,7 @@ func (f *Flow[R]) check(o flowOptions) error {
 	for _, stage := range f.stages {
 		jobs += len(stage.jobs)
 		for _, job := range stage.jobs {
-			if err := job.checkPlain("a flow"); err != nil {
+			if err := job.checkForFlow(); err != nil {
 				return err
 			}
 		}

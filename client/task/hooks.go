@@ -20,7 +20,7 @@ func init() {
 // sendToOutbox does not declare the app, because the application's transaction must not wait for a broker.
 func sendToOutbox(ctx context.Context, job any, insert func(context.Context, client.Item) error) error {
 	d := job.(Job[json.RawMessage]).draft
-	if err := d.checkPlain("the outbox"); err != nil {
+	if err := d.checkForOutbox(); err != nil {
 		return err
 	}
 	return d.send(ctx, insert)

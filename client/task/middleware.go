@@ -22,7 +22,7 @@ type Outgoing struct {
 	Key string
 	// Args is a JSON object.
 	Args json.RawMessage
-	// Headers is not nil. The task's name and the trace are added after the middleware.
+	// Headers is not nil. The task's name, the tags and the trace are added after the middleware.
 	Headers map[string]string
 }
 

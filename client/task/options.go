@@ -64,20 +64,21 @@ func CatchUp(policy string) Option { return func(d *definition) { d.catchUp = po
 // starts at its tick.
 func NoOverlap() Option { return func(d *definition) { d.noOverlap = true } }
 
-// SendOption configures a job. Flows and the outbox refuse WithDelay, WithUnique and WithDebounce.
+// SendOption configures a job. Flows and the outbox refuse WithUnique and WithDebounce, and flows also WithDelay.
 type SendOption func(*sendOptions)
 
 type sendOptions struct {
 	priority Priority
 	key      string
 	headers  map[string]string
+	tags     map[string]string
 	delay    time.Duration
 	// unique and debounce are nil without their options.
 	unique   *string
 	debounce *time.Duration
 }
 
-// WithPriority replaces the task's priority.
+// WithPriority replaces the task's priority. A task with a limit refuses any other than its own.
 func WithPriority(priority Priority) SendOption {
 	return func(o *sendOptions) { o.priority = priority }
 }
@@ -98,7 +99,7 @@ func WithDebounce(quiet time.Duration) SendOption {
 	return func(o *sendOptions) { o.debounce = &quiet }
 }
 
-// WithHeader adds a header. The names waggle-task and waggle-flow are ignored.
+// WithHeader adds a header. The names waggle-task, waggle-flow and waggle-tags are ignored.
 func WithHeader(name, value string) SendOption {
 	return func(o *sendOptions) {
 		if o.headers == nil {
@@ -120,6 +121,10 @@ func (o *sendOptions) check() error {
 		return errors.New("WithDebounce needs WithUnique, and excludes WithDelay")
 	case o.debounce != nil && (*o.debounce <= 0 || *o.debounce > maxDelay):
 		return errors.New("WithDebounce must be positive, and at most 90 days")
+	}
+
+	if _, err := taskinfo.EncodeTags(o.tags); err != nil {
+		return err
 	}
 	return o.priority.check()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -33,6 +34,25 @@ func isOutage(err error) bool {
 func hasCode(err error, code string) bool {
 	refused, ok := errors.AsType[*client.Error](err)
 	return ok && refused.Code == code
+}
+
+// retryUnlessRefused repeats a request that a worker needs to start, and logs each failure with the warning. It returns
+// nil if the context ends first.
+func retryUnlessRefused(ctx context.Context, logger *slog.Logger, warning string, request func() error) error {
+	backoff := outageBackoff.Start()
+	for ctx.Err() == nil {
+		err := request()
+		if err == nil || ctx.Err() != nil {
+			break
+		}
+		if isRefusal(err) {
+			return err
+		}
+
+		logger.WarnContext(ctx, warning, "error", err)
+		_ = backoff.Wait(ctx) // the loop checks the context
+	}
+	return nil
 }
 
 // outlast repeats a request during an outage. If the context ends, the error matches its own, and names the outage.

@@ -13,17 +13,19 @@ import (
 	"waggle/client"
 	"waggle/client/internal/jobrules"
 	"waggle/client/worker"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/taskinfo"
 )
 
 var errNoTaskHeader = fmt.Errorf("the message has no header %s; send it with the name of its task in that header",
 	taskinfo.TaskHeader)
 
-// Run stores the app's schedules and runs its jobs until the context ends. It stops, and outlasts outages, as
-// worker.Run does. The error matches client.ErrUnsupported if the brokers need an upgrade.
+// Run stores the app's schedules and limits, and runs its jobs until the context ends. It stops, and outlasts outages,
+// as worker.Run does. The error matches client.ErrUnsupported if the brokers need an upgrade or, for a task with a
+// limit, `waggle migrate finalize`. It matches client.ErrForbidden if a new limit lacks the manage grant.
 //
-// A job of a task without a handler here is left to other workers, and uses no attempt. It is dead-lettered after a
-// day.
+// The worker receives only the tasks that have a handler here. Other jobs wait for their workers, use no attempt, and
+// are dead-lettered after a day.
 func (a *App) Run(ctx context.Context) error {
 	if a.inTest.Load() {
 		return fmt.Errorf("%w: waggletest.Tasks runs the jobs of app %q; call its Drain", client.ErrInvalid, a.name)
@@ -40,6 +42,13 @@ func (a *App) Run(ctx context.Context) error {
 	if err := conn.declarationOf(a).forWorker(ctx, a.schedules()); err != nil {
 		return err
 	}
+
+	registration := newRegistration(a, conn.client, d.tasks)
+	unregister, err := registration.start(ctx)
+	if err != nil {
+		return err
+	}
+	defer unregister()
 
 	var queues []worker.Queue
 	for _, priority := range taskinfo.Priorities {
@@ -99,6 +108,18 @@ func (d *dispatcher) RulesFor(m *client.Message) jobrules.Rules {
 	return jobrules.Rules{}
 }
 
+func (d *dispatcher) RoutingFor(queue string) (routing jobrules.Routing) {
+	if len(d.tasks) <= taskinfo.MaxTasks {
+		routing.TaskDigests = string(taskinfo.SetOf(slices.Collect(maps.Keys(d.tasks))...))
+	}
+	for _, task := range d.tasks {
+		if task.limit != nil && taskinfo.Queue(task.app.name, string(task.priority)) == queue {
+			routing.HasLimits = true
+		}
+	}
+	return routing
+}
+
 func (d *dispatcher) handler(queue string) worker.Handler {
 	handle := func(ctx context.Context, m worker.Message[[]byte]) error { return d.dispatch(ctx, queue, &m) }
 	return worker.HandleWithCodec(d, handle).OtherVersions()
@@ -116,7 +137,9 @@ func (d *dispatcher) dispatch(ctx context.Context, queue string, m *worker.Messa
 
 	job := &Delivery{
 		ID: m.ID, Task: name, Queue: queue, Key: m.Key, Args: m.Value, Headers: m.Headers, Attempt: m.DeliveryAttempt,
-		client: d.client, message: *m, flowHeader: m.Headers[taskinfo.FlowHeader],
+		IdempotencyKey: jobinfo.FirstID(m.ID, m.TransactionID, m.Headers[jobinfo.FirstIDHeader]),
+		Tags:           tagsOf(m.Headers),
+		client:         d.client, message: *m, flowHeader: m.Headers[taskinfo.FlowHeader],
 	}
 	ctx, span := startSpan(ctx, d.tracer, job)
 	defer func() { endSpan(ctx, span, err) }()

@@ -66,14 +66,34 @@ func (t *Task[A, R]) newDraft(args A, options []SendOption) *draft {
 	return d
 }
 
-// checkPlain refuses a job that is invalid, or has an option that only Submit supports.
-func (d *draft) checkPlain(place string) error {
+func (d *draft) check() error {
+	if err := d.sendOptions.check(); err != nil {
+		return err
+	}
+	if d.task.limit != nil && d.priority != d.task.priority {
+		return fmt.Errorf("its limit holds for each priority, so its jobs must have the priority %s; "+
+			"remove WithPriority, or define a second task", d.task.priority)
+	}
+	return nil
+}
+
+// checkForFlow refuses a job that is invalid, or has an option that a flow does not support.
+func (d *draft) checkForFlow() error {
 	switch {
 	case d == nil:
-		return fmt.Errorf("%w: a job in %s is the zero value; create it with Task.Job", client.ErrInvalid, place)
+		return fmt.Errorf("%w: a job in a flow is the zero value; create it with Task.Job", client.ErrInvalid)
 	case d.delay != 0 || d.unique != nil || d.debounce != nil:
-		return fmt.Errorf("%w: task %q: WithDelay, WithUnique and WithDebounce do not work in %s; use Task.Submit",
-			client.ErrInvalid, d.task.name, place)
+		return fmt.Errorf("%w: task %q: WithDelay, WithUnique and WithDebounce do not work in a flow; use Task.Submit",
+			client.ErrInvalid, d.task.name)
+	}
+	return d.err
+}
+
+// checkForOutbox is checkForFlow for the application's transaction.
+func (d *draft) checkForOutbox() error {
+	if d.unique != nil || d.debounce != nil {
+		return fmt.Errorf("%w: task %q: WithUnique and WithDebounce do not work in the outbox; "+
+			"send a plain job whose handler submits this one, or use Task.Submit", client.ErrInvalid, d.task.name)
 	}
 	return d.err
 }
@@ -108,9 +128,14 @@ func (d *draft) finalHeaders(ctx context.Context, given map[string]string) map[s
 	headers := make(map[string]string, len(given)+1)
 	maps.Copy(headers, given)
 	delete(headers, taskinfo.FlowHeader)
+	delete(headers, taskinfo.TagsHeader)
 	delete(headers, jobinfo.ReplayOfHeader)
+	delete(headers, jobinfo.FirstIDHeader)
 
 	headers[taskinfo.TaskHeader] = d.task.name
+	if tags := tagsHeader(ctx, d.tags); tags != "" {
+		headers[taskinfo.TagsHeader] = tags
+	}
 	injectTrace(ctx, headers)
 	return headers
 }
@@ -120,10 +145,12 @@ func (d *draft) submit(ctx context.Context, conn *connection) (job *client.JobHa
 		return nil, err
 	}
 
-	queue := conn.queues[d.priority]
-	turn := queue.turn.Load() // deduplication is per partition, so a repeat must keep it
+	stream := conn.streams[d.priority]
 	err = d.send(ctx, func(ctx context.Context, item client.Item) (err error) {
-		job, err = queue.submit(ctx, item, turn)
+		if item.Key == "" {
+			item.Partition = d.task.partitionOf(d.args)
+		}
+		job, err = stream.Submit(ctx, taskinfo.Group, item.Payload, func(sent *client.Item) { *sent = item })
 		return err
 	})
 	return job, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"time"
 
 	"waggle/client/internal/jobrules"
@@ -36,6 +37,10 @@ type definition struct {
 	catchUp        string
 	noOverlap      bool
 	rules          jobrules.Rules
+	// limit is nil for a task without one.
+	limit *Limit
+	// argsType is A.
+	argsType reflect.Type
 	// run is nil for a remote task.
 	run func(context.Context, *Delivery) error
 }
@@ -52,7 +57,7 @@ func Define[A, R any](
 		panic(fmt.Errorf("define task %q: the handler is nil; use task.Remote for a task that runs elsewhere", name))
 	}
 
-	d := newDefinition(app, name, options)
+	d := newDefinition[A](app, name, options)
 	d.run = func(ctx context.Context, job *Delivery) error { return callHandler(ctx, d, job, handler) }
 	d.rules.Describe = func(err error) string { return describe(err, frameOf(handler)) }
 	app.add(d)
@@ -60,9 +65,9 @@ func Define[A, R any](
 }
 
 // Remote is Define for a task that another program runs, with that program's retries and timeout. This app's workers
-// leave its jobs to others.
+// leave its jobs to others. If the task has a limit there, repeat it here with [Limited].
 func Remote[A, R any](app *App, name string, options ...Option) *Task[A, R] {
-	d := newDefinition(app, name, options)
+	d := newDefinition[A](app, name, options)
 	app.add(d)
 	return &Task[A, R]{definition: d}
 }
@@ -70,8 +75,9 @@ func Remote[A, R any](app *App, name string, options ...Option) *Task[A, R] {
 // Name returns the task's name.
 func (t *Task[A, R]) Name() string { return t.definition.name }
 
-func newDefinition(app *App, name string, options []Option) *definition {
+func newDefinition[A any](app *App, name string, options []Option) *definition {
 	d := &definition{app: app, name: name, priority: Normal, rules: jobrules.Rules{Timeout: defaultTimeout}}
+	d.argsType = reflect.TypeFor[A]()
 	for _, option := range options {
 		option(d)
 	}
@@ -80,6 +86,9 @@ func newDefinition(app *App, name string, options []Option) *definition {
 
 func (d *definition) check() error {
 	if err := taskinfo.CheckName("the name", d.name); err != nil {
+		return err
+	}
+	if err := d.checkLimit(); err != nil {
 		return err
 	}
 

@@ -25,6 +25,9 @@ const (
 
 // Batch sends one follow-up job when a number of jobs are done, or else at a timeout. It is unrelated to HandleBatch.
 //
+// Batch is superseded by the flows of package task, which also pass results on and show their progress. It keeps
+// working, but new code should use task.NewFlow.
+//
 // Its state is in the key-value namespace "batch" and in a timer, so values with the same name and follow-up queue are
 // the same batch, in any process and any SDK. The jobs need PerKey or PerMessage delivery and distinct transaction IDs.
 type Batch struct {
@@ -50,6 +53,8 @@ type Job interface {
 func (m Message[T]) delivery() (client.Message, reporter) { return m.Message, m.reporter }
 
 // NewBatch returns the batch with this name. It makes no request. Use a name only once.
+//
+// Batch is superseded by flows: in new code, use task.NewFlow.
 func NewBatch(c *client.Client, name, followUpQueue string) *Batch {
 	return &Batch{client: c, name: name, followUpQueue: followUpQueue}
 }

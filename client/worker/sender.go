@@ -81,14 +81,14 @@ func (s *source) preparePop(e *exchange) {
 	e.pop = &client.PopRequest{
 		Queue: s.Queue, Group: s.Group, Mode: "all", Delivery: s.Delivery, Lease: s.Lease, Compact: true,
 		Batch: min(max(allowance/s.averageSize, 1), s.Batch), MaxBytes: allowance,
-		Wait: s.idle, Timeout: pollTimeout, RawOnly: s.readsOnlyBytes(),
+		Wait: s.idle, Timeout: pollTimeout, RawOnly: s.readsOnlyBytes(), TaskDigests: s.routing.TaskDigests,
 	}
 	if s.SkipExisting {
 		e.pop.Mode = "new"
 	}
 
 	// One slot runs a key's messages in turn, so it gets as many as it can finish soon.
-	perKey := max(s.pool.pace.prefetch(1), 1)
+	perKey := max(s.prefetch(1), 1)
 	if s.batching {
 		e.pop.Partitions = e.size
 		perKey = e.pop.Batch

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/client/internal/jobrules"
 	"waggle/client/internal/waithook"
 	"waggle/internal/lib/retry"
 )
@@ -31,6 +32,8 @@ type source struct {
 	priority, weight int
 	// batching is set if all handlers take batches.
 	batching bool
+	// routing is zero except for tasks.
+	routing jobrules.Routing
 
 	// The scheduler's mutex guards what follows.
 
@@ -69,6 +72,9 @@ func newSource(pool *scheduler, w *worker, priority, weight int) *source {
 	s.changed.L = &pool.mu
 	for _, h := range w.handlers {
 		s.batching = s.batching && h.batch
+		if h.ruleSource != nil {
+			s.routing = h.ruleSource.RoutingFor(w.Queue)
+		}
 	}
 	return s
 }
@@ -115,7 +121,15 @@ func (s *source) reserved() int { return s.granted + s.requested }
 
 // headroom is what the source's own Concurrency allows it to fetch.
 func (s *source) headroom() int {
-	return s.Concurrency + s.pool.pace.prefetch(s.Concurrency) - s.running - s.waiting - s.reserved()
+	return s.Concurrency + s.prefetch(s.Concurrency) - s.running - s.waiting - s.reserved()
+}
+
+// prefetch returns how many messages the source may lease ahead for this number of slots.
+func (s *source) prefetch(slots int) int {
+	if s.routing.HasLimits {
+		return 0
+	}
+	return s.pool.pace.prefetch(slots)
 }
 
 func (s *source) canFetch() bool {

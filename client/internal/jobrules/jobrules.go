@@ -20,10 +20,21 @@ type Rules struct {
 	Describe func(error) string
 }
 
+// Routing is what a worker's pops from one queue must respect. The zero value asks for every message.
+type Routing struct {
+	// TaskDigests is that of each pop.
+	TaskDigests string
+	// HasLimits forbids leasing jobs before a slot is free. A limit counts leases, so a job that waits in the worker
+	// would keep others from running, and would start later than its rate says.
+	HasLimits bool
+}
+
 // Source is an optional interface of the codec that worker.HandleWithCodec takes.
 type Source interface {
 	// RulesFor is called before the message's handler.
 	RulesFor(*client.Message) Rules
+	// RoutingFor is called once, before the queue's first pop.
+	RoutingFor(queue string) Routing
 }
 
 // HandBack is a handler's result that returns the job without counting an attempt.

@@ -119,6 +119,20 @@ func (s *structInfo) find(name string) (field, bool) {
 	return s.fields[i], true
 }
 
+// FieldNames returns the names that a type's JSON object can have. They are known only for a struct that has no marshal
+// method and embeds no map.
+func FieldNames(t reflect.Type) (names []string, known bool) {
+	t = indirect(t)
+	if t.Kind() != reflect.Struct || hasMarshaler(reflect.PointerTo(t)) || structOf(t).isOpen {
+		return nil, false
+	}
+
+	for _, f := range structOf(t).fields {
+		names = append(names, f.name)
+	}
+	return names, true
+}
+
 // holdsData leaves out the kinds of locks, caches and dependencies, which programs do not expect to be sent.
 func holdsData(t reflect.Type) bool {
 	notData := []reflect.Kind{
