@@ -48,6 +48,8 @@ func (s *Server) taskRoutes() []*route {
 		taskRoute("/api/v1/tasks/declare", nil, s.declareApp),
 		taskRoute("/api/v1/tasks/submit", nil, s.submitUnique),
 		taskRoute("/api/v1/tasks/cancel", nil, s.cancelTask),
+		taskRoute("/api/v1/tasks/register", nil, s.registerWorker),
+		taskRoute("/api/v1/tasks/pause", nil, s.pauseTask),
 	}
 }
 

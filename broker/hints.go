@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/catalog"
 	"waggle/pg"
 )
 
@@ -27,6 +28,14 @@ func (b *Broker) HandleCursorsMoved(tenant *uuid.UUID, queue, group string) {
 // are waiting.
 func (b *Broker) HandleInvalidation(tenant *uuid.UUID, queue string) {
 	b.dispatcher.Wakes().HandleInvalidation(tenant, queue)
+}
+
+// AnnounceTaskRules tells the waiting pops of all brokers that the limits or pauses of a queue's tasks have changed.
+// version is that of the queue's options.
+func (b *Broker) AnnounceTaskRules(tenant uuid.UUID, queue string, version int64) {
+	key := catalog.QueueKey{Tenant: tenant, Name: queue}
+	b.catalog.Invalidate(key)
+	b.dispatcher.Wakes().QueueChanged(key, version+1)
 }
 
 // Repair polls the database soon, because notifications may have been lost.

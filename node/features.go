@@ -122,7 +122,7 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 // expireJobs is a batch of the leader job that deletes what is kept of ended jobs and flows.
 func (f *features) expireJobs(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, _ error) {
 	type batch func(context.Context, *pg.Fenced) (int64, bool, error)
-	for _, expire := range []batch{f.jobs.Expire, f.tasks.Expire, f.flows.Expire} {
+	for _, expire := range []batch{f.jobs.Expire, f.tasks.Expire, f.tasks.Registry.Expire, f.flows.Expire} {
 		deleted, unfinished, err := expire(ctx, fenced)
 		rows += deleted
 		if err != nil {

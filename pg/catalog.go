@@ -246,7 +246,23 @@ func (d *DB) DeleteQueueRow(ctx context.Context, name QueueName, only int64) (id
 				return fmt.Errorf("%s: %w", step, err)
 			}
 		}
+		if err := deleteTasks(ctx, tx, id, groups); err != nil {
+			return err
+		}
 		return deleteReplays(ctx, tx, id)
 	})
 	return id, err
+}
+
+// deleteTasks asks the database for its tables, because this broker may not have noticed their migrations yet.
+func deleteTasks(ctx context.Context, tx pgx.Tx, queue int64, groups []int64) error {
+	var hasRules, hasActivity bool
+	err := tx.QueryRow(ctx, statement("delete_queue_task_tables")).Scan(&hasRules, &hasActivity)
+	if err == nil && hasRules {
+		_, err = tx.Exec(ctx, statement("delete_queue_task_rules"), queue, groups)
+	}
+	if err == nil && hasActivity {
+		_, err = tx.Exec(ctx, statement("delete_queue_task_activity"), queue)
+	}
+	return err
 }

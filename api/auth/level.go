@@ -81,10 +81,10 @@ func isPublic(path string) bool {
 	return strings.HasPrefix(path, "/assets/") || strings.HasPrefix(path, "/favicon")
 }
 
-// readable are the families whose GETs only look. The last four are waggle's own.
+// readable are the families whose GETs only look. The last five are waggle's own.
 var readable = []string{
 	"status", "analytics", "resources", "messages", "consumer-groups", "dlq", "traces", "kv", "timers", "ephemeral/queues",
-	"cluster", "openapi.json", "schedules", "flows",
+	"cluster", "openapi.json", "schedules", "flows", "tasks",
 }
 
 // levelBelow is for paths below /api/v1/.

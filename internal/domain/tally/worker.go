@@ -59,6 +59,9 @@ func Sender(ctx context.Context) Worker {
 	return worker
 }
 
+// Stored returns the description as a Sighting has it.
+func (w Worker) Stored() Worker { return w.mapped(shortened).mapped(storable) }
+
 func (w Worker) mapped(change func(string) string) Worker {
 	return Worker{Name: change(w.Name), Host: change(w.Host), Client: change(w.Client), Subject: change(w.Subject)}
 }

@@ -25,6 +25,7 @@ import (
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/task/store"
+	"waggle/internal/feature/taskregistry"
 	"waggle/internal/feature/timer"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
@@ -34,6 +35,9 @@ const requestTimeout = 25 * time.Second
 
 // Service is one broker's access to tasks. It is safe for concurrent use, and checks the grants in each context.
 type Service struct {
+	// Registry has the workers, limits and pauses of tasks.
+	Registry *taskregistry.Service
+
 	env       feature.Env
 	jobs      *job.Service
 	timers    *timer.Service
@@ -42,7 +46,10 @@ type Service struct {
 
 // New returns a service.
 func New(env feature.Env, jobs *job.Service, timers *timer.Service, schedules *cron.Service) *Service {
-	return &Service{env: env, jobs: jobs, timers: timers, schedules: schedules}
+	return &Service{
+		Registry: taskregistry.New(env),
+		env:      env, jobs: jobs, timers: timers, schedules: schedules,
+	}
 }
 
 // Caller is the sender of a request.

@@ -1,0 +1,121 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"waggle/internal/domain/tally"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/feature"
+	"waggle/internal/feature/job"
+	"waggle/internal/feature/taskregistry"
+)
+
+const (
+	maxWorkerID = 64
+	// maxRegistration holds the most tasks with the longest names, even if every character is escaped.
+	maxRegistration = 2 << 20
+)
+
+var (
+	registrationFields   = fieldSet{of: "a registration", names: []string{"app", "worker", "tasks", "renew", "stopped"}}
+	registeredTaskFields = fieldSet{of: "a task", names: []string{"name", "limit"}}
+	taskLimitFields      = fieldSet{of: "a limit", names: []string{"concurrency", "rate", "by"}}
+	taskPauseFields      = fieldSet{of: "a pause", names: []string{"app", "task", "paused"}}
+)
+
+// registerWorker is POST /api/v1/tasks/register.
+func (s *Server) registerWorker(ctx context.Context, x *exchange, body []byte) (any, error) {
+	if len(body) > maxRegistration {
+		return nil, feature.TooLarge("the registration", maxRegistration)
+	}
+	registration, err := readRegistration(body)
+	if err != nil {
+		return nil, job.Invalid("%v", err)
+	}
+
+	registration.Tenant = x.tenant
+	registration.Sender = tally.Sender(tally.WithSender(ctx, x.r, x.producerSub))
+	registered, err := s.parts.Tasks.Registry.Register(ctx, registration)
+	return struct {
+		Routed   bool     `json:"routed"`
+		Warnings []string `json:"warnings"`
+		RenewMs  int64    `json:"renewMs"`
+	}{registered.Routed, registered.Warnings, taskregistry.RenewEvery.Milliseconds()}, err
+}
+
+func readRegistration(body []byte) (taskregistry.Registration, error) {
+	r := registrationFields.readBodyFields(body)
+	registration := taskregistry.Registration{
+		App: r.taskName("app"), Worker: r.name("worker"), Renew: r.flag("renew"), Stopped: r.flag("stopped"),
+		Tasks: map[string]taskinfo.Limit{},
+	}
+	if len(registration.Worker) > maxWorkerID {
+		r.note(fmt.Errorf("worker must have at most %d bytes", maxWorkerID))
+	}
+
+	for i, raw := range r.list("tasks", taskinfo.MaxTasks, "a worker registers at most 1,000") {
+		fields := registeredTaskFields.readFields(raw)
+		name := fields.taskName("name")
+		if _, isRepeated := registration.Tasks[name]; isRepeated {
+			fields.note(fmt.Errorf("name %s is repeated; name each task once", name))
+		}
+		registration.Tasks[name] = fields.taskLimit()
+		if fields.err != nil {
+			r.note(fmt.Errorf("tasks[%d]: %w", i, fields.err))
+			break
+		}
+	}
+	return registration, r.err
+}
+
+// taskName reads the required name of an app or a task.
+func (r *fieldReader) taskName(field string) string {
+	name := r.text(field, "")
+	r.note(taskinfo.CheckName(field, name))
+	return name
+}
+
+// taskLimit reads the optional field limit.
+func (r *fieldReader) taskLimit() taskinfo.Limit {
+	if isAbsent(r.object["limit"]) {
+		return taskinfo.Limit{}
+	}
+
+	fields := taskLimitFields.readFields(r.object["limit"])
+	concurrency, err := fields.number("concurrency", 0, 1, taskinfo.MaxConcurrency)
+	fields.note(err)
+	limit := taskinfo.Limit{Concurrency: int(concurrency), By: fields.text("by", "")}
+	if raw := fields.object["rate"]; !isAbsent(raw) {
+		limit.Rate, err = strconv.ParseFloat(string(raw), 64)
+		if err != nil || limit.Rate == 0 {
+			fields.note(errors.New("rate must be a positive number of jobs per second"))
+		}
+	}
+
+	fields.note(limit.Check())
+	if fields.err != nil {
+		r.note(fmt.Errorf("limit: %w", fields.err))
+	}
+	return limit
+}
+
+// pauseTask is POST /api/v1/tasks/pause.
+func (s *Server) pauseTask(ctx context.Context, x *exchange, body []byte) (any, error) {
+	r := taskPauseFields.readBodyFields(body)
+	app, task, paused := r.taskName("app"), r.taskName("task"), r.flag("paused")
+	if isAbsent(r.object["paused"]) {
+		r.note(errors.New("paused is required; send true or false"))
+	}
+	if r.err != nil {
+		return nil, job.Invalid("%v", r.err)
+	}
+
+	warnings, err := s.parts.Tasks.Registry.SetPaused(ctx, x.tenant, app, task, paused)
+	return struct {
+		Paused   bool     `json:"paused"`
+		Warnings []string `json:"warnings"`
+	}{paused, warnings}, err
+}
