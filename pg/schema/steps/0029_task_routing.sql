@@ -2,11 +2,6 @@
 -- kind: floor
 -- Routing, limits and pauses by task, for the group tasks of an app's queues. Earlier builds would deliver jobs beyond them.
 
--- Rounds lock their group before they read open messages. Brokers cache whether a group is routed with its generation.
-lock table waggle.consumer_group in exclusive mode;
-
-update waggle.consumer_group set generation = generation + 1 where id < 0 and name = 'tasks';
-
 -- task is empty for messages without one, and null until a round has read the members. task_value is empty, or has two hashes of
 -- 8 bytes: the name of the argument that the task is limited by, and its value.
 alter table waggle.open_message
