@@ -144,7 +144,7 @@ func (s *Server) readBatchPop(x *exchange, batch *ackBatch) (broker.PopRequest, 
 // popFields are the members of a pop object, with their JSON types.
 var popFields = map[string]string{
 	"queue": "string", "partition": "string", "namespace": "string", "task": "string", "consumerGroup": "string",
-	"subscriptionMode": "string", "subscriptionFrom": "string", "delivery": "string",
+	"subscriptionMode": "string", "subscriptionFrom": "string", "delivery": "string", "taskDigests": "string",
 	"batch": "integer", "maxBytes": "integer", "partitions": "integer", "perKey": "integer", "timeout": "integer",
 	"leaseSeconds": "integer",
 	"wait":         "boolean", "autoAck": "boolean", "conflation": "boolean", "autopilot": "boolean",

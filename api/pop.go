@@ -142,6 +142,7 @@ func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequ
 	request.Autopilot = parameters.flag("autopilot")
 	request.Delivery = broker.Delivery(keyword(parameters.text("delivery")))
 	request.PerKey = parameters.number("perKey", 0)
+	digests := parameters.optional("taskDigests")
 	if parameters.err != nil {
 		return "", parameters.err
 	}
@@ -154,6 +155,9 @@ func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequ
 		return refusal, nil
 	}
 	if err := checkDelivery(request, !parameters.absent("perKey")); err != nil {
+		return err.Error(), nil
+	}
+	if err := readTasks(request, parameters.query["tasks"], digests); err != nil {
 		return err.Error(), nil
 	}
 	if request.PerKey != 0 && request.Delivery != broker.PerKey {

@@ -34,6 +34,7 @@ var popAdvice = map[string]string{
 	"count":            didYouMean("batch"),
 	"max":              didYouMean("batch"),
 	"maxmessages":      didYouMean("batch"),
+	"tasks":            didYouMean("taskDigests"),
 	"where":            useFilter,
 	"filter":           useFilter,
 	"topics":           useFilter,

@@ -141,6 +141,7 @@ type Options = contract.Options
 //	                               // means PerPartition.
 //	PerKey int                     // PerKey is how many consecutive messages of one key a PerKey lease may hold;
 //	                               // below 1 counts as 1.
+//	Tasks string                   // Tasks limits a pop of an app's group to the jobs of some tasks.
 type PopRequest = contract.PopRequest
 
 // Consumer identifies the sender of a pop.

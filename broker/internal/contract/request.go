@@ -66,6 +66,9 @@ type PopRequest struct {
 	Delivery Delivery
 	// PerKey is how many consecutive messages of one key a PerKey lease may hold; below 1 counts as 1.
 	PerKey int
+	// Tasks limits a pop of an app's group to the jobs of some tasks. It has the first 6 characters of the base64url
+	// SHA-256 of each name, sorted and joined. Empty means all. A Pinned pop ignores it.
+	Tasks string
 }
 
 // Consumer identifies the sender of a pop.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/tail"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
@@ -33,13 +34,19 @@ func Announce(message Content, offset int64) Announcement {
 }
 
 // announcedRecord returns a record without content, or nil if a claim would need that. It is called with stateMu held.
-func (g *Group) announcedRecord(partitionID int64, announced *Announcement) *Record {
-	if announced == nil || g.filter != nil || g.policy.LacksKey {
+// In a routed group, the record is taken to be of its partition's task until it has been read.
+func (g *Group) announcedRecord(p *unreadPartition) *Record {
+	announced := p.announced
+	if announced == nil || g.filter != nil || g.policy.LacksKey || g.state.routed && p.owner == "" {
 		return nil
 	}
-	return &Record{
-		Partition: partitionID, Offset: announced.Offset, key: announced.Key, id: announced.ID, announced: announced,
+
+	record := &Record{Partition: p.id, Offset: announced.Offset, key: announced.Key, id: announced.ID}
+	record.announced = announced
+	if g.state.routed {
+		record.route = route{Known: true, Task: p.owner}
 	}
+	return record
 }
 
 // segmentTime returns what the database must confirm of an announced record, and nil for any other.
@@ -60,6 +67,9 @@ func (d *directRound) readAnnounced() bool {
 
 		read := d.tx.group.recordAt(d.decode(record.Partition, &bodies[0]), record.Partition, record.Offset)
 		if read == nil || read.key != record.key || read.id != record.id {
+			return false
+		}
+		if record.route.Known && taskinfo.TaskOf(read.Metadata.Headers()) != record.route.Task {
 			return false
 		}
 		d.records[i], bodies = read, bodies[1:]

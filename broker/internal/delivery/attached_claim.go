@@ -31,8 +31,9 @@ func (g *Group) Attach(claim *Claim, partitionID int64, appended *tail.Entry) *A
 	}
 
 	d := &directRound{taker: &request{claim: claim}}
+	d.claims = []*request{d.taker}
 	r := d.begin(g)
-	if r == nil || g.refusal(claim) != nil || r.hasReady() {
+	if r == nil || g.refusal(claim) != nil || r.hasReady(claim) {
 		return nil
 	}
 
@@ -71,7 +72,7 @@ func (r *AttachedClaim) End(done func(Claimed, error)) {
 	event := d.end()
 	d.deliver()
 
-	d.taker.claimed.Drained = d.drained
+	d.taker.claimed.Drained = !d.undrained[d.taker]
 	done(d.taker.claimed, nil)
 	d.tx.group.engine.config.Notify(event)
 }

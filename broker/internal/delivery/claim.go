@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/download"
 	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/taskinfo"
 )
 
 const (
@@ -38,6 +39,8 @@ type Claim struct {
 	LeaseTime time.Duration
 	// Partition, if not 0, is the only partition to take from.
 	Partition int64
+	// Tasks are those that the consumer knows. They count only in a routed group.
+	Tasks taskinfo.Set
 	// Batch is the most messages to take.
 	Batch int
 	// Partitions, if positive, is the most partitions to take from.
@@ -105,8 +108,10 @@ type Claimed struct {
 	Incomplete bool
 	// AwaitsFeed says that the claim is Incomplete because of Claim.FeedIsPartial.
 	AwaitsFeed bool
-	// Drained says that the round has left nothing in the feed, and no open message that can be delivered.
+	// Drained says that the round has left nothing for this claim's tasks: in the feed, or as an open message.
 	Drained bool
+	// LeavesLimited says that the feed has partitions which only the limit of their task keeps from being read.
+	LeavesLimited bool
 	// Skipping says that the round has moved past filtered or removed messages.
 	Skipping bool
 	// Unreadable is set if a partition was skipped because it cannot be decoded or downloaded.
@@ -152,6 +157,10 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 	}
 	if isPutOff {
 		return putOff(download.ErrSoon), nil
+	}
+
+	if err := c.classifyLeases(); err != nil {
+		return Claimed{}, err
 	}
 
 	// Without alternating, a message that is retried for ever would starve the others, or be starved by them.
@@ -237,7 +246,7 @@ func (c *claimer) leasedStatus(next status) status {
 	}
 
 	next.redelivered = 0
-	if c.jobs.History && next.attempts > 1 {
+	if c.timesAttempts() && next.attempts > 1 {
 		next.redelivered = c.now.UnixMicro()
 	}
 	return next
@@ -249,6 +258,7 @@ func (c *claimer) deliver(m *message, record *Record) {
 	delivered.Uncounted = int(max(m.attempts-1-m.failures, 0)) // a message can also be failed while it waits
 	c.result.Messages = append(c.result.Messages, delivered)
 	c.taken = append(c.taken, m)
+	c.spendToken(m)
 	c.from[record.Partition] = struct{}{}
 	c.bytes += record.size()
 	c.room--
@@ -364,7 +374,7 @@ func (c *claimer) expectReady(batch []want, class class) error {
 func (c *claimer) likelyIn(partitionID int64, class class, limit int) []*message {
 	var messages []*message
 	limit = min(limit, c.allowedIn(partitionID))
-	for _, first := range c.partitions[partitionID].ready[class].items {
+	for _, first := range c.leadingIn(c.linesFor(c.claim, c.partitions[partitionID], class), max(limit, 0)) {
 		if len(messages) >= limit {
 			break
 		}
@@ -377,18 +387,17 @@ func (c *claimer) likelyIn(partitionID int64, class class, limit int) []*message
 // readyBatches lists the partitions to visit for a class, in batches that share a query.
 func (c *claimer) readyBatches(class class) [][]want {
 	if c.claim.Partition != 0 {
-		p := c.partitions[c.claim.Partition]
-		if p == nil || p.turn[class] == nil {
+		if !c.hasReadyIn(c.claim, c.claim.Partition, class) {
 			return nil
 		}
-		return [][]want{{{partition: p.id}}}
+		return [][]want{{{partition: c.claim.Partition}}}
 	}
 
 	// Listing more than the claim needs leaves alternatives to partitions that are unreadable or were emptied.
 	var wanted []want
 	turn := c.ready[class].Front()
 	for ; turn != nil && c.room > 0 && len(wanted) < c.room+partitionsPerQuery; turn = turn.Next() {
-		if id := turn.Value.(*partition).id; c.allowedIn(id) > 0 {
+		if id := turn.Value.(*partition).id; c.allowedIn(id) > 0 && c.hasReadyIn(c.claim, id, class) {
 			wanted = append(wanted, want{partition: id})
 		}
 	}
@@ -411,13 +420,28 @@ func (c *claimer) takeReadyIn(partitionID int64, class class) error {
 	withheld := c.limitRoom(c.allowedIn(partitionID))
 	defer c.restoreRoom(withheld)
 
-	// The top of a heap is close to its sorted order.
-	ready := &p.ready[class]
-	if err := c.log.expectMessages(ready.items[:min(ready.Len(), c.room)]); err != nil {
+	if err := c.openValues(p); err != nil {
 		return err
 	}
-	for ready.Len() > 0 && !c.done() {
-		first := ready.first()
+
+	// Taking a message can make others ready, also in a line that did not exist.
+	for c.hasReadyIn(c.claim, partitionID, class) && !c.done() {
+		if err := c.takeLines(c.linesFor(c.claim, p, class)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeLines leases ready messages until the claim is done, or the lines have nothing more for it.
+func (c *claimer) takeLines(lines []*taskLine) error {
+	if err := c.log.expectMessages(c.leadingIn(lines, c.room)); err != nil {
+		return err
+	}
+
+	for l := c.firstLane(lines); l != nil && !c.done(); l = c.firstLane(lines) {
+		first := l.first()
+		l.line.turns.MoveToBack(l.turn)
 		if err := c.openWindow(first); err != nil || c.done() {
 			return err
 		}
@@ -452,6 +476,11 @@ func (c *claimer) takeKey(m *message) error {
 		}
 		if c.awaitsLetter(m) {
 			return c.writeAwaitedLetter(m)
+		}
+		c.classify(m, c.routeOf(record))
+		if !c.admits(c.claim, m.route) {
+			c.scanned++
+			return nil
 		}
 		if !c.fits(record) {
 			return nil

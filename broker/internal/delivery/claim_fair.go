@@ -152,7 +152,7 @@ func (c *claimer) takeShare(w want) error {
 	}
 
 	for _, class := range shared {
-		if c.hasReadyIn(w.partition, class) && c.allowedIn(w.partition) > 0 {
+		if c.hasReadyIn(c.claim, w.partition, class) && c.allowedIn(w.partition) > 0 {
 			c.claim.Feed.add(w.partition) // the visit removes a partition without unread messages
 		}
 	}
@@ -161,7 +161,7 @@ func (c *claimer) takeShare(w want) error {
 
 func (c *claimer) takeClassesIn(partitionID int64, wanted []class) error {
 	for _, class := range wanted {
-		if !c.hasReadyIn(partitionID, class) || c.done() {
+		if !c.hasReadyIn(c.claim, partitionID, class) || c.done() {
 			continue
 		}
 		if err := c.takeReadyIn(partitionID, class); err != nil {

@@ -21,7 +21,7 @@ func (c *claimer) openNextPartition() error {
 
 	feed := c.claim.Feed
 	feed.resume(c.rules)
-	next := feed.next(c.room, 1)
+	next := feed.next(c.room, 1, c.reads)
 	if len(next) == 0 {
 		return nil
 	}

@@ -101,7 +101,7 @@ func (c *claimer) restoreTurn(partitionID int64) {
 		feed.order.MoveToFront(element)
 	}
 	for class := range classes {
-		if c.hasReadyIn(partitionID, class) {
+		if c.hasReadyIn(c.claim, partitionID, class) {
 			c.ready[class].MoveToFront(c.partitions[partitionID].turn[class])
 		}
 	}

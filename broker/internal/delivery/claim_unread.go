@@ -27,8 +27,12 @@ func (c *claimer) readFeed(read func(partitionID int64, at *position) error) err
 
 	// Every visit removes its partition from the feed or moves it to the back.
 	// The batches grow, in case most partitions turn out to be empty.
+	visited := map[int64]bool{} // the partitions of held tasks stay in front, and are never visited
 	for left, least := feed.order.Len(), 1; left > 0 && !c.done(); least = min(4*least, partitionsPerQuery) {
-		batch := feed.next(c.room, least)
+		batch := feed.next(c.room, least, c.reads)
+		if len(batch) == 0 {
+			return nil // the rest belongs to tasks that are held
+		}
 		batch = batch[:min(len(batch), left)]
 		left -= len(batch)
 		if err := c.log.expectPartitions(batch); err != nil {
@@ -36,9 +40,10 @@ func (c *claimer) readFeed(read func(partitionID int64, at *position) error) err
 		}
 
 		for _, w := range batch {
-			if c.done() || !c.accepts(w.partition) {
+			if c.done() || !c.accepts(w.partition) || c.routed && visited[w.partition] {
 				return nil
 			}
+			visited[w.partition] = true
 			if err := c.visit(w, read); err != nil {
 				return err
 			}
@@ -49,7 +54,7 @@ func (c *claimer) readFeed(read func(partitionID int64, at *position) error) err
 
 // readUnlessReady leaves out a partition whose open messages must go first.
 func (c *claimer) readUnlessReady(partitionID int64, at *position) error {
-	if c.hasReadyIn(partitionID, ordinary) {
+	if c.hasReadyIn(c.claim, partitionID, ordinary) {
 		return nil
 	}
 	return c.read(partitionID, at)
@@ -96,7 +101,8 @@ func (c *claimer) visit(w want, read func(partitionID int64, at *position) error
 	return c.skipUnreadable(w.partition, err)
 }
 
-// read opens messages in offset order. It leases those whose key is free, and leaves the others waiting.
+// read opens messages in offset order. It leases those that are not held or behind their key, and leaves the others
+// waiting.
 func (c *claimer) read(partitionID int64, at *position) error {
 	if c.claim.FillsKeys && c.cold.partitions[partitionID] {
 		return nil // it would open a message in every round, and lease none
@@ -105,7 +111,8 @@ func (c *claimer) read(partitionID int64, at *position) error {
 	withheld := c.limitRoom(c.allowedIn(partitionID))
 	defer c.restoreRoom(withheld)
 
-	for at.next < at.end && !c.done() && c.mayOpen(partitionID) {
+	owner := c.claim.Feed.ownerOf(partitionID)
+	for at.next < at.end && !c.done() && c.mayOpen(partitionID) && c.reads(owner) {
 		record, err := c.nextUnread(partitionID, at)
 		if record == nil {
 			return err
@@ -116,18 +123,18 @@ func (c *claimer) read(partitionID int64, at *position) error {
 		case err != nil:
 			return err
 		case passes:
-		case !c.keyAllows(record):
+		case !c.keyAllows(record) || !c.admits(c.claim, c.routeOf(record)):
 			c.admit(record, status{})
 			c.scanned++
 		case !c.fits(record):
 			return nil
-		case c.claim.FillsKeys && !c.keyIsBusy(partitionID, record.key):
+		case (c.claim.FillsKeys || c.awaitsTurn(record, at)) && !c.keyIsBusy(partitionID, record.key):
 			c.admit(record, status{})
 			at.next = record.Offset + 1
 			if err := c.takeReadyIn(partitionID, ordinary); err != nil {
 				return err
 			}
-			continue // filling the key has read on
+			continue // that has read on
 		default:
 			c.deliver(c.admit(record, c.leasedStatus(status{})), record)
 		}

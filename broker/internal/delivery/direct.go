@@ -62,7 +62,11 @@ type directRound struct {
 	taker   *request
 	records []*Record
 
-	acked, claimed, drained bool
+	acked, claimed bool
+	// undrained are the claims for which an open message has become ready, or may have.
+	undrained map[*request]bool
+	// leavesLimited is Claimed.LeavesLimited.
+	leavesLimited bool
 	// wasOutdated says that the claim was refused for no reason that the state shows afterwards.
 	wasOutdated bool
 }
@@ -144,8 +148,12 @@ func (d *directRound) pace() *directPace {
 // run carries out the plan for the requests, and returns those that it has not answered.
 func (d *directRound) run(ctx context.Context, requests []*request) []*request {
 	if !d.writes() {
-		d.claimed, d.drained = true, true
-		return d.answer()
+		d.claimed = true
+		rest := d.answer()
+		if wait := d.planned.rateWait; wait > 0 {
+			d.tx.group.engine.config.Notify(&Event{Group: d.tx.group, Wake: wait})
+		}
+		return rest
 	}
 
 	err := d.commit(ctx)
@@ -220,18 +228,29 @@ func (d *directRound) catchUp() *Event {
 	t, g := d.tx, d.tx.group
 	partitions := d.write.Partitions()
 	t.lock.Locked.Now = d.write.Now
+	d.undrained = map[*request]bool{}
 	if !t.isOvertaken(d.state) && !t.catchUp() {
 		g.dropState()
+		for _, r := range d.claims {
+			d.undrained[r] = true
+		}
 		return &Event{Group: g, Available: true, Announce: partitions[0], Partitions: partitions}
 	}
 
 	t.rules = t.newRules(nil)
+	t.rules.rateWait = d.planned.rateWait
 	if d.acked {
+		t.rules.attempts = d.planned.attempts
+		for i := range t.rules.attempts {
+			t.rules.attempts[i].Ended = d.write.Now.UnixMicro()
+		}
 		t.rules.freed = true
 		t.rules.history, t.rules.counts = d.planned.history, d.planned.counts
 		t.wasLimited = t.rules.reachesLimit(len(d.completed))
 	}
-	d.drained = !g.state.hasReady()
+	for _, r := range d.claims {
+		d.undrained[r] = t.rules.hasReady(r.claim)
+	}
 	d.wasOutdated = !d.claimed && !d.isBlocked(t.rules)
 	return t.event(partitions)
 }
@@ -266,8 +285,9 @@ func (d *directRound) answer() (rest []*request) {
 		d.taker.claim.Feed.remove(record.Partition)
 	}
 	for _, r := range d.claims {
-		r.claimed.Drained = d.drained
-		r.claimed.Incomplete = !d.drained
+		r.claimed.Drained = !d.undrained[r]
+		r.claimed.Incomplete = d.undrained[r]
+		r.claimed.LeavesLimited = d.leavesLimited
 		r.done(nil)
 	}
 	return rest

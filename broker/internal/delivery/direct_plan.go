@@ -64,6 +64,9 @@ func (d *directRound) begin(g *Group) *rules {
 	if g.state == nil || g.state.open > store.MaxDirectRows || g.settings.NewReplays {
 		return nil
 	}
+	if g.lacksRouting() || g.safeForm() != g.form() {
+		return nil
+	}
 	if policy, version := g.engine.config.NewerPolicy(g.GroupRef, g.queueVersion); policy != nil {
 		g.policy, g.queueVersion = *policy, version
 	}
@@ -74,6 +77,7 @@ func (d *directRound) begin(g *Group) *rules {
 	d.write = store.Direct{Lock: &d.tx.lock, Generation: g.generation, Token: g.head.Token}
 	d.write.Cached = slices.Collect(maps.Keys(g.state.rows))
 	d.planned = d.tx.newRules(nil)
+	d.planned.now = g.view.Load().now()
 	return d.planned
 }
 
@@ -163,16 +167,16 @@ func (r *rules) completedByChanges(changes []Change) []completion {
 func (d *directRound) suitsClaims(r *rules) bool {
 	feed := d.claims[0].claim.Feed
 	for _, request := range d.claims {
-		if request.claim.Feed != feed || d.tx.group.refusal(request.claim) != nil {
+		if request.claim.Feed != feed || d.tx.group.refusal(request.claim) != nil || r.hasReady(request.claim) {
 			return false
 		}
 	}
 	for m := range d.completed {
-		if d.staysBusy(m.chain) {
+		if d.staysBusy(m.chain) || r.ruleOf(m.route.Task).Concurrency > 0 {
 			return false
 		}
 	}
-	return len(feed.stalled) == 0 && !r.hasReady()
+	return len(feed.stalled) == 0 && r.unclassifiedLeases == 0
 }
 
 // staysBusy reports whether a key has an open message that the acks do not complete.
@@ -202,7 +206,7 @@ func (d *directRound) isBlocked(r *rules) bool {
 	return slices.ContainsFunc(d.records, waits) || r.leased+len(d.records) > d.write.Claim.MaxLeased+len(d.completed)
 }
 
-// planClaims gives everything in the feed to the first claim whose consumer still waits.
+// planClaims gives everything that the claims would read to the first that can take it, and whose consumer still waits.
 func (d *directRound) planClaims(r *rules) bool {
 	if len(d.claims) == 0 {
 		return true
@@ -212,26 +216,40 @@ func (d *directRound) planClaims(r *rules) bool {
 	}
 
 	feed := d.claims[0].claim.Feed
-	if feed.order.Len() == 0 {
+	d.leavesLimited = r.leavesLimited(feed)
+	partitions := feed.first(MaxDirectClaim+1, r.readsForAny(d.claims))
+	if len(partitions) == 0 {
 		return true
 	}
 
-	first := slices.IndexFunc(d.claims, func(request *request) bool { return !request.claim.abandoned() })
-	if first < 0 {
+	d.records = d.tx.group.appendedRecords(partitions, MaxDirectClaim)
+	first := slices.IndexFunc(d.claims, func(request *request) bool {
+		return !request.claim.abandoned() && r.takesAll(request.claim, d.records)
+	})
+	if first < 0 || len(d.records) > d.claims[first].claim.Batch {
 		return false
 	}
 	d.taker = d.claims[first]
-	d.records = d.tx.group.appendedRecords(feed, min(d.taker.claim.Batch, MaxDirectClaim))
 	d.write.Claim = r.claimAll(d.taker.claim, d.records)
 	return d.write.Claim != nil
 }
 
-// appendedRecords returns the feed's messages by partition and offset. It returns nil if there are more than limit, or
-// unless the offsets of all are known, and each is cached or announced.
-func (g *Group) appendedRecords(feed *Feed, limit int) []*Record {
+// takesAll reports whether the records' tasks may go to the claim, and have no limit. The database checks none.
+func (r *rules) takesAll(claim *Claim, records []*Record) bool {
+	for _, record := range records {
+		task := r.routeOf(record).Task
+		if !r.offers(claim, task) || r.ruleOf(task).isLimited() {
+			return false
+		}
+	}
+	return true
+}
+
+// appendedRecords returns the messages of the feed's partitions by partition and offset. It returns nil if there are
+// more than limit, or unless the offsets of all are known, and each is cached or announced.
+func (g *Group) appendedRecords(partitions []*unreadPartition, limit int) []*Record {
 	var records []*Record
-	for element := feed.order.Front(); element != nil; element = element.Next() {
-		p := element.Value.(*unreadPartition)
+	for _, p := range partitions {
 		if p.appended.empty() || int64(len(records))+p.appended.End-p.appended.First > int64(limit) {
 			return nil
 		}
@@ -239,7 +257,7 @@ func (g *Group) appendedRecords(feed *Feed, limit int) []*Record {
 		for offset := p.appended.First; offset < p.appended.End; offset++ {
 			record := g.recordAt(g.engine.config.Segments.Holding(p.id, offset), p.id, offset)
 			if record == nil {
-				record = g.announcedRecord(p.id, p.announced)
+				record = g.announcedRecord(p)
 			}
 			if record == nil {
 				return nil
@@ -277,7 +295,7 @@ func (r *rules) claimAll(claim *Claim, records []*Record) *store.DirectClaim {
 		Token: rand.Int64(), Lease: claim.Lease, LeaseTime: claim.leaseTime(r.policy),
 		MaxLeased: r.lowestLeaseLimit(), Keyed: r.keyed,
 	}
-	if len(records) == 0 || !r.isPlain(claim) {
+	if len(records) == 0 || !r.isPlain(claim) || !r.takesAll(claim, records) {
 		return nil
 	}
 
@@ -300,6 +318,7 @@ func (r *rules) claimAll(claim *Claim, records []*Record) *store.DirectClaim {
 		partitions[record.Partition] = struct{}{}
 		place := store.Place{Partition: record.Partition, Offset: record.Offset}
 		message := store.NewMessage{Place: place, Key: record.key, ID: record.id, SegmentTime: record.segmentTime()}
+		message.Task = record.route.Task
 		write.Messages = append(write.Messages, message)
 	}
 

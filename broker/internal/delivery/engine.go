@@ -15,6 +15,7 @@ import (
 	"waggle/broker/internal/holdback"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
@@ -69,6 +70,8 @@ type Config struct {
 // Engine holds the groups that a broker is serving. It is safe for concurrent use.
 type Engine struct {
 	config Config
+	// servesTasks says that a group with the name of an app's has been loaded.
+	servesTasks atomic.Bool
 
 	mu     sync.Mutex // guards the rest
 	groups map[groupKey]*Group
@@ -162,11 +165,20 @@ func (e *Engine) Group(ref GroupRef) *Group {
 }
 
 // expectJobs has connections prepared for rounds, usually before the first message arrives.
-func (e *Engine) expectJobs() {
+func (e *Engine) expectJobs(group GroupRef) {
+	if group.Name == taskinfo.Group {
+		e.servesTasks.Store(true)
+	}
+
 	form := store.Form{Stamped: e.config.DB.HasStep(migration.Stamps)}
 	direct, ordinary := store.DirectStatements(form), store.RoundStatements(form)
 	if e.config.DB.HasStep(migration.JobControl) {
 		form.Tracked = true
+		direct = append(direct, store.DirectStatements(form)...)
+		ordinary = append(ordinary, store.RoundStatements(form)...)
+	}
+	if e.servesTasks.Load() && e.config.DB.HasStep(migration.TaskRouting) {
+		form.Routed = true
 		direct = append(direct, store.DirectStatements(form)...)
 		ordinary = append(ordinary, store.RoundStatements(form)...)
 	}

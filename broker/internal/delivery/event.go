@@ -42,15 +42,22 @@ func (t *Tx) event(written []int64) *Event {
 
 	event := &Event{Group: t.group, Wake: r.rate.wait(), Postponed: r.postponed}
 	if due := r.nextDue(); due != 0 {
-		wait := max(time.UnixMicro(due).Sub(r.now), time.Millisecond)
-		if event.Wake == 0 || wait < event.Wake {
-			event.Wake = wait
-		}
+		event.Wake = sooner(event.Wake, max(time.UnixMicro(due).Sub(r.now), time.Millisecond))
 	}
 
 	// At a limit, settling one message lets another be read.
 	limited := t.wasLimited || before.limited || r.reachesLimit(0)
-	ready := r.readyPartitions(maxReadyListed)
+	var ready []int64
+	if r.routed {
+		r.closedLines = nil // leases may have ended since
+		ready = r.takeReadied(maxReadyListed)
+		reopened := r.takeReopened()
+		limited = limited || reopened
+		r.freed = r.freed || reopened || len(ready) > 0
+		event.Wake = sooner(event.Wake, r.rateWait)
+	} else {
+		ready = r.readyPartitions(nil, maxReadyListed)
+	}
 	if r.freed || t.caughtUp {
 		event.Available = limited || len(ready) == maxReadyListed
 		event.Ready = ready
@@ -61,6 +68,7 @@ func (t *Tx) event(written []int64) *Event {
 
 	event.Counts = r.counts
 	event.Partitions = written
+	event.Attempts = attemptsOf(r.attempts)
 	if r.jobs.Flows {
 		event.Settled = r.history.settled(t.group.GroupRef)
 	}
@@ -74,4 +82,17 @@ func (t *Tx) event(written []int64) *Event {
 		event.Announce = event.Partitions[0]
 	}
 	return event
+}
+
+func attemptsOf(entries []entry) []taskinfo.Attempt {
+	var attempts []taskinfo.Attempt
+	for i := range entries {
+		e := &entries[i]
+		attempt := taskinfo.Attempt{Task: e.task, Outcome: e.Outcome, State: e.State, Duration: -1}
+		if e.Started != 0 {
+			attempt.Duration = time.Duration(max(e.Ended-e.Started, 0)) * time.Microsecond
+		}
+		attempts = append(attempts, attempt)
+	}
+	return attempts
 }

@@ -2,14 +2,20 @@ package delivery
 
 import (
 	"container/list"
+	"maps"
 	"sync"
 )
+
+// spareOwners is how many owners of partitions without unread messages a feed may keep.
+const spareOwners = 4096
 
 // Feed is the partitions in which a group may have unread messages. The broker's ready set fills it, and the group's
 // rounds remove what they find empty. Create it with NewFeed.
 type Feed struct {
-	mu      sync.Mutex // guards offered
+	mu      sync.Mutex // guards the next two fields
 	offered map[int64]news
+	// owners has the task of each partition that belongs to one.
+	owners map[int64]string
 
 	// The rest is used only by the group's rounds, which run one at a time.
 	order  list.List
@@ -23,6 +29,8 @@ type Feed struct {
 // unreadPartition is an entry of Feed.order.
 type unreadPartition struct {
 	id int64
+	// owner is empty for a shared partition.
+	owner string
 	// backlog is the number of unread messages when the partition was last visited.
 	backlog int64
 	news
@@ -86,6 +94,37 @@ func (f *Feed) OfferAnnounced(partitionID int64, message Announcement) {
 	f.offer(partitionID, news{appended: Span{First: message.Offset, End: message.Offset + 1}, announced: &message})
 }
 
+// SetOwner says that a partition belongs to a task. It precedes each offer of such a partition. It is safe for
+// concurrent use.
+func (f *Feed) SetOwner(partitionID int64, task string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.owners == nil {
+		f.owners = map[int64]string{}
+	}
+	f.owners[partitionID] = task
+}
+
+func (f *Feed) ownerOf(partitionID int64) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.owners[partitionID]
+}
+
+// pruneOwners is called with mu held.
+func (f *Feed) pruneOwners() {
+	if len(f.owners) <= 2*(len(f.unread)+len(f.stalled)+len(f.offered))+spareOwners {
+		return
+	}
+
+	maps.DeleteFunc(f.owners, func(id int64, _ string) bool {
+		_, isOffered := f.offered[id]
+		_, isStalled := f.stalled[id]
+		return !isOffered && !isStalled && f.unread[id] == nil
+	})
+}
+
 // offer is called with mu held.
 func (f *Feed) offer(partitionID int64, latest news) {
 	if f.offered == nil {
@@ -101,6 +140,7 @@ func (f *Feed) offer(partitionID int64, latest news) {
 // that the transaction does not see.
 func (f *Feed) collect() {
 	f.mu.Lock()
+	f.pruneOwners()
 	offered := f.offered
 	f.offered = nil
 	f.mu.Unlock()
@@ -122,7 +162,8 @@ func (f *Feed) addNews(partitionID int64, latest news) {
 		p.news = p.join(latest)
 		return
 	}
-	f.unread[partitionID] = f.order.PushBack(&unreadPartition{id: partitionID, news: latest})
+	entry := &unreadPartition{id: partitionID, owner: f.ownerOf(partitionID), news: latest}
+	f.unread[partitionID] = f.order.PushBack(entry)
 }
 
 func (f *Feed) remove(partitionID int64) {
@@ -132,20 +173,29 @@ func (f *Feed) remove(partitionID int64) {
 	}
 }
 
-func (f *Feed) isEmpty() bool { return f.order.Len() == 0 && len(f.stalled) == 0 }
+// selection says by its owner whether a partition is of interest.
+type selection func(owner string) bool
 
-// isShort reports whether a claim of that many messages may be able to take everything.
-func (f *Feed) isShort(messages int) bool {
-	if f.order.Len() > MaxDirectClaim {
-		return false
+// first returns up to limit of the selected partitions, in the order of their turns.
+func (f *Feed) first(limit int, selects selection) (found []*unreadPartition) {
+	for element := f.order.Front(); element != nil && len(found) < limit; element = element.Next() {
+		if p := element.Value.(*unreadPartition); selects(p.owner) {
+			found = append(found, p)
+		}
 	}
+	return found
+}
 
+// has reports whether any partition is selected.
+func (f *Feed) has(selects selection) bool { return len(f.first(1, selects)) > 0 }
+
+// isShort reports whether a claim of that many messages may be able to take everything in the partitions.
+func isShort(partitions []*unreadPartition, messages int) bool {
 	var known int64
-	for _, element := range f.unread {
-		p := element.Value.(*unreadPartition)
+	for _, p := range partitions {
 		known += max(p.backlog, p.appended.End-p.appended.First)
 	}
-	return known <= int64(messages)
+	return len(partitions) <= MaxDirectClaim && known <= int64(messages)
 }
 
 // setSpan records all that is unread in a partition of the feed.
@@ -156,7 +206,8 @@ func (f *Feed) setSpan(partitionID int64, unread Span) {
 // rotate gives the other partitions their turn first.
 func (f *Feed) rotate(partitionID, backlog int64) {
 	element := f.unread[partitionID]
-	*element.Value.(*unreadPartition) = unreadPartition{id: partitionID, backlog: backlog}
+	p := element.Value.(*unreadPartition)
+	p.backlog, p.news = backlog, news{}
 	f.order.MoveToBack(element)
 }
 
@@ -174,8 +225,9 @@ func (f *Feed) resume(r *rules) {
 	}
 }
 
-// next returns the first partitions that together are likely to hold the number of messages, but no fewer than least.
-func (f *Feed) next(messages, least int) []want {
+// next returns the first selected partitions that together are likely to hold the number of messages, but no fewer
+// than least.
+func (f *Feed) next(messages, least int, selects selection) []want {
 	var wanted []want
 	missing := int64(messages)
 	share := missing
@@ -186,6 +238,9 @@ func (f *Feed) next(messages, least int) []want {
 
 	for element := f.order.Front(); element != nil && (missing > 0 || len(wanted) < least); element = element.Next() {
 		p := element.Value.(*unreadPartition)
+		if !selects(p.owner) {
+			continue
+		}
 		if !f.fair {
 			share = max(missing, 1)
 		}

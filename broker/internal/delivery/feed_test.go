@@ -18,7 +18,7 @@ func TestARoundCollectsAllPartitionsOfAnOfferOrNone(t *testing.T) {
 		feed := NewFeed()
 		var offering sync.WaitGroup
 		offering.Go(func() { feed.Offer(partitions...) })
-		for feed.isEmpty() {
+		for feed.order.Len() == 0 {
 			runtime.Gosched()
 			feed.collect()
 		}

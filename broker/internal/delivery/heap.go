@@ -19,6 +19,20 @@ func byAttempts(a, b *message) bool {
 	return a.offset < b.offset
 }
 
+// compareBy turns an order into the comparison that sorting takes.
+func compareBy(before func(a, b *message) bool) func(a, b *message) int {
+	return func(a, b *message) int {
+		switch {
+		case before(a, b):
+			return -1
+		case before(b, a):
+			return 1
+		default:
+			return 0
+		}
+	}
+}
+
 // first returns nil if the heap is empty.
 func (h *messageHeap) first() *message {
 	if len(h.items) == 0 {

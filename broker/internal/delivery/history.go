@@ -26,7 +26,9 @@ type entry struct {
 	store.Place
 	store.Happening
 	// id is the hash of the transaction ID.
-	id        uint64
+	id uint64
+	// task is empty unless the group is routed.
+	task      string
 	errorText string
 	// value is the result or the progress, as JSON text.
 	value string
@@ -34,8 +36,8 @@ type entry struct {
 
 // ending returns an entry for the message, which describes its current attempt if it is leased and outcome is set.
 func (r *rules) ending(m *message, outcome jobinfo.Outcome) entry {
-	e := entry{Place: m.place(), id: m.id}
-	if !r.jobs.History || !m.leased || outcome == "" {
+	e := entry{Place: m.place(), id: m.id, task: m.route.Task}
+	if !r.timesAttempts() || !m.leased || outcome == "" {
 		return e
 	}
 
@@ -45,6 +47,9 @@ func (r *rules) ending(m *message, outcome jobinfo.Outcome) entry {
 	e.Ended = min(r.now.UnixMicro(), m.due)
 	return e
 }
+
+// timesAttempts reports whether the history or the figures of tasks need to know of attempts.
+func (r *rules) timesAttempts() bool { return r.jobs.History || r.routed }
 
 // attemptStart returns when the message's latest delivery began, or 0 for a redelivery in a group without history.
 func (m *message) attemptStart() int64 {
@@ -56,7 +61,13 @@ func (m *message) attemptStart() int64 {
 
 // record adds the entry to the history, if the group has one and the entry says anything.
 func (r *rules) record(e entry) {
-	if !r.jobs.History || e.Happening == (store.Happening{}) {
+	if e.Happening == (store.Happening{}) {
+		return
+	}
+	if e.task != "" {
+		r.attempts = append(r.attempts, e)
+	}
+	if !r.jobs.History {
 		return
 	}
 

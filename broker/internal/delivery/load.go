@@ -7,6 +7,8 @@ import (
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/filter"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -47,6 +49,20 @@ func (l *partialLoad) add(page *store.Loaded) bool {
 	return true
 }
 
+// lacksRouting reports whether the group was loaded before the migration that makes it a routed one.
+func (g *Group) lacksRouting() bool {
+	return g.jobs.OfApp && !g.jobs.Routed && g.engine.config.DB.HasStep(migration.TaskRouting)
+}
+
+// likelyForm saves the first load of an app's group a round trip.
+func (g *Group) likelyForm() store.Form {
+	form := g.safeForm()
+	if g.Name == taskinfo.Group && g.engine.config.DB.HasStep(migration.TaskRouting) {
+		form.Tracked, form.Routed = true, true
+	}
+	return form
+}
+
 // load replaces the cached state and settings. It returns ErrRetry if that needs another transaction.
 func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	g := t.group
@@ -56,7 +72,7 @@ func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	}
 
 	after := store.Since{Version: g.loading.head.Version, LastID: g.loading.lastID}
-	page, err := store.Load(ctx, tx.Tx(), g.safeForm(), g.ID, after, rowsPerLoad)
+	page, err := store.Load(ctx, tx.Tx(), g.likelyForm(), g.ID, after, rowsPerLoad)
 	if err != nil {
 		return err
 	}
@@ -75,6 +91,11 @@ func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	g.loading = partialLoad{}
 	loaded := newState(t.lock.Locked.Keyed)
 	loaded.splitsKeys = g.policy.SplitsKeys
+	if g.jobs.Routed {
+		loaded.routeBy(page.Tasks)
+		loaded.addBalances(page.Balances)
+		loaded.balancesVersion = page.Version
+	}
 	if err := loaded.apply(nil, rows); err != nil {
 		return err
 	}

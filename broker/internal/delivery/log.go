@@ -36,6 +36,8 @@ type Record struct {
 	Offset int64
 
 	key, id uint64
+	// route is set once the record has been classified.
+	route route
 	// announced is set instead of Content until a direct claim has read the message.
 	announced *Announcement
 }

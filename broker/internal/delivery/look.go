@@ -43,12 +43,16 @@ func (g *Group) planLook(requests []*request) *look {
 	claim := d.claims[0].claim
 	needsRules := func(request *request) bool { return request.claim.FeedIsPartial || !r.isPlain(request.claim) }
 	l := &look{tx: d.tx, state: g.state, feed: claim.Feed, batch: min(claim.Batch, MaxDirectClaim)}
-	if slices.ContainsFunc(d.claims, needsRules) || !l.feed.isShort(l.batch) {
+	partitions := l.feed.first(MaxDirectClaim+1, r.readsForAny(d.claims))
+	if slices.ContainsFunc(d.claims, needsRules) || !isShort(partitions, l.batch) {
 		return nil
 	}
 
-	for id := range l.feed.unread {
-		l.tx.lock.Wanted = append(l.tx.lock.Wanted, store.Wanted{Partition: id, Records: l.batch})
+	for _, p := range partitions {
+		if r.ruleOf(p.owner).isLimited() {
+			return nil
+		}
+		l.tx.lock.Wanted = append(l.tx.lock.Wanted, store.Wanted{Partition: p.id, Records: l.batch})
 	}
 	l.tx.lock.InlineSize = bytesPerQuery / max(len(l.tx.lock.Wanted)*l.batch, 1)
 	return l

@@ -48,6 +48,7 @@ type status struct {
 	redelivered int64
 	lease       uuid.UUID
 	lastError   string
+	route       route
 }
 
 // message is an open message.
@@ -70,6 +71,8 @@ type message struct {
 	inChain     *list.Element
 	heap        *messageHeap
 	inHeap      int
+	// lane is nil unless the message is ready. heap is then that of the lane.
+	lane *lane
 }
 
 func (m *message) place() store.Place {
@@ -95,6 +98,14 @@ func (s status) class() class {
 	default:
 		return ordinary
 	}
+}
+
+// order returns the order in which ready messages of the class are delivered.
+func (c class) order() func(a, b *message) bool {
+	if c == ordinary {
+		return byOffset
+	}
+	return byAttempts
 }
 
 // keyChain holds the open messages of one key in one partition, in offset order.

@@ -18,6 +18,8 @@ type view struct {
 	calm bool
 	// dueAt is when the next lease or retry delay ends by this broker's clock, or zero.
 	dueAt time.Time
+	// at is the database's time of the view, and publishedAt the broker's.
+	at, publishedAt time.Time
 }
 
 // uncachedView is that of a group without a cached state. Its pops may still wait for a limit.
@@ -28,7 +30,8 @@ func uncachedView(limited bool) *view {
 // publish replaces the view. It is called with stateMu held.
 func (g *Group) publish(r *rules) {
 	v := &view{since: store.Since{Version: g.head.Version, LastID: r.lastID}, open: r.open, limited: r.reachesLimit(0)}
-	v.calm = r.timers.Len() == r.open && !v.limited && r.rate.rate == 0
+	v.calm = r.timers.Len() == r.open && !v.limited && r.rate.rate == 0 && !r.mayHoldJobs()
+	v.at, v.publishedAt = r.now, time.Now()
 	if due := r.nextDue(); due != 0 {
 		v.dueAt = time.Now().Add(time.UnixMicro(due).Sub(r.now))
 	}

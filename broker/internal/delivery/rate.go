@@ -25,13 +25,17 @@ type bucket struct {
 }
 
 func newBucket(group *store.Locked) bucket {
-	burst := max(group.RatePerSecond, 1)
 	if group.RateAt == nil {
-		return bucket{rate: group.RatePerSecond, tokens: burst}
+		return bucket{rate: group.RatePerSecond, tokens: burstOf(group.RatePerSecond)}
 	}
+	return refilled(group.RatePerSecond, group.RateTokens, group.Now.Sub(*group.RateAt))
+}
 
-	elapsed := max(group.Now.Sub(*group.RateAt).Seconds(), 0)
-	return bucket{rate: group.RatePerSecond, tokens: min(group.RateTokens+elapsed*group.RatePerSecond, burst)}
+func burstOf(rate float64) float64 { return max(rate, 1) }
+
+// refilled returns the bucket that had these tokens some time ago.
+func refilled(rate, tokens float64, elapsed time.Duration) bucket {
+	return bucket{rate: rate, tokens: min(tokens+max(elapsed.Seconds(), 0)*rate, burstOf(rate))}
 }
 
 // available returns how many messages may be delivered now.

@@ -118,7 +118,7 @@ func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
 	if failed && result.Outcome == Applied {
 		r.counts.Failed++
 	}
-	if err != nil || result.Outcome != Applied || !r.jobs.History {
+	if err != nil || result.Outcome != Applied || !r.timesAttempts() {
 		return err
 	}
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"waggle/broker/internal/delivery/store"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
@@ -193,9 +192,10 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 		}
 	}
 
-	drained := !t.rules.hasReady() && len(t.rules.needCursors) == 0
 	for _, r := range requests {
-		r.claimed.Drained = drained && r.claim != nil && r.claim.Feed.isEmpty()
+		if r.claim != nil {
+			t.rules.describeRest(r)
+		}
 	}
 
 	wrote, err := t.Write(tx)
@@ -203,69 +203,6 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 		return errNoChange
 	}
 	return err
-}
-
-func namedPartitions(requests []*request) []want {
-	var named []want
-	for _, r := range requests {
-		if r.partition != 0 {
-			named = append(named, want{partition: r.partition})
-		}
-	}
-	return named
-}
-
-// expect guesses which partitions the claims will use, so that they can be read together with the lock.
-func (g *Group) expect(requests []*request) []store.Wanted {
-	var feed *Feed
-	messages := 0
-	wanted := map[int64]int{}
-	for _, w := range namedPartitions(requests) {
-		wanted[w.partition] = 0
-	}
-	for _, r := range requests {
-		switch {
-		case r.claim == nil:
-		case r.claim.Partition == 0:
-			feed = r.claim.Feed
-			messages += r.claim.Batch
-		case r.claim.Feed.unread[r.claim.Partition] != nil:
-			wanted[r.claim.Partition] += r.claim.Batch
-		}
-	}
-
-	if feed != nil {
-		for _, w := range feed.next(messages, 1) {
-			wanted[w.partition] += w.messages
-		}
-		for _, id := range g.partitionsToRetry(min(messages, partitionsPerQuery-len(wanted))) {
-			if _, listed := wanted[id]; !listed {
-				wanted[id] = 0
-			}
-		}
-	}
-
-	var list []store.Wanted
-	for id, records := range wanted {
-		list = append(list, store.Wanted{Partition: id, Records: records})
-	}
-	return list[:min(len(list), partitionsPerQuery)]
-}
-
-// partitionsToRetry returns up to limit partitions with open messages that can probably be delivered by now.
-func (g *Group) partitionsToRetry(limit int) []int64 {
-	g.stateMu.Lock()
-	defer g.stateMu.Unlock()
-	if g.state == nil {
-		return nil
-	}
-
-	ids := g.state.readyPartitions(limit)
-	now := g.state.nextDue() + time.Since(g.view.Load().dueAt).Microseconds()
-	for _, m := range g.state.timers.leading(limit-len(ids), func(m *message) bool { return m.due <= now }) {
-		ids = append(ids, m.partition.id)
-	}
-	return ids
 }
 
 // restore returns to the feeds what a failed transaction may have taken from them.

@@ -48,6 +48,9 @@ func (c *change) empty() bool { return len(c.Cursors) == 0 }
 
 // admit opens a message that was read from the log.
 func (s *state) admit(record *Record, initial status) *message {
+	if !initial.replayed { // a replay is opened without its content
+		initial.route = s.routeOf(record)
+	}
 	m := s.add(record.Partition, record.Offset, record.key, record.id, initial)
 	s.edits.opened = append(s.edits.opened, m)
 	s.edit(m)
@@ -195,6 +198,7 @@ func (m *message) storedRow(id, firstOffset int64) store.Row {
 		Attempts: m.attempts, Failures: m.failures, Expiries: m.expiries,
 		Due: m.due, Stamp: m.stamp, FirstDelivered: m.firstDelivered,
 		Lease: m.lease, LastError: m.lastError, Cancelled: m.cancelled, Redelivered: m.redelivered,
+		Route: m.route,
 	}
 }
 
@@ -204,6 +208,7 @@ func statusOf(stored *store.Row) status {
 		attempts: stored.Attempts, failures: stored.Failures, expiries: stored.Expiries,
 		due: stored.Due, stamp: stored.Stamp, firstDelivered: stored.FirstDelivered,
 		lease: stored.Lease, lastError: stored.LastError, cancelled: stored.Cancelled, redelivered: stored.Redelivered,
+		route: stored.Route,
 	}
 }
 

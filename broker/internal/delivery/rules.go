@@ -73,6 +73,14 @@ type rules struct {
 	// needCursors and postponed are partitions that left the feed and must be offered again.
 	needCursors []int64
 	postponed   map[int64]time.Duration
+	// attempts is what has ended of the jobs of tasks.
+	attempts []entry
+	// spent has the balances of the task rates that were used, as they were before.
+	spent map[route]store.Balance
+	// rateWait, if not 0, is the time until a task's rate allows a job that it has held.
+	rateWait time.Duration
+	// closedLines are those in which no gate was open, with the number of lanes that had been added by then.
+	closedLines map[*taskLine]int
 }
 
 // Counts are events for metrics.

@@ -25,6 +25,10 @@ type sim struct {
 	now         time.Time
 	// payload replaces that of every message, unless it is nil.
 	payload []byte
+	// tasks are the rules of a routed group, and contents what its messages have besides a key.
+	tasks    []store.TaskRule
+	contents map[store.Place]simJob
+	balances []store.Balances
 
 	keys      map[int64][]string // by partition and offset; "" for no key
 	start     map[int64]int64
@@ -73,6 +77,7 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 	b := s.brokers[broker]
 	b.feed.collect()
 	s.catchUp(b)
+	s.catchUpBalances(b)
 
 	s.rate.Now = s.now
 	log := &simLog{sim: s, positions: map[int64]*position{}}
@@ -80,12 +85,14 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 		state: b.state, log: log, policy: &s.policy, now: s.now, maxInFlight: s.maxInFlight, rate: newBucket(&s.rate),
 		jobs: s.jobs,
 	}
+	r.pruneBalances()
 	require.NoError(s.t, r.expire())
 	commit := work(r)
 
 	c := b.state.flush()
 	if !commit {
 		require.NoError(s.t, b.state.undo(c))
+		r.refundTokens()
 		for id := range log.positions {
 			b.feed.add(id)
 		}
@@ -98,6 +105,9 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 		s.history = append(s.history, rows...)
 		s.cancelled = append(s.cancelled, log.cancelling...)
 	}
+	if balances, _ := r.spentBalances(); len(balances) > 0 {
+		s.balances = append(s.balances, store.Balances{Version: int64(len(s.changes)), Of: balances})
+	}
 	s.letters = append(s.letters, log.written...)
 	if r.rate.taken {
 		s.rate.RateTokens, s.rate.RateAt = r.rate.tokens, new(s.now)
@@ -109,6 +119,9 @@ func (s *sim) catchUp(b *simBroker) {
 	if b.state == nil {
 		b.state = newState(s.keyed)
 		b.state.splitsKeys = s.policy.SplitsKeys
+		if s.jobs.Routed {
+			b.state.routeBy(s.tasks)
+		}
 		b.version = 0
 	}
 	if b.version == len(s.changes) {
@@ -246,6 +259,9 @@ func (l *simLog) record(partition, offset int64) *Record {
 	}
 	if key := l.keys[partition][offset]; key != "" {
 		content.Metadata = segment.Metadata(nil).WithKey([]byte(key))
+	}
+	if job, isOfTask := l.contents[store.Place{Partition: partition, Offset: offset}]; isOfTask {
+		job.fill(&content)
 	}
 	return newRecord(partition, offset, content)
 }

@@ -17,7 +17,7 @@ type state struct {
 	leases     map[uuid.UUID]map[*message]struct{}
 	// timers holds the messages that are leased or delayed.
 	timers messageHeap
-	// ready lists, by class, the partitions with messages that can be delivered, in the order of their turns.
+	// ready lists, by class, the partitions with ready messages, in the order of their turns.
 	ready [classes]list.List
 
 	open           int
@@ -29,6 +29,8 @@ type state struct {
 	claims int
 	// unreadIsOwed says that open messages have filled a claim, so the next begins with other partitions.
 	unreadIsOwed bool
+
+	routing
 
 	rows   map[int64]*row
 	lastID int64
@@ -48,7 +50,8 @@ type partition struct {
 	// shares counts its turns in fair claims, so that repeated messages go first in every other one.
 	shares int
 
-	ready [classes]messageHeap
+	// lines has the ready messages by class and task.
+	lines [classes]map[string]*taskLine
 	turn  [classes]*list.Element
 }
 
@@ -77,26 +80,6 @@ func (s *state) keyIsBusy(partitionID int64, key uint64) bool {
 	return p != nil && p.chains[key] != nil
 }
 
-// readyPartitions returns up to limit partitions with a message that can be delivered. One may be listed twice.
-func (s *state) readyPartitions(limit int) []int64 {
-	var ids []int64
-	for class := range classes {
-		for turn := s.ready[class].Front(); turn != nil && len(ids) < limit; turn = turn.Next() {
-			ids = append(ids, turn.Value.(*partition).id)
-		}
-	}
-	return ids
-}
-
-// hasReady reports whether an open message can be delivered.
-func (s *state) hasReady() bool { return len(s.readyPartitions(1)) > 0 }
-
-// hasReadyIn is hasReady for one partition and class.
-func (s *state) hasReadyIn(partitionID int64, class class) bool {
-	p := s.partitions[partitionID]
-	return p != nil && p.turn[class] != nil
-}
-
 // nextDue returns when the next lease or retry delay ends, or 0.
 func (s *state) nextDue() int64 {
 	m := s.timers.first()
@@ -116,9 +99,6 @@ func (s *state) partition(id int64) *partition {
 	if s.keyed {
 		p.chains = map[uint64]*keyChain{}
 	}
-	p.ready[ordinary].before = byOffset
-	p.ready[repeated].before = byAttempts
-	p.ready[suspect].before = byAttempts
 	s.partitions[id] = p
 	return p
 }
@@ -216,6 +196,7 @@ func (s *state) countLease(m *message, sign int) {
 	}
 
 	s.leased += sign
+	s.countAtGate(m, sign)
 	m.partition.inFlight += sign
 	if !m.replayed {
 		m.partition.leased += sign
@@ -242,41 +223,27 @@ func (s *state) countLease(m *message, sign int) {
 
 // place moves a message to the heap that it belongs in. One that waits behind its key is in none.
 func (s *state) place(m *message) {
-	var target *messageHeap
-	switch {
-	case m.leased || m.delayed:
-		target = &s.timers
-	case m.chain == nil || m.chain.first() == m && (m.chain.leased == 0 || s.splitsKeys):
-		target = &m.partition.ready[m.class()]
-	}
-	if target == m.heap {
+	isTimed := m.leased || m.delayed
+	isReady := !isTimed && (m.chain == nil || m.chain.first() == m && (m.chain.leased == 0 || s.splitsKeys))
+	if isTimed && m.heap == &s.timers || isReady && m.lane != nil {
 		return
 	}
 
 	s.unplace(m)
-	if target == nil {
-		return
-	}
-	target.add(m)
-
-	p := m.partition
-	class := m.class()
-	if target != &s.timers && p.turn[class] == nil {
-		p.turn[class] = s.ready[class].PushBack(p)
+	switch {
+	case isTimed:
+		s.timers.add(m)
+	case isReady:
+		s.makeReady(m)
 	}
 }
 
 func (s *state) unplace(m *message) {
-	from := m.heap
-	if from == nil {
+	if m.heap == nil {
 		return
 	}
-	from.remove(m)
-
-	p := m.partition
-	class := m.class()
-	if from != &s.timers && from.Len() == 0 {
-		s.ready[class].Remove(p.turn[class])
-		p.turn[class] = nil
+	m.heap.remove(m)
+	if m.lane != nil {
+		s.leaveLane(m)
 	}
 }

@@ -53,18 +53,23 @@ func (g *Group) newTx() *Tx {
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}
+	if g.state != nil && g.state.hasRates && t.lock.Routed {
+		t.lock.BalancesSince = &store.BalancesSince{Generation: g.generation, Version: g.state.balancesVersion}
+	}
 	return t
 }
 
 // form is called with stateMu held.
 func (g *Group) form() store.Form {
-	return store.Form{Stamped: g.engine.config.DB.HasStep(migration.Stamps), Tracked: g.jobs.Tracked()}
+	stamped := g.engine.config.DB.HasStep(migration.Stamps)
+	return store.Form{Stamped: stamped, Tracked: g.jobs.Tracked(), Routed: g.jobs.Routed}
 }
 
 // safeForm is for reads that precede those of the settings, because `migrate down` may have dropped the columns.
 func (g *Group) safeForm() store.Form {
 	form := g.form()
 	form.Tracked = form.Tracked && g.engine.config.DB.HasStep(migration.JobControl)
+	form.Routed = form.Routed && g.engine.config.DB.HasStep(migration.TaskRouting)
 	return form
 }
 
@@ -91,8 +96,8 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 		return ErrRetry // another transaction replaced the cached options meanwhile
 	}
 
-	if !t.catchUp() {
-		g.engine.expectJobs()
+	if g.lacksRouting() || !t.catchUp() || !t.catchUpBalances() {
+		g.engine.expectJobs(g.GroupRef)
 		if err := t.load(ctx, tx); err != nil {
 			return err
 		}
@@ -106,6 +111,7 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 	g.settings = *locked
 	t.rules = t.newRules(t.reader)
 	t.wasLimited = t.rules.reachesLimit(0)
+	t.rules.pruneBalances()
 	if err := t.openReplays(); err != nil {
 		return err
 	}
@@ -124,8 +130,8 @@ func (t *Tx) newRules(log messageLog) *rules {
 // ErrRetry says that the transaction must be rolled back and run again.
 var ErrRetry = errors.New("the group or its queue's options are still being loaded")
 
-// lacksColumns reports whether the first round trip was made before the group got history or cancellations.
-func (t *Tx) lacksColumns() bool { return t.group.jobs.Tracked() && !t.lock.Tracked }
+// lacksColumns reports whether the first round trip was made before the group got history, cancellations or routing.
+func (t *Tx) lacksColumns() bool { return !t.lock.Covers(t.group.jobs) }
 
 // catchUp applies the changes of other brokers. It reports false if they do not continue the cached state.
 func (t *Tx) catchUp() bool {
@@ -219,6 +225,7 @@ func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
 	if t.rules.rate.taken {
 		store.QueueRate(tx, g.ID, t.rules.rate.tokens, t.rules.now)
 	}
+	t.writeBalances(tx)
 	return true, t.writeHistory(tx)
 }
 
@@ -243,6 +250,10 @@ func (t *Tx) end(committed bool) *Event {
 	}
 	if t.change == nil {
 		t.change = g.state.flush()
+	}
+
+	if !committed {
+		t.rules.refundTokens()
 	}
 
 	var written []int64

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch/readyset"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
@@ -21,6 +22,8 @@ type Call struct {
 	arrived time.Time
 	// span is nil unless the request is traced.
 	span trace.Span
+	// unpinnedLine names the call's line unless it is pinned.
+	unpinnedLine string
 
 	// Serve sets these. places has the call's place in each of the sets, for as long as it is in line.
 	dispatcher *Dispatcher
@@ -48,8 +51,12 @@ type Call struct {
 
 // NewCall copies the request for one attempt. arrived is when the pop's first attempt began, and span may be nil.
 func NewCall(req Request, arrived time.Time, span trace.Span) *Call {
+	if req.Pinned || req.Mode() == contract.PerPartition {
+		req.Tasks = ""
+	}
 	return &Call{
 		req: req, arrived: arrived, span: span, done: make(chan Outcome, 1), claimEnds: make(chan struct{}, 1),
+		unpinnedLine: anyPartition + req.Tasks,
 	}
 }
 
@@ -175,5 +182,12 @@ func (c *Call) lineName() string {
 	if c.req.Pinned {
 		return c.req.Partition
 	}
-	return anyPartition
+	return c.unpinnedLine
+}
+
+// knows reports whether the call takes jobs of the task, which is empty if it may be any.
+func (c *Call) knows(task string) bool { return knowsTask(c.req.Tasks, task) }
+
+func knowsTask(tasks, task string) bool {
+	return task == "" || tasks == "" || taskinfo.Set(tasks).Has(taskinfo.Digest(task))
 }

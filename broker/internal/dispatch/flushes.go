@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch/readyset"
 	"waggle/broker/internal/tail"
+	"waggle/internal/domain/taskinfo"
 	"waggle/pg"
 )
 
@@ -228,7 +229,7 @@ func (f flushes) MayAttachClaims(q *catalog.Queue) bool {
 func (f flushes) AttachClaims(
 	q *catalog.Queue, p *catalog.Partition, appended *tail.Entry, limit int,
 ) (attached []commit.AttachedClaim) {
-	for _, claim := range f.claimsToAttach(q, limit) {
+	for _, claim := range f.claimsToAttach(q, firstTask(p, appended), limit) {
 		statement := claim.group.Attach(&claim.request, p.ID, appended)
 		if statement == nil {
 			claim.missed()
@@ -239,8 +240,17 @@ func (f flushes) AttachClaims(
 	return attached
 }
 
+// firstTask returns the task of a segment's first message, or nothing.
+func firstTask(p *catalog.Partition, appended *tail.Entry) string {
+	m, err := contract.MessageAt(appended.Segment, 0, appended.CreatedAt, appended.Base, p.ID)
+	if err != nil {
+		return ""
+	}
+	return taskinfo.TaskOf(m.Metadata.Headers())
+}
+
 // claimsToAttach makes a claim for each of up to limit groups of the queue.
-func (f flushes) claimsToAttach(q *catalog.Queue, limit int) (claims []*messageClaim) {
+func (f flushes) claimsToAttach(q *catalog.Queue, task string, limit int) (claims []*messageClaim) {
 	d := f.d
 	d.mu.Lock()
 	defer d.unlock()
@@ -249,7 +259,7 @@ func (f flushes) claimsToAttach(q *catalog.Queue, limit int) (claims []*messageC
 		if !hasMessageDelivery || len(claims) >= limit || d.isFull() {
 			continue
 		}
-		if c := m.nextCallForAppend(); c != nil {
+		if c := m.nextCallForAppend(task); c != nil {
 			claims = append(claims, m.newClaim(c, nil))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
@@ -50,8 +51,8 @@ func (m *messageMode) newClaim(c *Call, pinned *catalog.Partition) *messageClaim
 	claim.lease = claim.request.Lease
 
 	if !c.req.Pinned {
-		claim.request.OnlyAppended = m.lines[anyPartition].emptied >= max(m.foreignNews, m.askedAt(c))
-		claim.reserved = m.reservations.beginClaim()
+		claim.request.OnlyAppended = m.lines[c.lineName()].emptied >= max(m.foreignNews, m.askedAt(c))
+		claim.reserved = m.reservations.beginClaim(c)
 	}
 	return claim
 }
@@ -60,7 +61,7 @@ func (m *messageMode) requestFor(c *Call, pinned *catalog.Partition) delivery.Cl
 	s, req := m.set, &c.req
 	request := delivery.Claim{
 		Feed: m.feed, FeedIsPartial: s.awaitsFirstPage() && s.group.Registered, Keyed: m.kind == contract.PerKey,
-		Lease: wireid.GroupLease(s.key.group), AutoAck: req.AutoAck,
+		Lease: wireid.GroupLease(s.key.group), AutoAck: req.AutoAck, Tasks: taskinfo.Set(req.Tasks),
 		LeaseTime: time.Duration(min(req.LeaseSeconds, math.MaxInt32)) * time.Second,
 		Batch:     req.Batch, PerKey: max(req.PerKey, 1), MaxBytes: maxPopBytes,
 		Abandoned: &c.withdrawn, Arrived: c.arrived, Deadline: c.downloadDeadline(), WaitsOnce: len(c.sets) > 1,

@@ -10,6 +10,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch/readyset"
+	"waggle/internal/domain/taskinfo"
 )
 
 // maxClaimsPerLine bounds the calls of one line that have a claim at a time.
@@ -26,6 +27,9 @@ type messageShared struct {
 //
 // That follows from two numbers of Dispatcher.sequence: the last news that messages may be available, and the last
 // claim that left none. A call is owed a claim while the news is the later one.
+//
+// An empty claim says nothing of other tasks, so the calls that name the same tasks have a line of their own. All
+// unpinned lines share the news of anyPartition, which is kept even while no call waits.
 type messageMode struct {
 	d    *Dispatcher
 	set  *ReadySet
@@ -125,11 +129,19 @@ func (m *messageMode) owes(c *Call) bool {
 	}
 
 	line := m.lines[c.lineName()]
-	news := max(m.news, line.news)
+	news := m.newsFor(c.lineName())
 	if c.message.lastNews != 0 {
 		news = min(news, c.message.lastNews)
 	}
 	return max(line.emptied, c.message.unreadable[m].sequence) < max(news, m.askedAt(c))
+}
+
+// newsFor returns the last news that concerns the line.
+func (m *messageMode) newsFor(line string) uint64 {
+	if isUnpinned(line) {
+		line = anyPartition
+	}
+	return max(m.news, m.lines[line].news)
 }
 
 // isOwedClaim reports whether any of the call's sets owes it a claim.
@@ -172,6 +184,7 @@ func (m *messageMode) appended(p *catalog.Partition, offsets delivery.Span, isCl
 	}
 
 	e.Consumed(newest, time.Now())
+	m.setOwner(p)
 	m.feed.OfferAppended(p.ID, offsets)
 	m.addNews(p.Name)
 	return m.reserve(p, offsets)
@@ -185,8 +198,16 @@ func (m *messageMode) woken(p *catalog.Partition, message delivery.Announcement)
 		return
 	}
 
+	m.setOwner(p)
 	m.feed.OfferAnnounced(p.ID, message)
 	m.addNews(p.Name)
+}
+
+// setOwner precedes each offer of a partition to the feed.
+func (m *messageMode) setOwner(p *catalog.Partition) {
+	if task := taskinfo.OwnerOf(p.Name); task != "" {
+		m.feed.SetOwner(p.ID, task)
+	}
 }
 
 // addNews notes that messages may have become available in one partition.
@@ -218,6 +239,7 @@ func (m *messageMode) collectNews() {
 	for _, state := range []readyset.State{readyset.Ready, readyset.Suspect} {
 		for e := range m.set.partitions.In(state) {
 			e.HandOver(time.Now())
+			m.setOwner(e.Partition())
 			offered = append(offered, e.Partition().ID)
 			m.addForeignNews(e.Partition().Name)
 		}
@@ -248,13 +270,19 @@ func (m *messageMode) dispatch() {
 	if s.isDropped || m.d.isFull() || time.Now().Before(m.retryAt) || len(m.changed) == 0 {
 		return
 	}
-	if len(m.lines) > 2*len(s.waiters.pinned)+maxClaimsPerLine {
+	if len(m.lines) > 2*(len(s.waiters.pinned)+len(s.waiters.routed))+maxClaimsPerLine {
 		maps.DeleteFunc(m.lines, func(name string, _ lineState) bool { return s.waiters.line(name) == nil })
+	}
+
+	if _, hasChanged := m.changed[anyPartition]; hasChanged {
+		for name := range s.waiters.routed {
+			m.changed[name] = struct{}{}
+		}
 	}
 
 	m.deferIfBusy()
 	for name := range m.changed {
-		if name != anyPartition || !m.awaitsPage {
+		if !isUnpinned(name) || !m.awaitsPage {
 			m.dispatchLine(name)
 		}
 	}
@@ -268,7 +296,7 @@ func (m *messageMode) dispatchLine(name string) {
 		return
 	}
 	var pinned *catalog.Partition
-	if name != anyPartition {
+	if !isUnpinned(name) {
 		pinned = m.set.cachedPartition(name)
 	}
 
@@ -293,7 +321,7 @@ func (m *messageMode) firstOwed(name string) (first *list.Element) {
 	switch {
 	case calls == nil:
 		return nil
-	case line.emptied < max(m.news, line.news):
+	case line.emptied < m.newsFor(name):
 		return calls.Front()
 	case line.emptied >= line.asked:
 		return nil
@@ -306,15 +334,26 @@ func (m *messageMode) firstOwed(name string) (first *list.Element) {
 	return first
 }
 
-// nextCallForAppend returns the call that would be the first to get a new message, unless it could also get others.
-func (m *messageMode) nextCallForAppend() *Call {
+// nextCallForAppend returns the call that would be the first to get a new message of the task, unless it could also get
+// others.
+func (m *messageMode) nextCallForAppend(task string) (next *Call) {
 	s := m.set
 	hasOtherWork := m.hasNews || m.reservations.isBehind || s.partitions.Count(readyset.Ready) > 0
 	if hasOtherWork || m.firstClaim.isDeferred || len(s.waiters.pinned) > 0 {
 		return nil
 	}
 
-	for c := range s.waiters.in(anyPartition) {
+	for _, line := range s.waiters.linesFor(task) {
+		if c := m.firstIdle(line); c != nil && (next == nil || c.sequence < next.sequence) {
+			next = c
+		}
+	}
+	return next
+}
+
+// firstIdle returns the line's first call without a claim, or nil if that or one before it needs a claim of its own.
+func (m *messageMode) firstIdle(line *list.List) *Call {
+	for c := range callsFrom(line.Front()) {
 		if m.owes(c) || c.phase.isOverdue() {
 			return nil
 		}

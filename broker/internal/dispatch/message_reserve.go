@@ -6,6 +6,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/delivery"
+	"waggle/internal/domain/taskinfo"
 )
 
 // The broker that appends a message has it cached, so its own waiting pops go first: it reserves the partition, and its
@@ -26,13 +27,22 @@ type reservations struct {
 	// expectedUntil.
 	spare         int
 	expectedUntil time.Time
+	expectedTasks string
 	expiry        alarm
 }
 
-// beginClaim returns the partitions that a new claim takes over.
-func (r *reservations) beginClaim() []*catalog.Partition {
-	reserved := r.partitions
-	r.partitions = nil
+// beginClaim returns the partitions that a new claim takes over. It leaves those of tasks that the call does not know.
+func (r *reservations) beginClaim(c *Call) (reserved []*catalog.Partition) {
+	var others []*catalog.Partition
+	for _, p := range r.partitions {
+		if c.knows(taskinfo.OwnerOf(p.Name)) {
+			reserved = append(reserved, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+
+	r.partitions = others
 	r.inFlight++
 	return reserved
 }
@@ -43,7 +53,7 @@ func (m *messageMode) reserve(p *catalog.Partition, offsets delivery.Span) bool 
 	if !m.d.messages.reserves || r.isBehind || m.set.delaysMessages() || len(r.partitions) == MaxReserved {
 		return false
 	}
-	if offsets.End-offsets.First > int64(m.nextBatch()) {
+	if offsets.End-offsets.First > int64(m.nextBatch(taskinfo.OwnerOf(p.Name))) {
 		return false
 	}
 
@@ -53,18 +63,19 @@ func (m *messageMode) reserve(p *catalog.Partition, offsets delivery.Span) bool 
 	return true
 }
 
-// nextBatch estimates how many messages the next pop will take.
-func (m *messageMode) nextBatch() int {
-	if last := m.set.waiters.unpinned.Back(); last != nil {
-		c := last.Value.(*Call)
+// nextBatch estimates how many messages the next pop will take of the task, which is empty if it may be any.
+func (m *messageMode) nextBatch(task string) int {
+	if lines := m.set.waiters.linesFor(task); len(lines) > 0 {
+		c := lines[0].Back().Value.(*Call)
 		if c.phase.hasClaim() {
 			return c.req.Batch - 1
 		}
 		return c.req.Batch
 	}
 
-	if time.Now().Before(m.reservations.expectedUntil) {
-		return m.reservations.spare
+	r := &m.reservations
+	if time.Now().Before(r.expectedUntil) && knowsTask(r.expectedTasks, task) {
+		return r.spare
 	}
 	return 0
 }
@@ -76,7 +87,8 @@ func (m *messageMode) endReservingClaim(claim *messageClaim) {
 	r.isBehind = !claim.result.Drained
 	r.spare = claim.Call.req.Batch - len(claim.result.Messages)
 	r.expectedUntil = time.Now().Add(m.d.timing.Reservation)
-	if r.isBehind {
+	r.expectedTasks = claim.Call.req.Tasks
+	if r.isBehind || claim.result.LeavesLimited {
 		m.wakePeers(claim.reserved)
 	}
 }

@@ -187,7 +187,9 @@ func (c *Call) nextPendingDelay() time.Duration {
 	const popsPerStep, maxSteps = 8, 100
 	pops := 0
 	for _, s := range c.sets {
-		pops += s.waiters.unpinned.Len()
+		if line := s.waiters.line(c.unpinnedLine); line != nil {
+			pops += line.Len()
+		}
 	}
 
 	steps := min(c.pendingChecks*c.pendingChecks, pops/popsPerStep, maxSteps)

@@ -91,6 +91,8 @@ type NewMessage struct {
 	Place
 	// Key and ID are hashes of the key, 0 for none, and of the transaction ID.
 	Key, ID uint64
+	// Task is stored in a routed group.
+	Task string
 	// SegmentTime, if set, says that the broker has not read the message. It must then be the only one of a segment
 	// with this time.
 	SegmentTime *time.Time
@@ -118,10 +120,23 @@ func (d *Direct) Queue(batch *pgx.Batch) {
 		batch.Queue(insertHistory, historyArguments(d.Group, nil, d.Ack.History, d.Ack.Token)...)
 	}
 	if d.Claim != nil {
-		batch.Queue(directClaim.text(d.Form), slices.Concat(shared, d.Claim.arguments(), trim)...)
+		batch.Queue(directClaim.text(d.Form), slices.Concat(shared, d.Claim.arguments(), trim, d.tasks())...)
 		d.queueBodies(batch)
 	}
 	queueChanges(batch, d.Form, d.Group, *d.Since, &d.Changes, &d.Rows)
+}
+
+// tasks returns the claim's last argument, which only a routed group has.
+func (d *Direct) tasks() []any {
+	if !d.Routed {
+		return nil
+	}
+
+	tasks := make([]string, len(d.Claim.Messages))
+	for i := range d.Claim.Messages {
+		tasks[i] = d.Claim.Messages[i].Task
+	}
+	return []any{tasks}
 }
 
 func (d *Direct) queueBodies(batch *pgx.Batch) {

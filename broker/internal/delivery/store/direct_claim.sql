@@ -1,7 +1,7 @@
 -- Direct, under direct_lock.sql: leases new messages of group $1, as a change with token $5. It writes nothing unless they are the
 -- next unread ones, none is open, no open message has one of their keys, and at most $8 messages are leased afterwards.
 -- $9 to $12 have an entry for each message, and $13 to $16 for each partition. With a time in $16, the message must be the only one
--- of a segment with that time.
+-- of a segment with that time. In a routed group, $19 has each message's task, none of which has a limit.
 with live as materialized (
   -- The cached rows $2 and those after ID $3. A scan of all would also visit the dead rows that an old snapshot keeps,
   -- and the planner may turn "= any" into such a scan.
@@ -45,9 +45,11 @@ with live as materialized (
                       and l.members & (1::bigint << (i.record_offset % 64)::int) <> 0)
 ), inserted as (
   insert into waggle.open_message (group_id, id, partition_id, first_offset, members, hashes, leased, rejected, attempts, failures,
-                                   expiries, due_at, first_delivered_at, lease, last_error /*stamp , stamp stamp*/)
+                                   expiries, due_at, first_delivered_at, lease, last_error /*stamp , stamp stamp*/
+                                   /*routed , task, task_value routed*/)
   select $1, h.last_id + i.ord, i.partition_id, i.record_offset - i.record_offset % 64, 1::bigint << (i.record_offset % 64)::int,
          i.hashes, true, false, 1, 0, 0, h.now + $7::interval, h.now, $6::uuid, '' /*stamp , h.now stamp*/
+         /*routed , ($19::text[])[i.ord], '' routed*/
   from head h, input i
 ), moved as (
   update waggle.cursor c

@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -24,10 +26,14 @@ type JobSettings struct {
 	Cancels bool
 	// Flows says that messages may be jobs of flows. It implies History.
 	Flows bool
+	// OfApp says that the group is that of an app's queue.
+	OfApp bool
+	// Routed says that it is, and that the schema has migration.TaskRouting. The migration leaves the generation alone.
+	Routed bool
 }
 
 // Tracked reports whether the group's statements need Form.Tracked.
-func (s JobSettings) Tracked() bool { return s.History || s.Cancels }
+func (s JobSettings) Tracked() bool { return s.History || s.Cancels || s.Routed }
 
 // Loaded is what a broker caches of a group, with one page of its rows.
 type Loaded struct {
@@ -43,6 +49,10 @@ type Loaded struct {
 	Filter string
 	// Jobs are its other cached settings.
 	Jobs JobSettings
+	// Tasks are the rules of a routed group.
+	Tasks []TaskRule
+	// Balances are those of its rate limits, oldest first.
+	Balances []Balances
 }
 
 // Load reads a locked group with up to limit rows. after is zero for the first page, and otherwise has the version and
@@ -58,11 +68,14 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 		l.Rows, err = pgx.CollectRows(found, scanRow)
 		return err
 	})
-	batch.Queue(statements.Text("read_settings"), group).QueryRow(func(row pgx.Row) error {
-		j := &l.Jobs
-		return row.Scan(&l.Topics, &l.Filter, &j.MaxOpen, &j.Fair, &j.MaxInFlightPerPartition, &j.History, &j.Cancels,
-			&j.Flows)
-	})
+	batch.Queue(statements.Text("read_settings"), group, migration.TaskRouting).QueryRow(l.scanSettings)
+	if form.Routed {
+		batch.Queue(statements.Text("read_task_rules"), group).Query(func(found pgx.Rows) (err error) {
+			l.Tasks, err = pgx.CollectRows(found, scanTaskRule)
+			return err
+		})
+		queueBalances(batch, &l.Balances, "load_balances", group)
+	}
 	if after.LastID > 0 {
 		noRows := Since{Version: after.Version, LastID: math.MaxInt64}
 		queueChanges(batch, form, group, noRows, &l.Changes, new([]Row))
@@ -71,8 +84,21 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
 		return nil, fmt.Errorf("load open messages: %w", err)
 	}
-	if l.Jobs.Tracked() && !form.Tracked && len(l.Rows) > 0 {
-		return Load(ctx, tx, Form{Tracked: true}, group, after, limit)
+	if !form.Covers(l.Jobs) && (len(l.Rows) > 0 || l.Jobs.Routed) {
+		return Load(ctx, tx, Form{Tracked: true, Routed: l.Jobs.Routed}, group, after, limit)
 	}
 	return l, nil
+}
+
+func (l *Loaded) scanSettings(row pgx.Row) error {
+	j := &l.Jobs
+	var name, queue string
+	var hasRouting bool
+	err := row.Scan(&l.Topics, &l.Filter, &j.MaxOpen, &j.Fair, &j.MaxInFlightPerPartition, &j.History, &j.Cancels,
+		&j.Flows, &name, &queue, &hasRouting)
+
+	_, isOfApp := taskinfo.AppOf(queue)
+	j.OfApp = isOfApp && name == taskinfo.Group
+	j.Routed = j.OfApp && hasRouting
+	return err
 }

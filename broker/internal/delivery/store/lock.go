@@ -57,6 +57,8 @@ type Lock struct {
 	QueueVersion int64
 	// Since is nil if no state is cached.
 	Since *Since
+	// BalancesSince is nil unless the cached state has a task with a rate.
+	BalancesSince *BalancesSince
 	// Replays is where the search for new replays begins.
 	Replays ReplayBound
 	// Wanted are partitions whose positions are read too.
@@ -74,11 +76,16 @@ type Lock struct {
 	Rows []Row
 	// Positions has an entry for each of Wanted.
 	Positions []Position
+	// Balances are those after BalancesSince, oldest first. Only Queue reads them.
+	Balances []Balances
 }
 
 // Queue adds the statements to a batch, which fills in the results.
 func (l *Lock) Queue(batch *pgx.Batch) {
 	batch.Queue(statements.Text("lock_group"), l.Group)
+	if since := l.BalancesSince; since != nil {
+		queueBalances(batch, &l.Balances, "read_balances", l.Group, since.Generation, since.Version)
+	}
 	l.QueueUnlocked(batch)
 }
 

@@ -4,10 +4,12 @@
 select m.id, m.partition_id, m.first_offset, m.members, m.hashes, m.leased, m.rejected, m.attempts, m.failures, m.expiries,
        m.due_at, m.first_delivered_at, m.lease, m.last_error, m.replayed, coalesce(/*stamp m.stamp, stamp*/ null::timestamptz),
        coalesce(/*tracked m.cancelled, tracked*/ false), coalesce(/*tracked m.redelivered_at, tracked*/ null::timestamptz),
+       coalesce(/*routed m.task, routed*/ null::text), coalesce(/*routed m.task_value, routed*/ null::bytea),
        null::bigint[]
 from waggle.open_message m
 where m.group_id = $1 and m.id > $3
 union all
-select c.version, c.token, c.last_id, 0, null, false, false, 0, 0, 0, null, null, null, null, false, null, false, null, c.deleted
+select c.version, c.token, c.last_id, 0, null, false, false, 0, 0, 0, null, null, null, null, false, null, false, null, null, null,
+       c.deleted
 from waggle.open_message_change c
 where c.group_id = $1 and c.version >= $2

@@ -59,6 +59,8 @@ type Row struct {
 	Cancelled bool
 	// Redelivered is the start of the lease, if that is not the first and the group has history.
 	Redelivered int64
+	// Route is zero unless the group is routed.
+	Route Route
 }
 
 // Head identifies a change.
@@ -130,11 +132,12 @@ func scanRow(row pgx.CollectableRow) (Row, error) { return scanRowAnd(row) }
 func scanRowAnd(row pgx.CollectableRow, more ...any) (r Row, err error) {
 	var due, stamp, firstDelivered, redelivered *time.Time
 	var lease pgtype.UUID
-	var lastError []byte
+	var lastError, value []byte
+	var task *string
 	columns := []any{
 		&r.ID, &r.Partition, &r.FirstOffset, &r.Members, &r.Hashes, &r.Leased, &r.Rejected,
 		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError, &r.Replayed, &stamp,
-		&r.Cancelled, &redelivered,
+		&r.Cancelled, &redelivered, &task, &value,
 	}
 	err = row.Scan(append(columns, more...)...)
 
@@ -144,6 +147,7 @@ func scanRowAnd(row pgx.CollectableRow, more ...any) (r Row, err error) {
 	r.Redelivered = micros(redelivered)
 	r.Lease = lease.Bytes
 	r.LastError = string(lastError)
+	r.Route = routeOf(task, value)
 	return r, err
 }
 
@@ -223,5 +227,15 @@ func rowArguments(group int64, rows []Row, form Form) []any {
 		cancelled = append(cancelled, rows[i].Cancelled)
 		redelivered = append(redelivered, nullableTime(rows[i].Redelivered))
 	}
-	return append(arguments, cancelled, redelivered)
+	arguments = append(arguments, cancelled, redelivered)
+	if !form.Routed {
+		return arguments
+	}
+
+	tasks := make([]*string, len(rows))
+	values := make([][]byte, len(rows))
+	for i := range rows {
+		tasks[i], values[i] = rows[i].Route.columns()
+	}
+	return append(arguments, tasks, values)
 }

@@ -1,0 +1,199 @@
+package delivery
+
+import (
+	"container/list"
+	"slices"
+)
+
+// A message that waits for nothing but a claim is ready. The ready messages of one partition and class are in a line
+// for each task, and within that in a lane for each gate. A claim therefore passes any number of held messages in one
+// step. A group that is not routed has one line with one lane.
+
+// taskLine has the ready messages of one task. It is never empty.
+type taskLine struct {
+	task  string
+	lanes map[route]*lane
+	// turns lists the lanes in the order of their turns.
+	turns list.List
+	// added counts the lanes that the line has ever had.
+	added int
+}
+
+// lane has the ready messages of one gate. It is never empty.
+type lane struct {
+	messageHeap
+	gate route
+	line *taskLine
+	turn *list.Element
+}
+
+// makeReady adds a message that is in no heap to its lane.
+func (s *state) makeReady(m *message) {
+	p, class := m.partition, m.class()
+	gate, _ := s.gateOf(m.route)
+	if p.turn[class] == nil {
+		p.turn[class] = s.ready[class].PushBack(p)
+	}
+	if s.routed {
+		s.readied[p.id] = struct{}{}
+	}
+
+	line := p.lines[class][gate.Task]
+	if line == nil {
+		line = &taskLine{task: gate.Task, lanes: map[route]*lane{}}
+		if p.lines[class] == nil {
+			p.lines[class] = map[string]*taskLine{}
+		}
+		p.lines[class][gate.Task] = line
+	}
+
+	m.lane = line.lanes[gate]
+	if m.lane == nil {
+		m.lane = s.addLane(line, gate, class)
+	}
+	m.lane.add(m)
+}
+
+func (s *state) addLane(line *taskLine, gate route, class class) *lane {
+	l := &lane{gate: gate, line: line}
+	l.before = class.order()
+	l.turn = line.turns.PushBack(l)
+	line.lanes[gate] = l
+	line.added++
+	if gate.By != 0 {
+		s.lanesAt[gate]++
+	}
+	return l
+}
+
+// leaveLane follows the removal of a message from its lane's heap.
+func (s *state) leaveLane(m *message) {
+	l := m.lane
+	m.lane = nil
+	if l.Len() > 0 {
+		return
+	}
+
+	line := l.line
+	line.turns.Remove(l.turn)
+	delete(line.lanes, l.gate)
+	if s.lanesAt[l.gate] > 1 {
+		s.lanesAt[l.gate]--
+	} else {
+		delete(s.lanesAt, l.gate)
+	}
+	if len(line.lanes) > 0 {
+		return
+	}
+
+	p, class := m.partition, m.class()
+	delete(p.lines[class], line.task)
+	if len(p.lines[class]) == 0 {
+		s.ready[class].Remove(p.turn[class])
+		p.turn[class] = nil
+	}
+}
+
+// nextLane returns the first lane whose gate is open, or nil. Those before it lose their turn.
+func (r *rules) nextLane(line *taskLine) *lane {
+	if r.closedLines[line] == line.added {
+		return nil
+	}
+
+	for range line.turns.Len() {
+		l := line.turns.Front().Value.(*lane)
+		if r.isOpen(l.gate) {
+			return l
+		}
+		line.turns.MoveToBack(l.turn)
+	}
+
+	if r.closedLines == nil {
+		r.closedLines = map[*taskLine]int{}
+	}
+	r.closedLines[line] = line.added
+	return nil
+}
+
+// linesFor returns the partition's lines from which the claim can take a message.
+func (r *rules) linesFor(claim *Claim, p *partition, class class) (lines []*taskLine) {
+	for task, line := range p.lines[class] {
+		if r.offers(claim, task) && r.nextLane(line) != nil {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// firstLane returns the lane whose turn it is: of each line's next lane, the one with the oldest message.
+func (r *rules) firstLane(lines []*taskLine) (first *lane) {
+	for _, line := range lines {
+		l := r.nextLane(line)
+		if l != nil && (first == nil || l.before(l.first(), first.first())) {
+			first = l
+		}
+	}
+	return first
+}
+
+// leadingIn returns about the first limit messages that a claim would take from the lines.
+func (r *rules) leadingIn(lines []*taskLine, limit int) (messages []*message) {
+	var before func(a, b *message) bool
+	for _, line := range lines {
+		lanes := r.openLanes(line, limit)
+		for _, l := range lanes {
+			// The top of a heap is close to its sorted order.
+			share := min((limit+len(lanes)-1)/len(lanes), l.Len())
+			messages = append(messages, l.items[:share]...)
+			before = l.before
+		}
+	}
+
+	if len(lines) > 1 {
+		slices.SortFunc(messages, compareBy(before))
+	}
+	return messages[:min(len(messages), limit)]
+}
+
+// openLanes returns the first of the line's lanes whose gates are open, up to limit.
+func (r *rules) openLanes(line *taskLine, limit int) (lanes []*lane) {
+	for turn := line.turns.Front(); turn != nil && len(lanes) < limit; turn = turn.Next() {
+		if l := turn.Value.(*lane); r.isOpen(l.gate) {
+			lanes = append(lanes, l)
+		}
+	}
+	return lanes
+}
+
+// hasReadyIn reports whether the claim can take an open message of one partition and class. A nil claim stands for any.
+func (r *rules) hasReadyIn(claim *Claim, partitionID int64, class class) bool {
+	p := r.partitions[partitionID]
+	if p == nil || p.turn[class] == nil {
+		return false
+	}
+	if !r.routed {
+		return true
+	}
+
+	for task, line := range p.lines[class] {
+		if r.offers(claim, task) && r.nextLane(line) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// readyPartitions returns up to limit partitions for which hasReadyIn is true. One may be listed twice.
+func (r *rules) readyPartitions(claim *Claim, limit int) (ids []int64) {
+	for class := range classes {
+		for turn := r.ready[class].Front(); turn != nil && len(ids) < limit; turn = turn.Next() {
+			if id := turn.Value.(*partition).id; r.hasReadyIn(claim, id, class) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
+}
+
+// hasReady reports whether the claim can take an open message.
+func (r *rules) hasReady(claim *Claim) bool { return len(r.readyPartitions(claim, 1)) > 0 }
