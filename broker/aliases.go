@@ -141,7 +141,9 @@ type Options = contract.Options
 //	                               // means PerPartition.
 //	PerKey int                     // PerKey is how many consecutive messages of one key a PerKey lease may hold;
 //	                               // below 1 counts as 1.
-//	Tasks string                   // Tasks limits a pop of an app's group to the jobs of some tasks.
+//	Tasks string                   // Tasks limits a pop of an app's group to the jobs of some tasks. It has the first
+//	                               // 6 characters of the base64url SHA-256 of each name, sorted and joined. Empty
+//	                               // means all. A Pinned pop ignores it.
 type PopRequest = contract.PopRequest
 
 // Consumer identifies the sender of a pop.
