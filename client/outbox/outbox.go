@@ -11,6 +11,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/google/uuid"
@@ -22,6 +23,12 @@ import (
 
 const insert = `insert into waggle.outbox (id, topic, key, payload, headers, schema_version)
 values ($1::text::uuid, $2, nullif($3, ''), $4::text::json, nullif($5, 'null')::jsonb, nullif($6::bigint, 0))`
+
+const (
+	// undefinedTable is the SQLSTATE of a missing table, also if its schema is missing.
+	undefinedTable = "42P01"
+	builtInRemedy  = "use the brokers' database, and InSchema if they run with --schema"
+)
 
 // Stream sends values of type T to one queue. It takes the options of client.Stream, except WithPartition,
 // WithDelay and WithDeliverAt. A transaction ID must be a UUID.
@@ -55,7 +62,7 @@ func (s Stream[T]) Send(ctx context.Context, tx pgx.Tx, value T, options ...clie
 	if err == nil {
 		_, err = tx.Exec(ctx, s.schema.SQL(insert), args...)
 	}
-	return err
+	return withRemedy(err, builtInRemedy)
 }
 
 // SendSQL is Send for database/sql.
@@ -63,6 +70,18 @@ func (s Stream[T]) SendSQL(ctx context.Context, tx *sql.Tx, value T, options ...
 	args, err := s.arguments(ctx, value, options)
 	if err == nil {
 		_, err = tx.ExecContext(ctx, s.schema.SQL(insert), args...)
+	}
+	return withRemedy(err, builtInRemedy)
+}
+
+// withRemedy explains the error of an insert if its table is missing. The errors of pgx and lib/pq have SQLState.
+func withRemedy(err error, remedy string) error {
+	type databaseError interface {
+		error
+		SQLState() string
+	}
+	if failure, ok := errors.AsType[databaseError](err); ok && failure.SQLState() == undefinedTable {
+		return fmt.Errorf("the outbox table is not in the transaction's database; %s: %w", remedy, err)
 	}
 	return err
 }

@@ -5,13 +5,19 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
 )
+
+// maxIdentifierBytes is PostgreSQL's limit. It would cut a longer name without an error.
+const maxIdentifierBytes = 63
 
 // Config configures an app. Every field is optional.
 type Config struct {
@@ -28,6 +34,9 @@ type Config struct {
 	SendMiddleware []SendMiddleware
 	// HandlerMiddleware wraps every handler call. The first is the outermost.
 	HandlerMiddleware []HandlerMiddleware
+	// Outbox names the application's own table for outbox.ForTask, such as "public.outbox". It has the columns of
+	// `waggle outbox ddl`, and the brokers' connectors file must list it. The default is the built-in outbox.
+	Outbox string
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 }
@@ -47,10 +56,15 @@ type App struct {
 }
 
 // NewApp returns an app without tasks. It does no I/O, so it can initialize a package variable. It panics unless the
-// name has 1 to 120 bytes, without spaces or control characters.
+// name has 1 to 120 bytes, without spaces or control characters, or if Config.Outbox is not a table's name.
 func NewApp(name string, config Config) *App {
 	if err := taskinfo.CheckName("the name", name); err != nil {
 		panic(fmt.Errorf("create app %q: %w", name, err))
+	}
+
+	if config.Outbox != "" && !isTableName(config.Outbox) {
+		panic(fmt.Errorf("create app %q: Config.Outbox must be TABLE or SCHEMA.TABLE, each with 1 to %d bytes, "+
+			"without quotes or control characters", name, maxIdentifierBytes))
 	}
 
 	config.SendMiddleware = slices.Clone(config.SendMiddleware)
@@ -58,6 +72,25 @@ func NewApp(name string, config Config) *App {
 	a := &App{name: name, config: config, tasks: map[string]*definition{}}
 	a.SetClient(config.Client)
 	return a
+}
+
+func isTableName(name string) bool {
+	isBad := func(part string) bool {
+		return part == "" || len(part) > maxIdentifierBytes || !utf8.ValidString(part) ||
+			strings.Contains(part, `"`) || strings.ContainsFunc(part, unicode.IsControl)
+	}
+	parts := strings.Split(name, ".")
+	return len(parts) <= 2 && !slices.ContainsFunc(parts, isBad)
+}
+
+// Client returns the client that the app uses now, for other requests such as those of the key-value store. In a test
+// with waggletest.NewTasks it is the test's. The error is about the environment; see Config.Client.
+func (a *App) Client() (*client.Client, error) {
+	conn, err := a.connect()
+	if err != nil {
+		return nil, err
+	}
+	return conn.client, nil
 }
 
 // SetClient replaces Config.Client, for an app that is created before its client. Running workers and existing handles

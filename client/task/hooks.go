@@ -14,7 +14,18 @@ import (
 
 func init() {
 	taskhook.SendToOutbox = sendToOutbox
+	taskhook.Describe = describeTask
 	taskhook.Attach = attach
+}
+
+// anyTask is a *Task of any types.
+type anyTask interface{ untyped() *definition }
+
+func (t *Task[A, R]) untyped() *definition { return t.definition }
+
+func describeTask(task any) taskhook.Task {
+	app := task.(anyTask).untyped().app
+	return taskhook.Task{App: app, AppName: app.name, Outbox: app.config.Outbox}
 }
 
 // sendToOutbox does not declare the app, because the application's transaction must not wait for a broker.

@@ -13,9 +13,21 @@ import (
 var (
 	// SendToOutbox checks a task.Job[json.RawMessage], and calls insert inside its app's middleware.
 	SendToOutbox func(ctx context.Context, job any, insert func(context.Context, client.Item) error) error
+	// Describe returns what is known of a *task.Task.
+	Describe func(task any) Task
 	// Attach makes a *task.App use a test's client. It fails if another test has the app.
 	Attach func(app any, c *client.Client) (App, error)
 )
+
+// Task is the place of a task.
+type Task struct {
+	// App is its *task.App.
+	App any
+	// AppName is that app's name.
+	AppName string
+	// Outbox is that app's own outbox table, or empty.
+	Outbox string
+}
 
 // App is an app that is attached to a test.
 type App interface {
