@@ -60,10 +60,14 @@ func (h *FlowHandle[R]) Cancel(ctx context.Context) (client.FlowState, error) {
 // ends first, the error matches the context's, and the flow is not affected.
 func (h *FlowHandle[R]) Wait(ctx context.Context) (*client.Flow, error) {
 	waithook.Note(ctx)
+	ctx, timeout := waithook.WithTimeout(ctx)
 
 	for {
 		began := time.Now()
 		flow, err := outlast(ctx, func() (*client.Flow, error) { return h.client.AwaitFlow(ctx, h.id, flowPoll) })
+		if expiry := timeout.Err(); expiry != nil {
+			err = expiry
+		}
 		if err != nil {
 			return nil, fmt.Errorf("wait for flow %s: %w", h.id, err)
 		}

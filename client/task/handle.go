@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"waggle/client"
+	"waggle/client/internal/waithook"
 	"waggle/internal/domain/taskinfo"
 )
 
@@ -48,11 +49,18 @@ func (h *Handle[R]) MarshalText() ([]byte, error) { return h.job.MarshalText() }
 func (h *Handle[R]) Status(ctx context.Context) (*client.JobStatus, error) { return h.job.Status(ctx) }
 
 // Wait returns the job's status once it has ended in any way. It outlasts outages.
-func (h *Handle[R]) Wait(ctx context.Context) (*client.JobStatus, error) { return h.job.Wait(ctx) }
+func (h *Handle[R]) Wait(ctx context.Context) (*client.JobStatus, error) {
+	return h.WaitWithProgress(ctx, nil)
+}
 
 // WaitWithProgress is Wait that calls onProgress when the job's progress changes.
 func (h *Handle[R]) WaitWithProgress(ctx context.Context, onProgress func(json.RawMessage)) (*client.JobStatus, error) {
-	return h.job.WaitWithProgress(ctx, onProgress)
+	ctx, timeout := waithook.WithTimeout(ctx)
+	status, err := h.job.WaitWithProgress(ctx, onProgress)
+	if expiry := timeout.Err(); expiry != nil {
+		return nil, fmt.Errorf("wait for the job: %w", expiry)
+	}
+	return status, err
 }
 
 // Result waits for the job's result. For any ending but completion, the error is a *JobFailedError.

@@ -1,7 +1,9 @@
 package waggletest
 
 import (
+	"context"
 	"encoding/json"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,10 +17,15 @@ import (
 // safe for concurrent use.
 //
 // Jobs run only during Drain, Advance, or a handle's Wait or Result, on that goroutine and highest priority first.
-// Delays take no real time, but a handler's timeout does. Schedules do not fire: submit their tasks instead.
+// Delays take no real time, but a handler's timeout does. If the context of a wait has a timeout, the wait also ends
+// with context.DeadlineExceeded after that much simulated time. Limits hold no job back. Schedules do not fire: submit
+// their tasks instead.
 type Tasks struct {
 	t      testing.TB
 	broker *memorybroker.Broker
+
+	mu   sync.Mutex // guards apps
+	apps map[*task.App]bool
 }
 
 // TaskJob is a job that a test has sent.
@@ -35,24 +42,66 @@ type TaskJob struct {
 	Attempts int
 	// Error is that of the last one.
 	Error string
+	// Tags include inherited ones. The map is nil if there are none.
+	Tags map[string]string
 }
 
 // NewTasks takes the place of the apps' broker and workers until the test ends. Parallel tests cannot share an app. To
-// stand in for a remote task, define it in a second app with the same name.
+// stand in for a remote task, use [Stub].
 func NewTasks(t testing.TB, apps ...*task.App) *Tasks {
 	t.Helper()
 
-	broker := memorybroker.New(t.Context)
+	s := &Tasks{t: t, broker: memorybroker.New(t.Context), apps: map[*task.App]bool{}}
 	for _, app := range apps {
-		attached, err := taskhook.Attach(app, broker.Client())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(attached.Detach)
-		broker.Serve(attached)
+		s.serve(app)
 	}
-	return &Tasks{t: t, broker: broker}
+	return s
 }
+
+// Stub runs a task's jobs with the handler until the test ends. The task may be remote, and its app joins the test if
+// it has not yet. The stub replaces any earlier handler, and runs without middleware. Its options, such as
+// task.Retries, have the defaults of task.Define.
+//
+//	waggletest.Stub(tasks, resize, func(_ context.Context, p Photo) (string, error) { return "small.png", nil })
+func Stub[A, R any](
+	tasks *Tasks, stubbed *task.Task[A, R], handler func(context.Context, A) (R, error), options ...task.Option,
+) {
+	tasks.t.Helper()
+
+	place := taskhook.Describe(stubbed)
+	tasks.serve(place.App.(*task.App))
+
+	standIn := task.NewApp(place.AppName, task.Config{})
+	task.Define(standIn, stubbed.Name(), handler, options...)
+	tasks.broker.Prefer(tasks.attach(standIn))
+}
+
+// serve adds an app to the test once.
+func (s *Tasks) serve(app *task.App) {
+	s.t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if !s.apps[app] {
+		s.apps[app] = true
+		s.broker.Serve(s.attach(app))
+	}
+}
+
+func (s *Tasks) attach(app *task.App) taskhook.App {
+	s.t.Helper()
+
+	attached, err := taskhook.Attach(app, s.broker.Client())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(attached.Detach)
+	return attached
+}
+
+// Client returns the client of the test's apps, which is also that of their App.Client. Beside tasks and flows, it has
+// KV, KVList and KVNamespaces, on a store that starts empty. Keys expire by the simulated clock.
+func (s *Tasks) Client() *client.Client { return s.broker.Client() }
 
 // Drain runs all jobs that have a handler to their end, with those that they send. A failed job does not fail the test,
 // but 100,000 deliveries without an end do.

@@ -10,11 +10,14 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"waggle/client"
+	"waggle/client/internal/memorykv"
 	"waggle/client/internal/taskhook"
+	"waggle/client/internal/waithook"
 )
 
 const (
@@ -25,13 +28,15 @@ const (
 
 var (
 	errStuck = errors.New("the wait needs a task that has no handler in this test; " +
-		"define it in an app of the same name, and pass that app to waggletest.NewTasks too")
+		"give it one with waggletest.Stub, or pass its app to waggletest.NewTasks")
 	errEndless = fmt.Errorf("jobs remain after %d deliveries; use Advance for tasks that never end", maxDeliveries)
 )
 
-// Broker holds jobs and flows. It is safe for concurrent use.
+// Broker holds jobs, flows and a key-value store. It is safe for concurrent use.
 type Broker struct {
 	client *client.Client
+	// began is the real time at which the simulated clock stood at 0.
+	began time.Time
 	// handlerContext returns the parent of the handlers' contexts. They must not inherit a waiting caller's values.
 	handlerContext func() context.Context
 
@@ -44,6 +49,7 @@ type Broker struct {
 	byID       map[string]*job
 	unique     map[uniqueValue]*job
 	flows      map[string]*flow
+	kv         memorykv.Store
 	running    int
 	// changed is closed and replaced when a job is sent or ends, or a handler returns.
 	changed chan struct{}
@@ -52,7 +58,7 @@ type Broker struct {
 // New returns a broker without apps.
 func New(handlerContext func() context.Context) *Broker {
 	b := &Broker{
-		handlerContext: handlerContext, changed: make(chan struct{}),
+		began: time.Now(), handlerContext: handlerContext, changed: make(chan struct{}),
 		byID: map[string]*job{}, unique: map[uniqueValue]*job{}, flows: map[string]*flow{},
 	}
 	config := client.Config{URLs: []string{"http://tasks.invalid"}, HTTP: &http.Client{Transport: newTransport(b)}}
@@ -73,6 +79,17 @@ func (b *Broker) Serve(app taskhook.App) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.apps = append(b.apps, app)
+}
+
+// Prefer is Serve for handlers that replace those of the other apps, also for the jobs that wait for a retry.
+func (b *Broker) Prefer(app taskhook.App) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.apps = slices.Insert(b.apps, 0, app)
+	for _, j := range b.open {
+		j.handler = nil
+	}
 }
 
 // Jobs returns copies of all jobs, in the order of sending.
@@ -105,19 +122,32 @@ func (b *Broker) Advance(ctx context.Context, by time.Duration) error {
 	return err
 }
 
-// await runs jobs until the condition holds.
+// await runs jobs until the condition holds, or the waiter's timeout has passed on the simulated clock.
 func (b *Broker) await(ctx context.Context, isDone func() bool) error {
-	if err := b.run(ctx, forever, isDone); err != nil {
+	until := forever
+	timeout := waithook.TimeoutOf(ctx)
+	if timeout != nil {
+		until = b.now + min(timeout.Duration, forever-b.now)
+	}
+
+	if err := b.run(ctx, until, isDone); err != nil {
 		return err
 	}
-	if !isDone() {
+	if isDone() {
+		return nil
+	}
+	if b.next() == nil {
 		return errStuck
 	}
-	return nil
+
+	b.now = max(b.now, until)
+	timeout.Expire() // without a timeout, the next job would have run
+	return context.DeadlineExceeded
 }
 
 // run delivers jobs until the condition holds, or none is running or due by the given time.
 func (b *Broker) run(ctx context.Context, until time.Duration, isDone func() bool) error {
+	callers := callersOf(ctx)
 	for range maxDeliveries {
 		if isDone() {
 			return nil
@@ -130,14 +160,23 @@ func (b *Broker) run(ctx context.Context, until time.Duration, isDone func() boo
 		switch {
 		case j != nil && j.due <= until:
 			b.now = max(b.now, j.due)
-			b.deliver(j)
-		case b.running > 0:
+			b.deliver(j, callers)
+		case b.running > callers:
 			b.awaitChange(ctx)
 		default:
 			return nil
 		}
 	}
 	return errEndless
+}
+
+type callersKey struct{}
+
+// callersOf counts the running handlers that cannot return before a wait with this context does: the one that waits,
+// and those whose waits have run it.
+func callersOf(ctx context.Context) int {
+	callers, _ := ctx.Value(callersKey{}).(int)
+	return callers
 }
 
 func (b *Broker) awaitChange(ctx context.Context) {

@@ -67,8 +67,8 @@ func (b *Broker) findHandler(j *job) bool {
 }
 
 // deliver runs one attempt, and acts on its outcome.
-func (b *Broker) deliver(j *job) {
-	outcome := b.callHandler(j)
+func (b *Broker) deliver(j *job, callers int) {
+	outcome := b.callHandler(j, callers)
 	j.record(outcome)
 
 	retryLimit := defaultRetryLimit
@@ -93,15 +93,17 @@ func (b *Broker) deliver(j *job) {
 }
 
 // callHandler releases the mutex meanwhile.
-func (b *Broker) callHandler(j *job) worker.Outcome {
+func (b *Broker) callHandler(j *job, callers int) worker.Outcome {
 	message := client.Message{
 		ID: j.id, TransactionID: j.id, Group: taskinfo.Group, CreatedAt: time.Now(), Key: j.item.Key,
 		Data: bytes.Clone(j.item.Payload), Headers: maps.Clone(j.item.Headers), DeliveryAttempt: len(j.attempts) + 1,
 	}
-	ctx, cancel := context.WithTimeoutCause(b.handlerContext(), j.rules.Timeout, worker.ErrHandlerTimeout)
+	ctx := context.WithValue(b.handlerContext(), callersKey{}, callers+1)
+	ctx, cancel := context.WithTimeoutCause(ctx, j.rules.Timeout, worker.ErrHandlerTimeout)
 	defer cancel()
 	ctx, j.interrupt = context.WithCancelCause(ctx)
 
+	handler := j.handler
 	b.running++
 	b.mu.Unlock()
 	defer func() {
@@ -111,7 +113,7 @@ func (b *Broker) callHandler(j *job) worker.Outcome {
 		b.notify()
 	}()
 
-	outcome := j.handler.Try(ctx, message)
+	outcome := handler.Try(ctx, message)
 	timedOut := errors.Is(context.Cause(ctx), worker.ErrHandlerTimeout)
 	if timedOut && outcome.Err != nil && !errors.Is(outcome.Err, worker.ErrHandlerTimeout) {
 		outcome.Err = fmt.Errorf("%w: %w", worker.ErrHandlerTimeout, outcome.Err)

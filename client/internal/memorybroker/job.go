@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -23,6 +24,8 @@ type job struct {
 	// id is both the message ID and the transaction ID.
 	id   string
 	item client.Item
+	// createdAt is in real time.
+	createdAt time.Time
 	// rank is the index of the job's priority.
 	rank int
 	// arrival is the end of its delay, which gives it its place among the jobs of its key. due is its next delivery.
@@ -52,6 +55,7 @@ type Snapshot struct {
 	State            client.JobState
 	Attempts         int
 	Error            string
+	Tags             map[string]string
 }
 
 type uniqueValue struct{ app, task, value string }
@@ -85,8 +89,23 @@ func (j *job) snapshot(now time.Duration) Snapshot {
 	return Snapshot{
 		Task: j.task(), Queue: j.item.Queue, Key: j.item.Key,
 		Args: bytes.Clone(j.item.Payload), Headers: maps.Clone(j.item.Headers),
-		State: j.state(now), Attempts: len(j.attempts), Error: j.lastError(),
+		State: j.state(now), Attempts: len(j.attempts), Error: j.lastError(), Tags: j.tags(),
 	}
+}
+
+// tags returns nil if the job has none.
+func (j *job) tags() map[string]string {
+	tags, _ := taskinfo.ParseTags(j.item.Headers[taskinfo.TagsHeader]) // a worker ignores a bad header, too
+	if len(tags) == 0 {
+		return nil
+	}
+	return tags
+}
+
+// handle returns the string of the job's handle.
+func (j *job) handle() string {
+	name, _ := json.Marshal(map[string]string{"queue": j.item.Queue, "group": taskinfo.Group, "id": j.id}) // only strings
+	return "wj1." + base64.RawURLEncoding.EncodeToString(name)
 }
 
 // push adds a job, unless its transaction ID is known.
@@ -97,6 +116,7 @@ func (b *Broker) push(item client.Item) *job {
 
 	j := &job{id: cmp.Or(item.TransactionID, uuid.NewString()), item: item, arrival: b.now + item.Delay}
 	j.due = j.arrival
+	j.createdAt = time.Now()
 	app, _ := taskinfo.AppOf(item.Queue)
 	j.rank = slices.Index(taskinfo.Priorities, strings.TrimPrefix(item.Queue, app+"."))
 

@@ -2,7 +2,6 @@ package memorybroker
 
 import (
 	"cmp"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,12 +11,11 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/domain/taskinfo"
 )
 
 var errNotFound = errors.New("this test has no such job or flow")
 
-// transport serves the routes that package task uses.
+// transport serves the routes that package task uses, and those of the key-value store.
 type transport struct{ routes *http.ServeMux }
 
 // route returns the body of a response. It is called with the broker's mutex.
@@ -26,16 +24,20 @@ type route func(*http.Request) (any, error)
 func newTransport(b *Broker) transport {
 	routes := http.NewServeMux()
 	for pattern, serve := range map[string]route{
-		"POST /api/v1/tasks/declare":     func(*http.Request) (any, error) { return struct{}{}, nil },
-		"POST /api/v1/push":              withBody(b.servePush),
-		"POST /api/v1/tasks/submit":      withBody(b.serveUnique),
-		"POST /api/v1/tasks/cancel":      withBody(b.serveCancel),
-		"POST /api/v1/flows":             withBody(b.serveFlowSubmit),
-		"GET /api/v1/flows/{id}":         b.withFlow(b.serveFlowStatus),
-		"GET /api/v1/flows/{id}/jobs":    b.withFlow(serveFlowJobs),
-		"GET /api/v1/flows/{id}/inputs":  b.withFlow(serveFlowInputs),
-		"POST /api/v1/flows/{id}/cancel": b.withFlow(b.serveFlowCancel),
-		"GET /":                          b.serveJobStatus,
+		"POST /api/v1/tasks/declare":          func(*http.Request) (any, error) { return struct{}{}, nil },
+		"POST /api/v1/push":                   withBody(b.servePush),
+		"POST /api/v1/tasks/submit":           withBody(b.serveUnique),
+		"POST /api/v1/tasks/cancel":           withBody(b.serveCancel),
+		"GET /api/v1/tasks/jobs":              b.serveJobList,
+		"POST /api/v1/kv":                     withBody(b.serveKV),
+		"POST /api/v1/resources/kv/list":      withBody(b.serveKVList),
+		"GET /api/v1/resources/kv/namespaces": b.serveKVNamespaces,
+		"POST /api/v1/flows":                  withBody(b.serveFlowSubmit),
+		"GET /api/v1/flows/{id}":              b.withFlow(b.serveFlowStatus),
+		"GET /api/v1/flows/{id}/jobs":         b.withFlow(serveFlowJobs),
+		"GET /api/v1/flows/{id}/inputs":       b.withFlow(serveFlowInputs),
+		"POST /api/v1/flows/{id}/cancel":      b.withFlow(b.serveFlowCancel),
+		"GET /":                               b.serveJobStatus,
 	} {
 		routes.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { b.respond(w, r, serve) })
 	}
@@ -117,8 +119,7 @@ func (b *Broker) servePush(request pushRequest) (any, error) {
 
 func (b *Broker) serveUnique(request client.UniqueJob) (any, error) {
 	j, duplicate := b.submitUnique(request)
-	name, err := json.Marshal(map[string]string{"queue": j.item.Queue, "group": taskinfo.Group, "id": j.id})
-	return map[string]any{"job": "wj1." + base64.RawURLEncoding.EncodeToString(name), "duplicate": duplicate}, err
+	return map[string]any{"job": j.handle(), "duplicate": duplicate}, nil
 }
 
 func (b *Broker) serveCancel(request struct{ Job string }) (any, error) {

@@ -1,5 +1,5 @@
 // Package waithook tells a worker when one of its handlers begins to wait for a job or flow, which may need the
-// handler's own slot.
+// handler's own slot. It also lets a test's broker end the wait when its timeout has passed in simulated time.
 package waithook
 
 import "context"
