@@ -50,6 +50,8 @@ func (s *Server) taskRoutes() []*route {
 		taskRoute("/api/v1/tasks/cancel", nil, s.cancelTask),
 		taskRoute("/api/v1/tasks/register", nil, s.registerWorker),
 		taskRoute("/api/v1/tasks/pause", nil, s.pauseTask),
+		s.taskReportRoute("/api/v1/tasks", s.listAppTasks),
+		s.taskReportRoute("/api/v1/tasks/activity", s.showTaskActivity),
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/sqs"
 	"waggle/broker/internal/tail"
+	"waggle/broker/internal/taskmetrics"
 	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
 	"waggle/internal/domain/jobinfo"
@@ -40,16 +41,18 @@ type Broker struct {
 	settled atomic.Pointer[func([]jobinfo.Place)]
 
 	// The components share these.
-	tasks      *process.Tasks
-	slots      *process.Slots
-	clock      *process.Clock
-	activities *process.Activities
-	touched    *process.Touched
-	tally      *tally.Sheet
-	spans      *process.Spans
-	limits     *quota.Limiter
-	alarms     *catalog.Alarms
-	tail       *tail.Cache
+	tasks       *process.Tasks
+	slots       *process.Slots
+	clock       *process.Clock
+	activities  *process.Activities
+	touched     *process.Touched
+	tally       *tally.Sheet
+	taskTally   *tally.TaskSheet
+	taskMetrics *taskmetrics.Counters
+	spans       *process.Spans
+	limits      *quota.Limiter
+	alarms      *catalog.Alarms
+	tail        *tail.Cache
 
 	// Each component uses only those before it.
 	catalog      *catalog.Catalog
@@ -92,6 +95,7 @@ func (b *Broker) forget() {
 	b.commits.Reset()
 	b.activities.Reset()
 	b.tally.Reset()
+	b.taskTally.Take()
 	b.dispatcher.Reset()
 }
 

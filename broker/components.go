@@ -17,9 +17,11 @@ import (
 	"waggle/broker/internal/rounds"
 	"waggle/broker/internal/sqs"
 	"waggle/broker/internal/tail"
+	"waggle/broker/internal/taskmetrics"
 	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
 	"waggle/internal/domain/tally"
+	"waggle/internal/domain/taskinfo"
 )
 
 // timings has the intervals and timeouts of each component.
@@ -80,6 +82,8 @@ func (b *Broker) startProcess() {
 	b.activities = process.NewActivities(max(conns/2, 1))
 	b.touched = process.NewTouched(b.db, b.tasks, b.timing.process)
 	b.tally = &tally.Sheet{}
+	b.taskTally = &tally.TaskSheet{}
+	b.taskMetrics = taskmetrics.New(b.metrics)
 	b.spans = process.NewSpans(config.Tracer)
 	b.limits = newLimiter(b.db, config.Limits)
 	b.alarms = &catalog.Alarms{}
@@ -143,11 +147,25 @@ func (b *Broker) roundEnded(event *delivery.Event) {
 		group := tally.Group{Queue: event.Group.Queue, Name: event.Group.Name}
 		b.tally.Add(group, tally.Counts{Failed: int64(counts.Failed)})
 	}
+	if len(event.Attempts) > 0 {
+		b.countAttempts(event.Group.Queue, event.Attempts)
+	}
 
 	b.dispatcher.RoundEnded(event)
 	if notify := b.settled.Load(); notify != nil && len(event.Settled) > 0 {
 		(*notify)(event.Settled)
 	}
+}
+
+func (b *Broker) countAttempts(queue int64, attempts []taskinfo.Attempt) {
+	b.taskTally.Add(queue, attempts)
+
+	var key catalog.QueueKey
+	if q := b.catalog.CachedByID(queue); q != nil {
+		key = q.QueueKey
+	}
+	app, _ := taskinfo.AppOf(key.Name)
+	b.taskMetrics.Add(key.Tenant, app, attempts)
 }
 
 func (b *Broker) createServices(hasMesh bool) {

@@ -53,6 +53,9 @@ func (b *Broker) Batching() Batching {
 // Tally returns the sheet on which this broker counts the jobs and workers of each group.
 func (b *Broker) Tally() *tally.Sheet { return b.tally }
 
+// TaskTally returns the sheet on which this broker counts the attempts of each task.
+func (b *Broker) TaskTally() *tally.TaskSheet { return b.taskTally }
+
 // TakeActivity returns the counts of each active queue since the last call, and its waiting pops.
 func (b *Broker) TakeActivity() []QueueActivity {
 	return b.activities.Take(b.dispatcher.WaitingByQueue())

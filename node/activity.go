@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"os"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"waggle/internal/feature/groupstats"
 	"waggle/internal/feature/idle"
+	"waggle/internal/feature/taskstats"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
@@ -52,7 +54,9 @@ func (n *Node) flushActivity(ctx context.Context, meter *meter, idleQueues, idle
 			zap.String("code", "WG0104"), zap.Error(err))
 	}
 
-	if err := groupstats.Flush(ctx, n.db, n.broker.Tally(), idleWorkers); err != nil {
+	ofGroups := groupstats.Flush(ctx, n.db, n.broker.Tally(), idleWorkers)
+	ofTasks := taskstats.Flush(ctx, n.db, n.broker.TaskTally())
+	if err := errors.Join(ofGroups, ofTasks); err != nil {
 		n.logger.Warn("could not store the activity of consumer groups", zap.String("code", "WG0109"), zap.Error(err))
 	}
 }
@@ -65,6 +69,12 @@ func (n *Node) cleanMetrics(ctx context.Context, fenced *pg.Fenced) (rows int64,
 	}
 
 	ofGroups, more, err := groupstats.Expire(ctx, n.db, fenced)
+	if err != nil || more {
+		return rows + ofGroups, more, err
+	}
+
+	ofTasks, more, err := taskstats.Expire(ctx, n.db, fenced)
+	rows += ofTasks
 	if err != nil || more {
 		return rows + ofGroups, more, err
 	}

@@ -119,7 +119,8 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	return nil
 }
 
-// expireJobs is a batch of the leader job that deletes what is kept of ended jobs and flows.
+// expireJobs is a batch of the leader job that deletes what is kept of ended jobs and flows. Its last batch
+// marks the orphaned tasks.
 func (f *features) expireJobs(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, _ error) {
 	type batch func(context.Context, *pg.Fenced) (int64, bool, error)
 	for _, expire := range []batch{f.jobs.Expire, f.tasks.Expire, f.tasks.Registry.Expire, f.flows.Expire} {
@@ -130,7 +131,12 @@ func (f *features) expireJobs(ctx context.Context, fenced *pg.Fenced) (rows int6
 		}
 		more = more || unfinished
 	}
-	return rows, more, nil
+	if more {
+		return rows, true, nil
+	}
+
+	orphans, err := f.tasks.Stats.MarkOrphans(ctx, fenced) // a job of its own would add to the idle load
+	return rows + orphans, false, err
 }
 
 // wake handles an invalidation frame. f is nil during startup.

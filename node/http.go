@@ -84,6 +84,11 @@ func (n *Node) serve(ctx context.Context) error {
 	}
 	reader := admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger).WithObjects(n.objects)
 	features := n.features.Load()
+	taskGauges := features.tasks.Stats.Gauges()
+	n.parts.undo("task gauges", func(context.Context) error { taskGauges.Close(); return nil })
+	if err := n.registry.Register(taskGauges); err != nil {
+		return err
+	}
 	plane, spool := n.dataPlane()
 	handler, err := api.New(n.apiSettings(), api.Parts{
 		APIKeys: n.apiKeys, Waits: n.waits,

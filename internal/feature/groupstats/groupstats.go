@@ -48,5 +48,5 @@ func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced) (rows int64, more
 	if !db.HasStep(migration.Teams) {
 		return 0, false, nil
 	}
-	return store.Expire(ctx, fenced, fineSpan+time.Hour, MaxSpan+24*time.Hour)
+	return store.Expire(ctx, fenced, FineSpan+time.Hour, MaxSpan+24*time.Hour)
 }

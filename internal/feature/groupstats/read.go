@@ -15,8 +15,8 @@ import (
 const (
 	// MaxSpan is how far back a report can reach.
 	MaxSpan = 7 * 24 * time.Hour
-	// fineSpan is the longest report that is made from rows of one minute.
-	fineSpan = 6 * time.Hour
+	// FineSpan is the longest report that is made from rows of one minute.
+	FineSpan = 6 * time.Hour
 
 	maxListedWorkers = 100
 	readTimeout      = 15 * time.Second
@@ -65,7 +65,7 @@ func (r Reader) GroupActivity(ctx context.Context, tenant uuid.UUID, queue, grou
 		return Report{}, ErrNoGroup
 	}
 
-	report := Report{At: found.Now.UTC(), Minutes: bucketMinutes(span), WorkerCount: found.Workers}
+	report := Report{At: found.Now.UTC(), Minutes: BucketMinutes(span), WorkerCount: found.Workers}
 	report.Points, err = store.Series(ctx, r.DB, found, span, report.Minutes)
 	if err != nil {
 		return Report{}, err
@@ -74,12 +74,12 @@ func (r Reader) GroupActivity(ctx context.Context, tenant uuid.UUID, queue, grou
 	return report, err
 }
 
-// bucketMinutes keeps a report below 100 points.
-func bucketMinutes(span time.Duration) int {
+// BucketMinutes keeps a report below 100 points.
+func BucketMinutes(span time.Duration) int {
 	switch {
 	case span <= time.Hour:
 		return 1
-	case span <= fineSpan:
+	case span <= FineSpan:
 		return 5
 	case span <= 48*time.Hour:
 		return store.CoarseMinutes

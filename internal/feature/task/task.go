@@ -1,5 +1,5 @@
 // Package task is the broker's part of named tasks: it declares an app's queues and schedules, and admits unique jobs.
-// Everything else about a task happens in the SDKs.
+// Package taskregistry has the limits and pauses of tasks, and package taskstats their figures.
 //
 // # Unique jobs
 //
@@ -26,6 +26,7 @@ import (
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/task/store"
 	"waggle/internal/feature/taskregistry"
+	"waggle/internal/feature/taskstats"
 	"waggle/internal/feature/timer"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
@@ -37,6 +38,8 @@ const requestTimeout = 25 * time.Second
 type Service struct {
 	// Registry has the workers, limits and pauses of tasks.
 	Registry *taskregistry.Service
+	// Stats reports on them.
+	Stats *taskstats.Service
 
 	env       feature.Env
 	jobs      *job.Service
@@ -46,9 +49,10 @@ type Service struct {
 
 // New returns a service.
 func New(env feature.Env, jobs *job.Service, timers *timer.Service, schedules *cron.Service) *Service {
+	registry := taskregistry.New(env)
 	return &Service{
-		Registry: taskregistry.New(env),
-		env:      env, jobs: jobs, timers: timers, schedules: schedules,
+		Registry: registry, Stats: taskstats.New(env, registry),
+		env: env, jobs: jobs, timers: timers, schedules: schedules,
 	}
 }
 

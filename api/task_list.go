@@ -1,0 +1,67 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"waggle/client"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/feature/groupstats"
+	"waggle/internal/feature/job"
+)
+
+// taskReportRoute returns a route whose reads are expensive.
+func (s *Server) taskReportRoute(pattern string, get taskHandler) *route {
+	r := taskRoute(pattern, get, nil)
+	r.methods[http.MethodGet] = s.inTurn(r.methods[http.MethodGet])
+	r.methods[http.MethodHead] = r.methods[http.MethodGet]
+	return r
+}
+
+// listAppTasks is GET /api/v1/tasks.
+func (s *Server) listAppTasks(ctx context.Context, x *exchange, _ []byte) (any, error) {
+	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	q := client.TaskQuery{App: parameters.text("app")}
+	since := parameters.text("since")
+
+	err := errors.Join(parameters.err, checkOptionalTaskName("app", q.App))
+	if err != nil {
+		return nil, job.Invalid("%v", err)
+	}
+	if since != "" {
+		q.Since, err = time.Parse(time.RFC3339, since)
+		if err != nil {
+			return nil, job.Invalid("since must be an RFC 3339 time, such as 2026-01-31T09:00:00Z")
+		}
+	}
+	return s.parts.Tasks.Stats.List(ctx, x.tenant, q)
+}
+
+// showTaskActivity is GET /api/v1/tasks/activity.
+func (s *Server) showTaskActivity(ctx context.Context, x *exchange, _ []byte) (any, error) {
+	const maxMinutes = int(groupstats.MaxSpan / time.Minute)
+	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	q := client.TaskActivityQuery{App: parameters.text("app"), Task: parameters.text("task")}
+	minutes := parameters.number("minutes", 60)
+
+	err := errors.Join(parameters.err, taskinfo.CheckName("app", q.App), checkOptionalTaskName("task", q.Task))
+	if minutes < 1 || minutes > maxMinutes {
+		err = fmt.Errorf("minutes must be between 1 and %d, which is 7 days", maxMinutes)
+	}
+	if err != nil {
+		return nil, job.Invalid("%v", err)
+	}
+
+	q.Span = time.Duration(minutes) * time.Minute
+	return s.parts.Tasks.Stats.Activity(ctx, x.tenant, q)
+}
+
+func checkOptionalTaskName(field, name string) error {
+	if name == "" {
+		return nil
+	}
+	return taskinfo.CheckName(field, name)
+}

@@ -1,0 +1,44 @@
+package taskstats
+
+import (
+	"context"
+	"time"
+
+	registrystore "waggle/internal/feature/taskregistry/store"
+	"waggle/pg"
+)
+
+// orphanAge is the age from which workers dead-letter a job whose task they do not know.
+const orphanAge = 24 * time.Hour
+
+// MarkOrphans is a batch of a leader job. A task is orphaned while it is not paused, has had no registered worker for
+// taskregistry.AbsentAfter, and has an unfinished job that is a day old. Leased and delayed jobs count too, because a
+// worker hands such a job back several times before it dead-letters it.
+func (s *Service) MarkOrphans(ctx context.Context, fenced *pg.Fenced) (rows int64, _ error) {
+	ctx = pg.OneHistory(ctx)
+	err := s.surveyAll(ctx, orphanAge, func(q *queueState) error {
+		abandoned, differs := q.abandonedTasks()
+		if !differs {
+			return nil
+		}
+
+		queue := registrystore.Queue{ID: q.ID, Name: q.Name, Version: q.Version}
+		changed, err := s.registry.SetOrphans(ctx, fenced, q.Tenant, queue, abandoned)
+		rows += changed
+		return err
+	})
+	return rows, err
+}
+
+// abandonedTasks returns those that should be orphaned, and whether others are.
+func (q *queueState) abandonedTasks() (abandoned map[string]bool, differs bool) {
+	abandoned = map[string]bool{}
+	for name, task := range q.tasks {
+		hasOldJob := !task.sentAt.IsZero() && q.Now.Sub(task.sentAt) >= orphanAge
+		if hasOldJob && !task.hadWorker && !task.rule.Paused {
+			abandoned[name] = true
+		}
+		differs = differs || abandoned[name] != task.rule.Orphaned
+	}
+	return abandoned, differs
+}

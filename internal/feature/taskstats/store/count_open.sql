@@ -1,0 +1,31 @@
+-- CountOpen: the open messages of the groups $2 of the queues $1, for up to $4 tasks each. It reads the $3 newest rows of a group,
+-- which include its leases, and says whether there may be more. The task is null for unclassified messages. A message whose lease has
+-- expired is queued. The times come from one segment for each task and partition. Locks nothing.
+select i.queue_id, c.*
+from unnest($1::bigint[], $2::bigint[]) as i (queue_id, group_id)
+cross join lateral (
+  with found as materialized (
+    select o.task, o.task_value, o.partition_id, o.due_at, o.replayed, bit_count(o.members::bit(64)) as jobs,
+           o.first_offset + 64 - length(rtrim(o.members::bit(64)::text, '0')) as lowest,
+           case when o.due_at is null or o.due_at <= now() then 'queued' when o.leased then 'running' else 'retrying' end as state
+    from waggle.open_message o where o.group_id = i.group_id order by o.id desc limit $3::int
+  ), parts as (
+    select p.task, p.queued, p.running, p.retrying, 0 as busiest, least(p.due_at, q.created_at) as queued_at, s.created_at as sent_at
+    from (
+      select task, partition_id, sum(jobs) filter (where state = 'queued') as queued,
+             sum(jobs) filter (where state = 'running') as running, sum(jobs) filter (where state = 'retrying') as retrying,
+             min(due_at) filter (where state = 'queued') as due_at, min(lowest) as lowest,
+             min(lowest) filter (where due_at is null and not replayed) as lowest_queued
+      from found group by task, partition_id
+    ) p
+    left join lateral (select s.created_at from waggle.segment s where s.partition_id = p.partition_id and s.base_offset <= p.lowest
+                       order by s.base_offset desc limit 1) s on true
+    left join lateral (select s.created_at from waggle.segment s where s.partition_id = p.partition_id and s.base_offset <= p.lowest_queued
+                       order by s.base_offset desc limit 1) q on true
+    union all
+    select task, 0, 0, 0, sum(jobs), null, null from found where state = 'running' group by task, task_value
+  )
+  select task, coalesce(sum(queued), 0)::bigint, coalesce(sum(running), 0)::bigint, coalesce(sum(retrying), 0)::bigint,
+         max(busiest)::bigint, min(queued_at), min(sent_at), (select count(*) from found) = $3::int or count(*) over () > $4::int
+  from parts group by task order by min(sent_at) limit $4::int
+) c
