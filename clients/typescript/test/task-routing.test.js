@@ -4,6 +4,8 @@ import { test } from "node:test";
 import { Client } from "waggle";
 import { App } from "waggle/tasks";
 import { parseName } from "../dist/handle/name.js";
+import { Registration } from "../dist/tasks/registration.js";
+import { responseOf } from "../dist/testing/recording-client.js";
 import { pushReply, serve } from "./core-support.js";
 import { until } from "./worker-support.js";
 
@@ -130,6 +132,16 @@ test("a stop does not wait for a broker that leaves a renewal and the stop unans
   const beganAt = performance.now();
   await worker.stop();
   assert.ok(performance.now() - beganAt < 9000, "the stop waited for a request's own timeout");
+});
+
+test("the timer of the renewals does not keep the process alive", async (t) => {
+  const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
+  const registration = new Registration("shop", [], { request: () => responseOf(REGISTERED.body) }, console);
+  t.after(() => registration.stop());
+
+  const before = timers();
+  await registration.start(new AbortController().signal);
+  assert.equal(timers(), before);
 });
 
 test("a job without a key names the partition of its task, or of its limit's value", async (t) => {

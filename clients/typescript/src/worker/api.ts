@@ -188,16 +188,16 @@ export class GroupApi {
       perKey: limits.perKey,
       wait: limits.waitMs > 0 ? true : undefined,
       timeout: limits.waitMs > 0 ? limits.waitMs : undefined,
+      taskDigests,
     };
-    const routing = pop && { taskDigests };
     if (acks.length === 0) {
-      return { method: "GET", path: this.#popPath, query: { ...pop, ...routing } };
+      return { method: "GET", path: this.#popPath, query: pop };
     }
 
     const body = { consumerGroup: group, acknowledgments: acks, pop: pop && { queue, ...pop } };
     // JSON.stringify is faster, but cannot include encoded values.
     const encode = acks.some((ack) => ack.result !== undefined) ? stringifyJson : JSON.stringify;
-    return { method: "POST", path: "/api/v1/ack/batch", query: routing, body: encode(body) };
+    return { method: "POST", path: "/api/v1/ack/batch", body: encode(body) };
   }
 
   /** Returns why the pop failed, if it did. It hands back messages that the worker cannot use. */
