@@ -28,7 +28,11 @@ export interface BatchStartOptions extends CallOptions {
   transaction?: Transaction | undefined;
 }
 
-/** Sends one follow-up job when a number of jobs are done, or after a timeout. All its state is in the brokers. */
+/**
+ * Sends one follow-up job when a number of jobs are done, or after a timeout. All its state is in the brokers.
+ *
+ * **Superseded by flows** (`app.flow` of `waggle/tasks`), which pass results and count every ending. It keeps working.
+ */
 export class Batch {
   /** The batch's name. Do not use it for another batch. */
   readonly name: string;

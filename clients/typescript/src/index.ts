@@ -52,7 +52,7 @@ export type {
   TransactionTimerResult,
 } from "./transaction.js";
 export type { CallOptions } from "./transport.js";
-export type { ActiveHandler, ActiveJob, Handler, Job } from "./worker/job.js";
+export type { ActiveHandler, ActiveJob, DeliveredJob, Handler, Job } from "./worker/job.js";
 export type { LogFields, Logger } from "./worker/log.js";
 export type { Delivery, WorkerOptions } from "./worker/options.js";
 export { DeadLetter, HandlerTimeoutError, RetryAfter, Snooze } from "./worker/outcomes.js";

@@ -68,8 +68,8 @@ export interface TransportRequest {
   method: string;
   /** Begins with a slash. Escape names with pathSegment. */
   path: string;
-  /** Undefined values are left out. */
-  query?: Record<string, string | number | bigint | boolean | undefined> | undefined;
+  /** Undefined values are left out, and a list repeats its name. */
+  query?: Record<string, string | readonly string[] | number | bigint | boolean | undefined> | undefined;
   /** JSON text. */
   body?: string | undefined;
   headers?: Record<string, string> | undefined;
@@ -126,6 +126,9 @@ export interface Target {
 /** Responds to requests in place of the brokers. */
 export type Responder = (request: TransportRequest) => TransportResponse | Promise<TransportResponse>;
 
+/** Responds to some requests in place of the brokers, and returns undefined for the others. */
+export type Interceptor = (request: TransportRequest) => TransportResponse | undefined;
+
 /** Sends the requests of one client. */
 export class Transport {
   readonly #brokers: Broker[];
@@ -136,6 +139,8 @@ export class Transport {
   #livenessChecks = new AbortController();
   readonly #closed = new AbortController();
   #respond: Responder | undefined;
+  /** Only the last one applies. */
+  #interceptors: Interceptor[] = [];
 
   constructor(options: TransportOptions) {
     const { urls = DEFAULT_URL, timeoutMs = DEFAULT_TIMEOUT_MS, tenant } = options;
@@ -186,6 +191,14 @@ export class Transport {
     this.#respond = respond;
   }
 
+  /** Offers all requests to the interceptor first, until the returned function is called. */
+  intercept(interceptor: Interceptor): () => void {
+    this.#interceptors.push(interceptor);
+    return () => {
+      this.#interceptors = this.#interceptors.filter((other) => other !== interceptor);
+    };
+  }
+
   /** Keeps the token and the addresses of `targets` fresh, in the background. Another thread could not. */
   refreshTargets(): void {
     if (!this.isDirect) {
@@ -229,6 +242,11 @@ export class Transport {
       throw new ClosedError("the client is closed; create a new one");
     }
     request.signal?.throwIfAborted();
+
+    const intercepted = this.#interceptors.at(-1)?.(request);
+    if (intercepted !== undefined) {
+      return intercepted;
+    }
     if (this.#respond !== undefined) {
       return this.#respond(request);
     }
@@ -503,8 +521,14 @@ export function readJson<T>(response: TransportResponse, isValid: (body: T) => b
 }
 
 function queryString(query: TransportRequest["query"]): string {
-  const pairs = Object.entries(query ?? {}).filter(([, value]) => value !== undefined);
-  const encoded = pairs.map(([name, value]) => `${percentEncode(name)}=${percentEncode(String(value))}`);
+  const encoded: string[] = [];
+  for (const [name, value] of Object.entries(query ?? {})) {
+    for (const item of Array.isArray(value) ? value : [value]) {
+      if (item !== undefined) {
+        encoded.push(`${percentEncode(name)}=${percentEncode(String(item))}`);
+      }
+    }
+  }
   return encoded.length === 0 ? "" : `?${encoded.join("&")}`;
 }
 

@@ -74,6 +74,15 @@ export function gate() {
   return { open, opened };
 }
 
+/** Returns a function that gives the same sequence of integers below its argument for each seed. */
+export function seeded(seed) {
+  let state = seed;
+  return (bound) => {
+    state = (state * 48_271) % 2_147_483_647;
+    return state % bound;
+  };
+}
+
 /** Returns the reason with which the promise rejects. */
 export function failure(promise) {
   return promise.then(

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InvalidRequestError, PreconditionError, TooLargeError } from "waggle";
+import { App } from "waggle/tasks";
+import { TaskTester } from "waggle/testing";
 import { uniqueName } from "./cluster.js";
-import { realClient, serve } from "./core-support.js";
+import { realClient, seeded, serve } from "./core-support.js";
 
 const namespace = () => realClient().kv(uniqueName());
 
@@ -70,6 +72,45 @@ test("bad writes are refused with typed errors", async () => {
   await assert.rejects(kv.put("k", 1, { ttlMs: 0 }), InvalidRequestError);
   await assert.rejects(kv.put("k", "x".repeat(70_000)), TooLargeError);
   await assert.rejects(realClient().kv("Not Valid").get("k"), { name: "InvalidRequestError", code: "kv_bad_request" });
+});
+
+test("the store of a TaskTester responds to random operations as a broker does", async () => {
+  const random = seeded(1);
+  const pick = (...choices) => choices[random(choices.length)];
+  const stores = [namespace(), new TaskTester(new App("shop")).kv("a")];
+  const withoutVersions = (name, value) => {
+    const isOpaque = ["version", "expiresAt", "updatedAt"].includes(name);
+    return isOpaque ? Boolean(value) : typeof value === "bigint" ? `${value}n` : value;
+  };
+
+  for (let step = 0; step < 400; step++) {
+    const key = pick("a", "ab", "b");
+    const value = pick(1, 0.1, 2n ** 60n, "text", null, { a: [1] });
+    const [required, ttlMs, version] = [pick(true, false), pick(undefined, 600_000), pick(undefined, 0, 1e15, "own")];
+    const [delta, min, max] = [pick(1, -2), pick(undefined, 0), pick(undefined, 2)];
+    const call = pick(
+      (kv) => kv.get(key),
+      async (kv) => [...(await kv.getMany(["a", "b"])).values()],
+      (kv) => kv.list({ prefix: "a", limit: 1, after: required ? "a" : undefined }),
+      (kv, ifVersion) => kv.put(key, value, { ifVersion, required, ttlMs }),
+      (kv) => kv.putIfAbsent(key, value, { required }),
+      (kv) => kv.increment(key, delta, { min, max, required, ttlMs }),
+      (kv, ifVersion) => kv.delete(key, { ifVersion, required }),
+    );
+
+    const outcomes = [];
+    for (const kv of stores) {
+      const ifVersion = version === "own" ? (await kv.get(key))?.version : version;
+      const outcome = await call(kv, ifVersion).catch((error) => [error.name, error.failed]);
+      outcomes.push(JSON.stringify(outcome, withoutVersions));
+    }
+    assert.equal(outcomes[1], outcomes[0], `step ${step}, version ${version}: ${call}`);
+  }
+
+  for (const kv of stores) {
+    await assert.rejects(kv.put("k", "x".repeat(70_000)), TooLargeError);
+    await assert.rejects(kv.get("k".repeat(513)), InvalidRequestError);
+  }
 });
 
 test("list leaves out expired keys", async (t) => {

@@ -100,6 +100,28 @@ export function testTasks(setUp) {
     assert.deepEqual(seen, numbers);
   });
 
+  test("a handler sees its job's tags and key, and its jobs and flows inherit the tags", async (t) => {
+    const { app, start } = setUp(t);
+    const child = app.task("child", (_, job) => job.tags);
+    const prepared = app.flow(child.job()).andThen(child.job({}, { tags: { step: 2n } }));
+    const keys = [];
+    const parent = app.task("parent", { backoffMs: () => 0 }, async (_, job) => {
+      keys.push(job.idempotencyKey, job.id);
+      assert.ok(job.attempt > 1);
+
+      const own = child.submit({}, { tags: { customer: "ben" }, headers: job.headers });
+      const unique = child.submit({}, { unique: "a" });
+      return [await resultOf(own), await resultOf(unique), await resultOf(prepared.submit())];
+    });
+    start();
+
+    const tags = { customer: 'Zoë "Z"', order: "1234" };
+    const results = await resultOf(parent.submit({}, { tags: { ...tags, order: 1234 } }));
+    assert.deepEqual(results, [{ ...tags, customer: "ben" }, tags, { ...tags, step: "2" }]);
+    assert.deepEqual(keys, Array(4).fill(keys[1]));
+    assert.deepEqual(await resultOf(child.submit()), {});
+  });
+
   test("middleware and traces wrap jobs and flows", async (t) => {
     const { app, start } = setUp(t);
     for (const name of ["a", "b"]) {

@@ -8,6 +8,7 @@ import { TaskTester } from "waggle/testing";
 import { formatName } from "../dist/handle/name.js";
 import { currentFlowIds, inAttempt } from "../dist/tasks/flow-id.js";
 import { UnknownTasks } from "../dist/tasks/unknown.js";
+import { idempotencyKeyOf } from "../dist/worker/identity.js";
 import { gate, pushReply, serve } from "./core-support.js";
 import { until } from "./worker-support.js";
 
@@ -114,6 +115,7 @@ test("an old broker gives an error that asks for an upgrade", async (t) => {
   for (const call of [() => task.submit(), () => task.submit(), () => app.worker().run()]) {
     await assert.rejects(call, /UnsupportedError.*0\.6\.0; upgrade/);
   }
+  await assert.rejects(app.jobs().next(), /UnsupportedError.*0\.7\.0; upgrade/);
 });
 
 test("a worker retries its declaration until it is stopped", async (t) => {
@@ -135,6 +137,44 @@ test("a flow's result outlasts a failure and an empty page", async (t) => {
   const { app } = await setUp(t, () => replies.shift());
 
   assert.equal(await app.flowHandle("f").result(), 7);
+});
+
+test("a job list reads its pages as the loop needs them, including empty ones", async (t) => {
+  const row = (id) => ({ job: formatName({ queue: "shop.normal", group: "tasks", id }), id, argumentsOmitted: true });
+  const pages = [
+    { rows: [row("1")], truncated: true, nextAfter: "a" },
+    { rows: [], truncated: true, nextAfter: "b" },
+    { rows: [{ ...row("2"), arguments: null }], truncated: true, nextAfter: "c" },
+    { rows: [], truncated: true, nextAfter: "c" },
+  ];
+  const { app, task, requests } = await setUp(t, () => ({ body: pages.shift() }));
+  const jobs = app.jobs({ task, state: "failed", tags: { a: 1, b: "x=&y" }, contains: "+", since: new Date(0) });
+
+  assert.equal((await jobs.next()).value.id, "1");
+  assert.equal(requests.length, 1);
+  const { id, args } = (await jobs.next()).value;
+  assert.deepEqual([id, args], ["2", undefined]);
+  const filter = "task=a&state=failed&tag=a%3D1&tag=b%3Dx%3D%26y&contains=%2B&since=1970-01-01T00%3A00%3A00.000Z";
+  assert.equal(requests[2].path, `/api/v1/tasks/jobs?app=shop&${filter}&after=b`);
+
+  await assert.rejects(jobs.next(), /unexpected response/); // a page that does not advance
+});
+
+test("the idempotency key is the message ID, or on a replay's copy the first one", () => {
+  const [first, other] = [randomUUID(), randomUUID()];
+  const headers = { "waggle-first-id": first };
+  const cases = [
+    ["order-7", headers, "id"],
+    [`order:first-id:${other}`, {}, "id"],
+    ["dlq:1", {}, "id"],
+    ["dlq:1", headers, first],
+    [`dlq:1:first-id:${first}:replay-of:a`, { "waggle-first-id": other }, first],
+    [`dlq:1:replay-of:a:first-id:${other}`, headers, first],
+  ];
+
+  for (const [transactionId, headers, key] of cases) {
+    assert.equal(idempotencyKeyOf({ id: "id", transactionId, headers }), key, transactionId);
+  }
 });
 
 test("an unknown job is dead-lettered only when old, and after ten minutes of the same attempt", () => {

@@ -5,8 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
+import { Snooze } from "waggle";
 import { App } from "waggle/tasks";
 import { RecordingClient, TaskTester } from "waggle/testing";
+import { testJobLists } from "./job-list-cases.js";
 import { HOUR_MS, resultOf, testFlows, testTasks } from "./task-cases.js";
 
 function setUp(t, ...others) {
@@ -19,6 +21,7 @@ function setUp(t, ...others) {
 
 testTasks(setUp);
 testFlows(setUp);
+testJobLists(setUp);
 
 test("the simulated clock decides about debounces and the default retries", async (t) => {
   const { app, tester } = setUp(t);
@@ -39,6 +42,67 @@ test("the simulated clock decides about debounces and the default retries", asyn
   assert.equal(tester.jobs()[0].error, "Error: no");
 });
 
+test("the timeout of a wait passes on the simulated clock", { timeout: 60_000 }, async (t) => {
+  const { app, tester } = setUp(t);
+  const polling = app.task("polling", () => Promise.reject(new Snooze(HOUR_MS)));
+  const handle = await polling.submit();
+
+  await assert.rejects(handle.result({ timeoutMs: 5.5 * HOUR_MS }), { name: "WaitTimeoutError" });
+  assert.equal(tester.jobs()[0].attempts, 6);
+  await tester.advance(HOUR_MS / 2);
+  assert.equal(tester.jobs()[0].attempts, 7);
+
+  const flow = await app.flow(polling.job()).submit();
+  await assert.rejects(flow.result({ timeoutMs: HOUR_MS }), { name: "WaitTimeoutError" });
+
+  const waiting = app.task("waiting", () => handle.wait({ timeoutMs: HOUR_MS }).catch((error) => error.name));
+  assert.equal(await (await waiting.submit()).result(), "WaitTimeoutError");
+});
+
+test("a stub runs a remote task, also a waiting job, and replaces a local handler until close", async (t) => {
+  const { app, tester } = setUp(t);
+  app.use({ handle: () => "middleware" });
+  const remote = app.remoteTask("remote");
+  const local = app.task("local", () => assert.fail());
+  const waiting = await remote.submit({ n: 2 }, { tags: { a: "b" } });
+
+  tester.stub(remote, ({ n }, job) => [n * 2, job.tags]);
+  tester.stub(local, async (_, job) => (await job.outcomes(remote)).results().length);
+  assert.deepEqual(await resultOf(waiting), [4, { a: "b" }]);
+  assert.equal(
+    await resultOf(
+      app
+        .flow(remote.job({ n: 1 }))
+        .andThen(local.job())
+        .submit(),
+    ),
+    1,
+  );
+  assert.throws(() => tester.stub(new App("other").remoteTask("remote"), () => {}), /pass the app/);
+
+  tester.close();
+  const next = new TaskTester(app);
+  t.after(() => next.close());
+  assert.equal(await resultOf(local.submit()), "middleware");
+});
+
+test("handlers share the key-value store of the app's client with the test, until close", async (t) => {
+  const { app, client, tester } = setUp(t);
+  const counts = client.kv("counts");
+  const count = app.task("count", async () => (await counts.increment("n")).value);
+
+  await tester.kv("counts").put("n", 5, { ttlMs: HOUR_MS });
+  assert.equal(await resultOf(count.submit()), 6);
+  await tester.advance(HOUR_MS - 1);
+  assert.equal((await tester.kv("counts").get("n")).value, 6);
+  await tester.advance(1);
+  assert.deepEqual((await counts.list()).items, []);
+  assert.equal(await resultOf(count.submit()), 1);
+
+  tester.close();
+  await assert.rejects(counts.get("n"), /needs a broker/);
+});
+
 test("jobs run by priority, and a key waits for its retry", async (t) => {
   const { app, tester } = setUp(t);
   const seen = [];
@@ -49,10 +113,11 @@ test("jobs run by priority, and a key waits for its retry", async (t) => {
 
   await task.submit({ name: "delayed" }, { key: "k", delayMs: 1 });
   await task.submit({ name: "retried" }, { key: "k" });
+  await task.submitIn(assert.fail, { name: "late outbox" }, { delayMs: HOUR_MS });
   await task.submitIn(assert.fail, { name: "outbox" });
   await task.submit({ name: "urgent" }, { priority: "high" });
   await tester.drain();
-  assert.deepEqual(seen, ["urgent", "outbox", "retried", "delayed"]);
+  assert.deepEqual(seen, ["urgent", "outbox", "retried", "delayed", "late outbox"]);
 });
 
 test("middleware that does not await next loses neither a job nor its failure", async (t) => {
@@ -137,7 +202,16 @@ test("invalid definitions and submits are refused, and nothing is sent", async (
     [() => task.submit({}, { debounceMs: 1 }), /needs unique/],
     [() => task.submit({}, { unique: "a", debounceMs: 1, delayMs: 1 }), /not both/],
     [() => task.submit(), /did not send/],
-    [() => task.submitIn(handler, {}, { unique: "a" }), /unique cannot/],
+    [() => task.submitIn(handler, {}, { unique: "a" }), /unique cannot.*let its handler submit/],
+    [() => task.submitIn(handler, {}, { debounceMs: 1 }), /debounceMs cannot/],
+    [() => task.submitIn(handler, {}, { delayMs: 91 * 24 * HOUR_MS }), /90 days/],
+    [() => new App("a", { outbox: 'a"; drop table b' }), /outbox must name a table/],
+    [() => new App("a", { outbox: "a", outboxSchema: "b" }), /not both/],
+    [() => task.submit({}, { tags: { "a=": 1 } }), /tag "a="/],
+    [() => app.jobs({ tag: {} }), /unknown option/],
+    [() => app.jobs({ tags: { a: undefined } }), /tag "a"/],
+    [() => app.jobs({ task: handler }), /task must/],
+    [() => app.jobs({ since: "2h" }), /since must/],
     [() => task.job({}, { delayMs: 1 }), /delayMs cannot/],
     [() => app.flow(task), /task\.job/],
     [() => app.flow(Array(10_000).fill(task.job())).andThen(task.job()), /10000 jobs/],

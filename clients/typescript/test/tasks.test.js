@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { createInterface } from "node:readline";
 import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -10,11 +8,9 @@ import pg from "pg";
 import { App } from "waggle/tasks";
 import { brokerUrls, databaseUrl, uniqueName } from "./cluster.js";
 import { realClient } from "./core-support.js";
+import { startBroker } from "./own-broker.js";
 import { HOUR_MS, resultOf, testFlows, testTasks } from "./task-cases.js";
 import { until } from "./worker-support.js";
-
-/** A new broker first creates its schema. */
-const START_MS = 120_000;
 
 const run = promisify(execFile);
 
@@ -34,25 +30,7 @@ function setUp(t, name = uniqueName(), client = realClient()) {
 
 /** Starts a broker that requires API keys, as a cluster of its own. Returns a function that makes a key's client. */
 async function startSecuredBroker(t) {
-  const program = process.env.WAGGLE_TEST_PROGRAM;
-  const env = { WAGGLE_DATABASE_URL: databaseUrl(), WAGGLE_SCHEMA: uniqueName().slice(0, 20) };
-  const broker = spawn(program, ["serve", "--api-keys", "--listen", "127.0.0.1:0", "--mesh", "off"], { env });
-  const closed = once(broker, "close");
-  const lines = [];
-  for (const output of [broker.stdout, broker.stderr]) {
-    createInterface(output).on("line", (line) => lines.push(line));
-  }
-  t.after(async () => {
-    broker.kill("SIGKILL");
-    await closed;
-  });
-
-  const listening = await until(() => {
-    assert.equal(broker.exitCode, null, lines.join("\n"));
-    return lines.find((line) => line.includes('"msg":"listening"'));
-  }, START_MS);
-  const urls = JSON.parse(listening).url;
-  await until(async () => (await fetch(`${urls}/health/ready`)).ok, START_MS);
+  const { urls, program, env } = await startBroker(t, "--api-keys");
 
   return async (...grants) => {
     const flags = grants.map((grant) => `--grant=${grant}:shop.*`);
@@ -65,8 +43,10 @@ describe("with brokers", { concurrency: 4 }, () => {
   testTasks(setUp);
   testFlows(setUp);
 
-  test("an old worker leaves a new task to a new worker, without using an attempt", async (t) => {
-    const old = setUp(t);
+  test("without routing, an old worker leaves a new task to a new worker, and uses no attempt", async (t) => {
+    const strip = (text) => text?.replace(/&taskDigests=[\w-]*|,"taskDigests":"[\w-]*"/, "");
+    const unrouted = (url, init) => fetch(strip(url), { ...init, body: strip(init.body) });
+    const old = setUp(t, uniqueName(), realClient({ fetch: unrouted }));
     const fresh = setUp(t, old.app.name);
     old.app.task("old", () => {});
     const handle = await fresh.app.task("new", { retries: 0 }, (_, job) => job.attempt).submit();

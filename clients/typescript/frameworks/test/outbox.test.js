@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client, InvalidRequestError, Worker } from "waggle";
 import { Outbox } from "waggle/outbox";
+import { App } from "waggle/tasks";
 import { brokerUrls, databaseUrl, uniqueName } from "../../test/cluster.js";
 import { until } from "../../test/worker-support.js";
 import { libraries } from "../dist/orms.js";
@@ -36,5 +37,25 @@ for (const [name, connect] of Object.entries(libraries)) {
     await until(() => received.length >= messages.length).finally(() => worker.stop());
 
     assert.deepEqual(received, messages);
+  });
+
+  test(`a task is submitted with a delay, or names a missing table, with ${name}`, async (t) => {
+    const database = await connect(databaseUrl());
+    t.after(() => database.close());
+    const client = new Client({ urls: brokerUrls() });
+    const app = new App(uniqueName(), { client });
+    const received = [];
+    const task = app.task("note", ({ text }) => received.push(text));
+
+    const misplaced = new App(app.name, { client, outbox: "public.absent" }).remoteTask("note");
+    await assert.rejects(
+      database.transact((tx) => misplaced.submitIn(tx)),
+      /no table public\.absent; create it/,
+    );
+
+    await database.transact((tx) => task.submitIn(tx, { text: TEXT }, { delayMs: 1 }));
+    const worker = app.worker();
+    void worker.run();
+    assert.equal(await until(() => received[0]).finally(() => worker.stop()), TEXT);
   });
 }

@@ -89,9 +89,8 @@ export class Waiter<Status extends { state: string; progress?: Progress | undefi
 
   /** Returns undefined after a failure that may pass. The next poll is then short, to learn at once if it has. */
   async #poll(signal: AbortSignal): Promise<Status | undefined> {
-    // The testing module has no connections to limit, and runs its jobs during a long poll.
     if (this.#api.transport.isDiverted) {
-      return abortable(this.#api.status(LONG_POLL_MS, signal), signal);
+      return this.#pollSimulated(signal);
     }
 
     const { long, short } = pollsOf(this.#api.transport);
@@ -109,6 +108,19 @@ export class Waiter<Status extends { state: string; progress?: Progress | undefi
       this.#failure = error;
       return undefined;
     }
+  }
+
+  /** The testing module runs its jobs during one poll, which lasts for the whole wait on its simulated clock. */
+  async #pollSimulated(signal: AbortSignal): Promise<Status> {
+    const waitMs = this.#options.timeoutMs ?? Number.POSITIVE_INFINITY;
+    const status = await abortable(this.#api.status(waitMs, signal), signal);
+
+    if (!this.#api.isFinal(status)) {
+      await abortable(this.#report(status.progress), signal);
+      this.#expire();
+      signal.throwIfAborted();
+    }
+    return status;
   }
 
   #mayPass(error: WaggleError): boolean {

@@ -3,16 +3,23 @@ import { InvalidRequestError } from "../errors.js";
 import { checkHandler } from "../worker/options.js";
 import type { ArgsSchema } from "./args.js";
 import { AppCore, type AppOptions, cores } from "./core.js";
-import { define, type OptionsBy, REMOTE_OPTIONS, type RemoteTaskOptions, type TaskHandler } from "./definition.js";
+import {
+  type DeliveredTaskHandler,
+  define,
+  type OptionsBy,
+  REMOTE_OPTIONS,
+  type RemoteTaskOptions,
+} from "./definition.js";
 import { Flow, type JobResult, type StageJobs, type StageResult } from "./flow.js";
 import { FlowApi } from "./flow-api.js";
 import { FlowHandle } from "./flow-handle.js";
+import { type JobFilter, type ListedJob, listJobs, queryOf } from "./job-list.js";
 import type { Middleware } from "./middleware.js";
 import { Task } from "./task.js";
 import type { ArgumentName, NoArgs, ResultOf, Unchanged } from "./types.js";
 import { TaskWorker, type TaskWorkerOptions } from "./worker.js";
 
-type AnyHandler = TaskHandler<never, unknown>;
+type AnyHandler = DeliveredTaskHandler<never, unknown>;
 
 /**
  * A set of tasks that share the queues `NAME.high`, `NAME.normal` and `NAME.low`. It needs no closing.
@@ -40,19 +47,19 @@ export class App {
   /** Defines a task whose types are those of its handler. */
   task<Args extends object | NoArgs = NoArgs, Result = void>(
     name: string,
-    handler: TaskHandler<Args, Result>,
+    handler: DeliveredTaskHandler<Args, Result>,
   ): Task<Unchanged<Args>, ResultOf<Awaited<Result>>>;
   /** Defines a task with a schema. Senders pass the schema's input, and the handler gets its output. */
   task<Input, Args, Result>(
     name: string,
     options: OptionsBy<ArgumentName<Input>> & { args: ArgsSchema<Input, Args> },
-    handler: TaskHandler<Args, Result>,
+    handler: DeliveredTaskHandler<Args, Result>,
   ): Task<Input, ResultOf<Awaited<Result>>>;
   /** Defines a task with options, whose types are those of its handler. */
   task<Args extends object | NoArgs = NoArgs, Result = void>(
     name: string,
     options: OptionsBy<ArgumentName<Args>> & { args?: undefined },
-    handler: TaskHandler<Args, Result>,
+    handler: DeliveredTaskHandler<Args, Result>,
   ): Task<Unchanged<Args>, ResultOf<Awaited<Result>>>;
   task(name: string, ...rest: [AnyHandler] | [OptionsBy<string>, AnyHandler]): Task<never, unknown> {
     const [options, handler] = rest.length === 2 ? rest : [{}, rest[0]];
@@ -86,6 +93,18 @@ export class App {
   /** Restores the handle of a flow from its ID, without a request. */
   flowHandle<Result = unknown, Item = unknown>(id: string): FlowHandle<Result, Item> {
     return new FlowHandle(new FlowApi(this.#core.connection.transport, id), false);
+  }
+
+  /**
+   * Finds the app's jobs while their message or dead letter is kept: delayed ones by due time, then the others newest
+   * first. It reads pages as the loop proceeds. Jobs in an outbox, a spool or an unstarted stage are not listed.
+   */
+  jobs<Args = unknown, Result = unknown>(
+    filter: JobFilter<Args, Result> = {},
+  ): AsyncIterableIterator<ListedJob<ResultOf<Args>, Result>> {
+    const query = queryOf(this.name, filter);
+    const rows = listJobs(this.#core.connection.transport, query, filter.signal);
+    return rows as AsyncIterableIterator<ListedJob<ResultOf<Args>, Result>>;
   }
 
   /** Adds middleware for all tasks, inside any that was added before. */

@@ -4,13 +4,14 @@ import { Client } from "../client.js";
 import { JobHandle } from "../handle/handle.js";
 import { type JobName, parseName } from "../handle/name.js";
 import { type RawJson, stringifyJson } from "../json.js";
-import { Outbox, type OutboxTarget } from "../outbox.js";
+import type { OutboxTarget } from "../outbox.js";
 import { SPENT_MS } from "../queue.js";
 import { type Submits, submitsOf } from "../submits.js";
 import { type CallOptions, type Transport, transportOf } from "../transport.js";
 import type { Logger } from "../worker/log.js";
 import { Declaration } from "./declaration.js";
 import { GROUP, TASK_HEADER } from "./names.js";
+import type { TaskOutbox } from "./outbox.js";
 import { callRoute } from "./request.js";
 import { Sender } from "./sender.js";
 
@@ -80,8 +81,8 @@ export class Connection {
   }
 
   /** Inserts a job into the outbox, and returns its transaction ID. */
-  insert(job: EncodedJob, tx: OutboxTarget, schema: string | undefined): Promise<string> {
-    return new Outbox(job.queue, { schema }).send(tx, job.payload, { key: job.key, headers: job.headers });
+  insert(job: EncodedJob, tx: OutboxTarget, outbox: TaskOutbox, delayMs: number | undefined): Promise<string> {
+    return outbox.insert(tx, job, delayMs);
   }
 }
 

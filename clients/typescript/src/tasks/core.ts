@@ -6,6 +6,7 @@ import { Connection, clientOfEnvironment } from "./connection.js";
 import type { LocalTask } from "./definition.js";
 import type { Middleware } from "./middleware.js";
 import { checkPriority, checkShortName, type Priority } from "./names.js";
+import { TaskOutbox } from "./outbox.js";
 
 /** The options of an App. */
 export interface AppOptions {
@@ -15,13 +16,20 @@ export interface AppOptions {
   logger?: Logger | undefined;
   /** The brokers' `--schema`, for `task.submitIn`. The default is "waggle". */
   outboxSchema?: string | undefined;
+  /**
+   * The application's own table for `task.submitIn`, such as "public.outbox". It needs the columns that
+   * `waggle outbox ddl` prints, and an entry in the brokers' connectors file. The default is the built-in outbox.
+   */
+  outbox?: string | undefined;
 }
 
 /** What an app shares with its tasks, flows and workers, and keeps out of its public type. */
 export class AppCore {
   readonly name: string;
   readonly logger: Logger;
-  readonly outboxSchema: string | undefined;
+  readonly outbox: TaskOutbox;
+  /** The client that the application has given, and may use itself. */
+  readonly givenClient: Client | undefined;
   /** The tasks that have a handler, by name. */
   readonly tasks = new Map<string, LocalTask>();
   /** The outermost comes first. */
@@ -31,7 +39,7 @@ export class AppCore {
   #connection: Connection | undefined;
 
   constructor(name: string, options: AppOptions) {
-    checkOptions(options, ["client", "logger", "outboxSchema"]);
+    checkOptions(options, ["client", "logger", "outboxSchema", "outbox"]);
     const logger = options.logger ?? consoleLogger;
     if (typeof logger.warn !== "function" || typeof logger.error !== "function") {
       throw new InvalidRequestError("logger needs warn and error methods");
@@ -39,7 +47,8 @@ export class AppCore {
 
     this.name = checkShortName("an app's name", name);
     this.logger = safeLogger(logger, { app: name });
-    this.outboxSchema = options.outboxSchema;
+    this.outbox = new TaskOutbox(options.outbox, options.outboxSchema);
+    this.givenClient = options.client;
     if (options.client !== undefined) {
       this.#connection = new Connection(name, options.client, this.logger);
     }

@@ -1,7 +1,7 @@
 // The options and the handler of a task.
 import { checkName, checkOptions, checkPositive } from "../check.js";
 import { InvalidRequestError } from "../errors.js";
-import type { ActiveJob } from "../worker/job.js";
+import type { ActiveJob, DeliveredJob } from "../worker/job.js";
 import { type Logger, safeLogger } from "../worker/log.js";
 import { defaultBackoffMs, type JobRules, MAX_DURATION_MS } from "../worker/options.js";
 import { ArgsCodec, type ArgsSchema } from "./args.js";
@@ -61,6 +61,8 @@ export type OptionsBy<By extends string> = TaskOptions<unknown, unknown, By>;
 export interface TaskJob extends ActiveJob {
   /** The task's name. */
   readonly task: string;
+  /** See DeliveredTaskJob. A worker always sets them, and a job that a test writes as a literal may lack them. */
+  readonly tags?: Readonly<Record<string, string>>;
   /**
    * Fetches the outcomes of the flow's previous stage. There are none in a first stage or outside a flow. Pass that
    * stage's task to get its result type; the job is then dead-lettered if the stage has any other task.
@@ -68,8 +70,19 @@ export interface TaskJob extends ActiveJob {
   outcomes<Result = unknown>(task?: Task<never, Result>): Promise<Outcomes<Result>>;
 }
 
+/** A TaskJob with the fields that a literal may lack. A handler that is written inline gets this type. */
+export interface DeliveredTaskJob extends TaskJob, DeliveredJob {
+  /** The job's first message ID, which retries and replays keep. Use it to make a repeated effect harmless. */
+  readonly idempotencyKey: string;
+  /** The tags, which the jobs and flows that the handler submits inherit. The object is empty if there are none. */
+  readonly tags: Readonly<Record<string, string>>;
+}
+
 /** Runs a task. Its return value is the job's result. It may throw RetryAfter, Snooze and DeadLetter. */
 export type TaskHandler<Args, Result> = (args: Args, job: TaskJob) => Result;
+
+/** Any handler that a task can have. */
+export type DeliveredTaskHandler<Args, Result> = (args: Args, job: DeliveredTaskJob) => Result;
 
 /** A schedule as the broker takes it. */
 export interface TaskSchedule {
@@ -94,7 +107,7 @@ export interface Definition {
 
 /** A task that runs in this program. */
 export interface LocalTask extends Definition {
-  readonly handler: TaskHandler<never, unknown>;
+  readonly handler: DeliveredTaskHandler<never, unknown>;
 }
 
 /** Applies the defaults. Throws an InvalidRequestError for an invalid or unknown option. */

@@ -5,10 +5,11 @@ import type { EncodedArgs } from "./args.js";
 import type { EncodedJob } from "./connection.js";
 import type { AppCore } from "./core.js";
 import type { Definition } from "./definition.js";
-import { workHeaders } from "./flow-id.js";
+import { currentJob, workHeaders } from "./flow-id.js";
 import { type OutgoingJob, wrapSend } from "./middleware.js";
 import { FLOW_HEADER, type Priority, TASK_HEADER } from "./names.js";
 import { partitionOf } from "./routing.js";
+import { type CheckedTags, checkTags, encodeTags, inherit, TAGS_HEADER, tagsOf } from "./tags.js";
 import type { TaskJobOptions } from "./task.js";
 import { injectTrace, loadTracing } from "./tracing.js";
 
@@ -18,6 +19,7 @@ export class Draft {
   readonly task: Definition;
   readonly #args: EncodedArgs;
   readonly #job: EncodedJob;
+  readonly #tags: CheckedTags;
 
   /** Copies the arguments and options. */
   constructor(app: AppCore, task: Definition, args: unknown, options: TaskJobOptions) {
@@ -27,6 +29,7 @@ export class Draft {
 
     this.app = app;
     this.task = task;
+    this.#tags = checkTags(options.tags);
     this.#args = task.args.encode(args, isRemote);
     this.#job = { queue, key, headers, payload: this.#args.payload };
   }
@@ -57,18 +60,32 @@ export class Draft {
   async send<T>(deliver: (job: EncodedJob) => Promise<T>): Promise<T> {
     await loadTracing();
 
-    const { queue, key, headers, payload } = this.#job;
+    const { queue, key, payload } = this.#job;
+    const headers = this.#taggedHeaders();
     const { middleware } = this.app;
     if (middleware.length === 0) {
       return deliver(this.#withHeaders(headers));
     }
 
     const args = parseJson(payload.text);
-    const outgoing: OutgoingJob = { task: this.task.name, queue, key, args, headers: { ...headers } };
+    const outgoing: OutgoingJob = { task: this.task.name, queue, key, args, headers };
     return wrapSend(middleware, outgoing, async () => {
       const checked = encodeMetadata({ headers: outgoing.headers });
       return deliver(this.#withHeaders(checked.headers));
     });
+  }
+
+  /** Adds the job's own tags, and those of the running handler's job, whose headers it may also have been given. */
+  #taggedHeaders(): Record<string, string> {
+    const inherited = new Map([...tagsOf(currentJob()?.headers ?? {}), ...tagsOf(this.headers)]);
+    const tags = inherit(this.#tags, inherited);
+
+    const headers: Record<string, string> = { ...this.headers };
+    delete headers[TAGS_HEADER];
+    if (tags.size > 0) {
+      headers[TAGS_HEADER] = encodeTags(tags);
+    }
+    return headers;
   }
 
   #withHeaders(given: TaskJobOptions["headers"]): EncodedJob {

@@ -69,6 +69,11 @@ export function inAttempt<T>(job: Job, run: () => T): T {
   return attempts.run({ job }, run);
 }
 
+/** Returns the job of the running handler, or undefined outside a handler. */
+export function currentJob(): Job | undefined {
+  return attempts.getStore()?.job;
+}
+
 /** Returns the flow IDs of the running handler, or undefined outside a handler. */
 export function currentFlowIds(): FlowIds | undefined {
   const attempt = attempts.getStore();

@@ -6,13 +6,14 @@ export async function callRoute<Body>(
   transport: Transport,
   request: Omit<TransportRequest, "repeatable">,
   isValid: (body: Body) => boolean,
+  requirement = "tasks and flows need release 0.6.0",
 ): Promise<Body> {
   try {
     const response = await transport.request({ ...request, repeatable: true });
     return readJson(response, isValid);
   } catch (error) {
     if (error instanceof WaggleError && (error.code === "no_such_route" || error.status === 405)) {
-      const message = "tasks and flows need release 0.6.0; upgrade all brokers, then run `waggle migrate finalize`";
+      const message = `${requirement}; upgrade all brokers, then run \`waggle migrate finalize\``;
       throw new UnsupportedError(message, { ...error, cause: error });
     }
     throw error;

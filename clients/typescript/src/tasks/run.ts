@@ -1,20 +1,21 @@
 // Runs one job of a known task, for workers and the testing module.
 import { WaggleError } from "../errors.js";
-import type { ActiveJob } from "../worker/job.js";
+import type { DeliveredJob } from "../worker/job.js";
 import { DeadLetter } from "../worker/outcomes.js";
 import { encodeReport } from "../worker/reports.js";
 import { conversionsOf } from "./conversions.js";
 import type { AppCore } from "./core.js";
-import type { LocalTask, TaskJob } from "./definition.js";
+import type { DeliveredTaskJob, LocalTask } from "./definition.js";
 import { FlowApi } from "./flow-api.js";
 import { inAttempt } from "./flow-id.js";
 import { wrapHandler } from "./middleware.js";
 import { FLOW_HEADER } from "./names.js";
 import { Outcomes } from "./outcomes.js";
+import { tagsOf } from "./tags.js";
 import { inSpan } from "./tracing.js";
 
 /** Calls the middleware and the handler, and sets the job's result. */
-export function runTask(app: AppCore, task: LocalTask, delivered: ActiveJob): Promise<void> {
+export function runTask(app: AppCore, task: LocalTask, delivered: DeliveredJob): Promise<void> {
   const job = extendJob(app, task, delivered);
 
   async function callHandler(): Promise<unknown> {
@@ -30,7 +31,7 @@ export function runTask(app: AppCore, task: LocalTask, delivered: ActiveJob): Pr
   return inAttempt(job, () => inSpan(job, app.connection.transport.server, run));
 }
 
-function storeResult(task: LocalTask, job: TaskJob, result: unknown): void {
+function storeResult(task: LocalTask, job: DeliveredTaskJob, result: unknown): void {
   if (result === undefined) {
     return;
   }
@@ -49,7 +50,7 @@ function storeResult(task: LocalTask, job: TaskJob, result: unknown): void {
 }
 
 /** Extends the job in place, because transactions and results know it by its identity. */
-function extendJob(app: AppCore, task: LocalTask, job: ActiveJob): TaskJob {
+function extendJob(app: AppCore, task: LocalTask, job: DeliveredJob): DeliveredTaskJob {
   let fetched: Outcomes | undefined;
 
   async function outcomes(expected?: { name: string }): Promise<Outcomes> {
@@ -63,12 +64,12 @@ function extendJob(app: AppCore, task: LocalTask, job: ActiveJob): TaskJob {
     return fetched;
   }
 
-  Object.assign(job, { task: task.name });
+  Object.assign(job, { task: task.name, tags: Object.fromEntries(tagsOf(job.headers)) });
   Object.defineProperty(job, "outcomes", { value: outcomes, writable: true, configurable: true });
-  return job as TaskJob;
+  return job as DeliveredTaskJob;
 }
 
-async function fetchInputs(app: AppCore, job: ActiveJob): Promise<Outcomes> {
+async function fetchInputs(app: AppCore, job: DeliveredJob): Promise<Outcomes> {
   const header = job.headers[FLOW_HEADER];
   if (header === undefined) {
     return new Outcomes([]);

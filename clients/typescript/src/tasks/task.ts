@@ -12,12 +12,13 @@ import { Draft } from "./draft.js";
 import { FlowJob } from "./flow.js";
 import { TaskHandle } from "./handle.js";
 import type { Priority } from "./names.js";
+import type { Tags } from "./tags.js";
 
-const JOB_OPTIONS = ["key", "priority", "headers"];
+const JOB_OPTIONS = ["key", "priority", "headers", "tags"];
 const ADMISSION_OPTIONS = ["delayMs", "unique", "debounceMs"];
 const SUBMIT_OPTIONS = [...JOB_OPTIONS, ...ADMISSION_OPTIONS, "signal"];
 const MAX_UNIQUE_BYTES = 1024;
-const MAX_DEBOUNCE_MS = 90 * 24 * 60 * 60 * 1000;
+const MAX_DELAY_MS = 90 * 24 * 60 * 60 * 1000;
 
 /** The options of any job, also in a flow or in the application's transaction. */
 export interface TaskJobOptions {
@@ -27,6 +28,17 @@ export interface TaskJobOptions {
   priority?: Priority | undefined;
   /** Further headers. The default is none. */
   headers?: Readonly<Record<string, string>> | undefined;
+  /**
+   * Up to 16 labels within 1 KiB, such as `{ order: 1234 }`, by which `app.jobs` finds the job. In a task's handler,
+   * the tags of its own job are added as far as they fit. The default is only those.
+   */
+  tags?: Tags | undefined;
+}
+
+/** The options of `Task.submitIn`. */
+export interface TaskSubmitInOptions extends TaskJobOptions {
+  /** Keeps the job in the outbox for up to 90 days, where it cannot be found or cancelled. The default is no delay. */
+  delayMs?: number | undefined;
 }
 
 /** The options of `Task.submit`. */
@@ -39,6 +51,9 @@ export interface TaskSubmitOptions extends TaskJobOptions, CallOptions {
   debounceMs?: number | undefined;
 }
 
+/** The app and the definition of each Task, for the testing module. */
+export const origins: WeakMap<object, { app: AppCore; definition: Definition }> = new WeakMap();
+
 /** A named function that runs as a job. Get one from `app.task` or `app.remoteTask`. */
 export class Task<in Args, out Result> {
   /** The task's name. */
@@ -50,6 +65,7 @@ export class Task<in Args, out Result> {
     this.name = definition.name;
     this.#app = app;
     this.#definition = definition;
+    origins.set(this, { app, definition });
   }
 
   /**
@@ -78,19 +94,20 @@ export class Task<in Args, out Result> {
   }
 
   /** Sends a job through the outbox if the application's transaction commits. Resolves to its transaction ID. */
-  async submitIn(tx: OutboxTarget, args: Args, options: TaskJobOptions = {}): Promise<string> {
-    checkJobOptions(options, "the application's transaction");
+  async submitIn(tx: OutboxTarget, args: Args, options: TaskSubmitInOptions = {}): Promise<string> {
+    const delayMs = outboxDelayOf(options);
     const draft = new Draft(this.#app, this.#definition, args, options);
-    const { connection, outboxSchema } = this.#app;
+    const { connection, outbox } = this.#app;
     await draft.check();
 
     await connection.declaration.attempt();
-    return draft.send((job) => connection.insert(job, tx, outboxSchema));
+    return draft.send((job) => connection.insert(job, tx, outbox, delayMs));
   }
 
   /** Describes a job for `app.flow` or `flow.andThen`. It sends nothing. */
   job(args: Args, options: TaskJobOptions = {}): FlowJob<Result> {
-    checkJobOptions(options, "a flow");
+    refuseOptions(options, ADMISSION_OPTIONS, "a flow; leave it out, or use task.submit");
+    checkOptions(options, JOB_OPTIONS);
     return new FlowJob(new Draft(this.#app, this.#definition, args, options));
   }
 
@@ -100,12 +117,24 @@ export class Task<in Args, out Result> {
   }
 }
 
-function checkJobOptions(options: TaskJobOptions, place: string): void {
-  const refused = ADMISSION_OPTIONS.find((name) => name in Object(options));
+function refuseOptions(options: object, names: readonly string[], placeAndRemedy: string): void {
+  const refused = names.find((name) => name in Object(options));
   if (refused !== undefined) {
-    throw new InvalidRequestError(`${refused} cannot be used in ${place}; leave it out, or use task.submit`);
+    throw new InvalidRequestError(`${refused} cannot be used in ${placeAndRemedy}`);
   }
-  checkOptions(options, JOB_OPTIONS);
+}
+
+/** Checks the options of `submitIn`, and returns the delay if there is one. */
+function outboxDelayOf(options: TaskSubmitInOptions): number | undefined {
+  const remedy = "submit a plain job there, and let its handler submit this one";
+  refuseOptions(options, ["unique", "debounceMs"], `the application's transaction; ${remedy}`);
+  checkOptions(options, [...JOB_OPTIONS, "delayMs"]);
+
+  const { delayMs = 0 } = encodeTime(options);
+  if (delayMs > MAX_DELAY_MS) {
+    throw new InvalidRequestError(`delayMs must be at most ${MAX_DELAY_MS}, which is 90 days`);
+  }
+  return delayMs > 0 ? delayMs : undefined;
 }
 
 function admissionOf(options: TaskSubmitOptions): Admission {
@@ -125,6 +154,6 @@ function admissionOf(options: TaskSubmitOptions): Admission {
   if (options.delayMs !== undefined) {
     throw new InvalidRequestError("give either delayMs or debounceMs, not both");
   }
-  checkPositive("debounceMs", debounceMs, MAX_DEBOUNCE_MS);
+  checkPositive("debounceMs", debounceMs, MAX_DELAY_MS);
   return { unique, debounceMs: Math.ceil(debounceMs), signal };
 }

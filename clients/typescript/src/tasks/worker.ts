@@ -2,7 +2,7 @@ import { checkOptions } from "../check.js";
 import { onAbort } from "../wait.js";
 import { GroupApi } from "../worker/api.js";
 import { Engine } from "../worker/engine.js";
-import type { ActiveJob } from "../worker/job.js";
+import type { DeliveredJob } from "../worker/job.js";
 import { check, DEFAULT_CONCURRENCY, type Settings, settingsOf, type WorkerOptions } from "../worker/options.js";
 import { DeadLetter } from "../worker/outcomes.js";
 import type { RunOptions } from "../worker/worker.js";
@@ -39,7 +39,7 @@ export class TaskWorker {
     const prefetches = [...this.#tasks.values()].every((task) => task.limit === undefined);
     this.#engine = new Engine(options.concurrency ?? DEFAULT_CONCURRENCY, prefetches);
 
-    const handler = (job: ActiveJob): Promise<void> => this.#dispatch(job);
+    const handler = (job: DeliveredJob): Promise<void> => this.#dispatch(job);
     for (const [priority, weight] of WEIGHTS) {
       const settings = this.#settingsOf(app.queue(priority), options);
       const api = new GroupApi(app.connection.transport, settings);
@@ -97,7 +97,7 @@ export class TaskWorker {
     }
   }
 
-  #dispatch(job: ActiveJob): Promise<void> {
+  #dispatch(job: DeliveredJob): Promise<void> {
     const name = job.headers[TASK_HEADER];
     if (!name) {
       throw new DeadLetter(`the message names no task; send it with task.submit, or set the header ${TASK_HEADER}`);

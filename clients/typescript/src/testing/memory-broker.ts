@@ -2,13 +2,18 @@ import { Client } from "../client.js";
 import { NotFoundError, UnsupportedError } from "../errors.js";
 import { parseName } from "../handle/name.js";
 import { parseJson } from "../json.js";
+import type { Kv } from "../kv.js";
 import type { OutboxTarget } from "../outbox.js";
 import { type Admission, Connection, type EncodedJob, type Submitted } from "../tasks/connection.js";
 import type { AppCore } from "../tasks/core.js";
+import type { JobQuery } from "../tasks/job-list.js";
 import { GROUP } from "../tasks/names.js";
+import type { TaskOutbox } from "../tasks/outbox.js";
 import { type TransportRequest, transportOf } from "../transport.js";
 import { type FlowRequest, MemoryFlow } from "./memory-flow.js";
 import type { MemoryJob } from "./memory-job.js";
+import { MemoryKv } from "./memory-kv.js";
+import { listRows } from "./memory-list.js";
 import type { MemoryQueues } from "./memory-queues.js";
 import { responseOf } from "./recording-client.js";
 
@@ -17,10 +22,16 @@ export class MemoryBroker {
   readonly #client = new Client();
   readonly #queues: MemoryQueues;
   readonly #flows = new Map<string, MemoryFlow>();
+  readonly #kv: MemoryKv;
+  /** Each gives a client its own key-value store back. */
+  readonly #releases: (() => void)[] = [];
 
   constructor(queues: MemoryQueues) {
     this.#queues = queues;
     transportOf(this.#client).divert(async (request) => responseOf(await this.#respond(request)));
+
+    this.#kv = new MemoryKv(queues.clock);
+    this.serveKv(this.#client);
   }
 
   /** Returns a connection that leads an app's jobs here. */
@@ -28,9 +39,22 @@ export class MemoryBroker {
     return new MemoryConnection(app, this.#client, this.#queues);
   }
 
+  /** Leads a client's key-value requests here, until `close`. */
+  serveKv(client: Client): void {
+    this.#releases.push(transportOf(client).intercept((request) => this.#kv.respond(request)));
+  }
+
+  /** Returns a namespace of the key-value store. */
+  kv<T>(namespace: string): Kv<T> {
+    return this.#client.kv(namespace);
+  }
+
   /** Cancels all work, and refuses further requests. */
   close(): void {
     transportOf(this.#client).close();
+    for (const release of this.#releases.splice(0)) {
+      release();
+    }
     for (const work of [...this.#flows.values(), ...this.#queues.jobs.values()]) {
       work.cancel();
     }
@@ -45,6 +69,8 @@ export class MemoryBroker {
         const { id } = parseName(JSON.parse(body).job);
         return { state: this.#job(id).cancel() };
       }
+      case "/api/v1/tasks/jobs":
+        return { rows: listRows(this.#queues.jobs.values(), query as JobQuery) };
       case "/api/v1/flows":
         return this.#submitFlow(parseJson(body) as FlowRequest);
     }
@@ -52,7 +78,7 @@ export class MemoryBroker {
     if (path.endsWith("/messages/status")) {
       const job = this.#job(query.id);
       if (query.wait) {
-        await this.#queues.runUntil(() => job.hasEnded);
+        await this.#queues.runUntil(() => job.hasEnded, Number(query.timeout));
       }
       return job.status();
     }
@@ -88,7 +114,7 @@ export class MemoryBroker {
     }
 
     if (query.wait) {
-      await this.#queues.runUntil(() => flow.state !== "running");
+      await this.#queues.runUntil(() => flow.state !== "running", Number(query.timeout));
     }
     return flow.status();
   }
@@ -116,8 +142,13 @@ class MemoryConnection extends Connection {
     return { job: { queue: job.content.queue, group: GROUP, id: job.id }, duplicate };
   }
 
-  override async insert(content: EncodedJob, _tx: OutboxTarget, schema: string | undefined): Promise<string> {
-    await super.insert(content, async () => {}, schema); // for the outbox's checks
-    return this.#queues.add(content).transactionId;
+  override async insert(
+    content: EncodedJob,
+    _tx: OutboxTarget,
+    outbox: TaskOutbox,
+    delayMs: number | undefined,
+  ): Promise<string> {
+    await super.insert(content, async () => {}, outbox, delayMs); // for the outbox's checks
+    return this.#queues.add(content, delayMs).transactionId;
   }
 }

@@ -31,6 +31,7 @@ export class MemoryJob {
   readonly id: string = randomUUID();
   readonly transactionId: string = randomUUID();
   readonly task: string;
+  readonly createdAt: number;
   readonly attempts: WireStatus["attempts"] = [];
   /** A debounced submit replaces this and `dueAt`. */
   content: EncodedJob;
@@ -43,7 +44,6 @@ export class MemoryJob {
   onEnd = (): void => {};
 
   readonly #clock: Clock;
-  readonly #createdAt: number;
   #progress: RawJson | undefined;
   #failures = 0;
   #isCancelled = false;
@@ -55,7 +55,7 @@ export class MemoryJob {
     this.dueAt = clock.now + delayMs;
     this.state = delayMs > 0 ? "delayed" : "ready";
     this.#clock = clock;
-    this.#createdAt = clock.now;
+    this.createdAt = clock.now;
   }
 
   /** Whether the state is final. */
@@ -155,7 +155,7 @@ export class MemoryJob {
       partition: "0",
       partitionId: this.id,
       offset: 0,
-      createdAtMs: this.#createdAt,
+      createdAtMs: this.createdAt,
       attempt: this.attempts.length + 1,
       uncountedAttempts: this.attempts.length - this.#failures,
       schemaVersion: undefined,

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { WaggleError } from "../errors.js";
 import type { Admission, EncodedJob } from "../tasks/connection.js";
 import type { AppCore } from "../tasks/core.js";
@@ -7,6 +8,9 @@ import { type Clock, MemoryJob } from "./memory-job.js";
 
 /** Ends a run whose handlers snooze or submit without end. */
 const MAX_DELIVERIES = 50_000;
+
+/** In a handler, its job and those whose waits have started it. */
+const callers = new AsyncLocalStorage<readonly MemoryJob[]>();
 
 /** A job that can start when it is due. */
 interface Runnable {
@@ -22,14 +26,23 @@ export class MemoryQueues {
   /** All jobs by ID, in the order of submission. */
   readonly jobs = new Map<string, MemoryJob>();
 
-  readonly #apps: readonly AppCore[];
+  /** The first app that has a handler runs the job. */
+  readonly #apps: AppCore[];
   /** The jobs that have not been seen to end, in the order of their queues. Those without a handler have no value. */
   readonly #open = new Map<MemoryJob, Runnable | undefined>();
   readonly #unique = new Map<string, MemoryJob>();
-  readonly #running = new Set<Promise<void>>();
+  readonly #running = new Map<Promise<void>, MemoryJob>();
 
   constructor(apps: readonly AppCore[]) {
-    this.#apps = apps;
+    this.#apps = [...apps];
+  }
+
+  /** Prefers an app's handlers to all others, also for the jobs that are waiting. */
+  prefer(app: AppCore): void {
+    this.#apps.unshift(app);
+    for (const job of this.#open.keys()) {
+      this.#open.set(job, this.#runnable(job));
+    }
   }
 
   /** Adds a job. */
@@ -66,16 +79,27 @@ export class MemoryQueues {
     return { job, duplicate: false };
   }
 
-  /** Runs jobs until the condition holds, and throws if it never can. A handler may call this too. */
-  async runUntil(isDone: () => boolean): Promise<void> {
-    await this.run(Number.POSITIVE_INFINITY, isDone);
+  /**
+   * Runs jobs until the condition holds or the simulated time has passed, which may be infinite. It throws if only a
+   * missing handler could end the wait. A handler may call this too.
+   */
+  async runUntil(isDone: () => boolean, timeoutMs: number): Promise<void> {
+    const until = this.clock.now + timeoutMs;
+    await this.run(until, isDone);
     if (isDone()) {
       return;
     }
 
-    const stuck = [...this.#open].filter(([, runnable]) => runnable === undefined);
-    const names = [...new Set(stuck.map(([job]) => job.task))].join(", ");
-    throw new WaggleError(`the wait cannot end without a handler for ${names}; give the TaskTester an app with one`);
+    const open = [...this.#open].filter(([job]) => !job.hasEnded);
+    const stuck = open.filter(([, runnable]) => runnable === undefined).map(([job]) => job.task);
+    const hasLaterJobs = open.some(([job]) => job.dueAt > until);
+    if (stuck.length > 0 && !hasLaterJobs) {
+      const names = [...new Set(stuck)].join(", ");
+      throw new WaggleError(`the wait cannot end without a handler for ${names}; give it one with tester.stub`);
+    }
+    if (Number.isFinite(until)) {
+      this.clock.now = Math.max(this.clock.now, until);
+    }
   }
 
   /** Runs the jobs that are due by a time, one after another, or fewer if the condition holds before. */
@@ -87,16 +111,25 @@ export class MemoryQueues {
 
       const next = this.#next(until);
       if (next !== undefined) {
-        const running = next.job.run(next.app, next.task);
-        this.#running.add(running);
-        await running;
-        this.#running.delete(running);
-      } else if (this.#running.size > 0) {
-        await Promise.race(this.#running);
-      } else {
+        await this.#deliver(next);
+        continue;
+      }
+
+      // The handlers that wait for this run cannot end before its time limit does.
+      const waiting = Number.isFinite(until) ? (callers.getStore() ?? []) : [];
+      const others = [...this.#running].filter(([, job]) => !waiting.includes(job));
+      if (others.length === 0) {
         return;
       }
+      await Promise.race(others.map(([running]) => running));
     }
+  }
+
+  async #deliver({ job, app, task }: Runnable): Promise<void> {
+    const running = callers.run([...(callers.getStore() ?? []), job], () => job.run(app, task));
+    this.#running.set(running, job);
+    await running;
+    this.#running.delete(running);
   }
 
   /** Returns the next job, and moves the clock to its time. */
@@ -160,7 +193,8 @@ export class MemoryQueues {
   }
 }
 
-function splitQueue(queue: string): { name: string; priority: Priority } {
+/** Returns the app's name and the priority of a queue. */
+export function splitQueue(queue: string): { name: string; priority: Priority } {
   const dot = queue.lastIndexOf(".");
   return { name: queue.slice(0, dot), priority: queue.slice(dot + 1) as Priority };
 }

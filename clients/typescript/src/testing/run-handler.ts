@@ -5,7 +5,7 @@ import { encodeMessage, METADATA_OPTIONS, type Metadata } from "../message.js";
 import { settlementOf } from "../settlement.js";
 import { Call, type Ending } from "../worker/call.js";
 import type { Message } from "../worker/compact.js";
-import { type ActiveHandler, type ActiveJob, createJob } from "../worker/job.js";
+import { createJob, type DeliveredHandler, type DeliveredJob } from "../worker/job.js";
 import { checkHandler, checkInteger, QUEUE_MODE } from "../worker/options.js";
 import { requestedOutcome } from "../worker/outcomes.js";
 import { jobResults } from "../worker/reports.js";
@@ -43,7 +43,7 @@ export interface HandlerResult {
 
 /** Calls a handler as a worker does, with data that has been encoded and decoded. Rejects only for bad arguments. */
 export async function runHandler<T>(
-  handler: ActiveHandler<T>,
+  handler: DeliveredHandler<T>,
   data: T,
   options: JobOptions = {},
 ): Promise<HandlerResult> {
@@ -79,7 +79,7 @@ function jobOf<T>(
   options: JobOptions,
   signal: AbortSignal,
   onProgress: (value: RawJson) => void,
-): ActiveJob<T> {
+): DeliveredJob<T> {
   const { queue = "test", group = QUEUE_MODE, attempt = 1 } = options;
   checkInteger("attempt", attempt, 1, Number.MAX_SAFE_INTEGER);
 

@@ -1,10 +1,14 @@
 import { InvalidRequestError } from "../errors.js";
 import type { JobState } from "../handle/status.js";
 import { parseJson } from "../json.js";
+import type { Kv } from "../kv.js";
 import type { App } from "../tasks/app.js";
-import { type AppCore, cores } from "../tasks/core.js";
-import type { Task } from "../tasks/task.js";
+import { ArgsCodec } from "../tasks/args.js";
+import { AppCore, cores } from "../tasks/core.js";
+import type { DeliveredTaskJob } from "../tasks/definition.js";
+import { origins, type Task } from "../tasks/task.js";
 import type { ResultOf } from "../tasks/types.js";
+import { checkHandler } from "../worker/options.js";
 import { MemoryBroker } from "./memory-broker.js";
 import { MemoryQueues } from "./memory-queues.js";
 
@@ -32,15 +36,19 @@ export interface TestedJob<Args = unknown, Result = unknown> {
 
 /**
  * Runs the tasks and flows of apps in memory, with their validation, middleware and retries. Jobs run during `drain`,
- * `advance`, and the `wait` or `result` of a handle. Delays and back-offs pass on a simulated clock, and a task's
- * timeout on the real one. Schedules do not fire, and `submitIn` ignores its transaction.
+ * `advance`, and the `wait` or `result` of a handle. Delays, back-offs, the `timeoutMs` of a wait and the expiry of
+ * keys pass on a simulated clock, and a task's timeout on the real one. Schedules do not fire, limits do not apply, and
+ * `submitIn` ignores its transaction.
  */
 export class TaskTester {
   readonly #apps: AppCore[];
   readonly #queues: MemoryQueues;
   readonly #broker: MemoryBroker;
 
-  /** Takes over the apps until `close`. A second app with the same name can supply the handlers of remote tasks. */
+  /**
+   * Takes over the apps until `close`, and the key-value store of the clients that they were given. A second app with
+   * the same name can supply the handlers of remote tasks.
+   */
   constructor(app: App, ...others: App[]) {
     this.#apps = [app, ...others].map(freeCoreOf);
     this.#queues = new MemoryQueues(this.#apps);
@@ -48,7 +56,37 @@ export class TaskTester {
 
     for (const core of this.#apps) {
       core.testConnection = this.#broker.connect(core);
+      if (core.givenClient !== undefined) {
+        this.#broker.serveKv(core.givenClient);
+      }
     }
+  }
+
+  /**
+   * Gives a remote task a handler, or replaces that of a local one, until `close`. It gets the arguments as JSON has
+   * decoded them, and runs outside the app's middleware, as another program would.
+   */
+  stub<Args, Result>(
+    task: Task<Args, Result>,
+    handler: (args: ResultOf<Args>, job: DeliveredTaskJob) => Result | Promise<Result>,
+  ): void {
+    const origin = origins.get(task);
+    if (origin === undefined || !this.#apps.includes(origin.app)) {
+      throw new InvalidRequestError("stub needs a task of an app that this TaskTester has; pass the app to it too");
+    }
+    checkHandler(handler);
+
+    const { app, definition } = origin;
+    const args = new ArgsCodec(definition.name, undefined, definition.rules.logger);
+    const program = new AppCore(app.name, {});
+    program.testConnection = app.testConnection;
+    program.tasks.set(definition.name, { ...definition, args, handler });
+    this.#queues.prefer(program);
+  }
+
+  /** Returns a namespace of the key-value store in memory, as `client.kv` does for the clients of the apps. */
+  kv<T = unknown>(namespace: string): Kv<T> {
+    return this.#broker.kv(namespace);
   }
 
   /** Lists all jobs, or those with a task's name, in order. A flow's jobs appear when their stage starts. */

@@ -1,5 +1,5 @@
 import { isSettled, runningCommit } from "../settlement.js";
-import type { ActiveHandler, ActiveJob } from "./job.js";
+import type { DeliveredHandler, DeliveredJob } from "./job.js";
 import { HandlerTimeoutError } from "./outcomes.js";
 
 /** How long the worker waits for a handler that it has aborted, if it does not wait without limit. */
@@ -20,7 +20,7 @@ export class Call<T> {
   /** Set if `handlerTimeoutMs` has passed. */
   timeout: HandlerTimeoutError | undefined;
 
-  readonly #job: ActiveJob<T>;
+  readonly #job: DeliveredJob<T>;
   readonly #controller: AbortController;
   readonly #hasTimeLimit: boolean;
   readonly #timers: NodeJS.Timeout[] = [];
@@ -29,8 +29,8 @@ export class Call<T> {
 
   /** Starts the handler. The controller is that of the job's signal. */
   constructor(
-    handler: ActiveHandler<T>,
-    job: ActiveJob<T>,
+    handler: DeliveredHandler<T>,
+    job: DeliveredJob<T>,
     controller: AbortController,
     timeoutMs: number | undefined,
   ) {
@@ -78,7 +78,7 @@ export class Call<T> {
     this.#controller.abort(reason);
   }
 
-  async #run(handler: ActiveHandler<T>): Promise<void> {
+  async #run(handler: DeliveredHandler<T>): Promise<void> {
     let ending: Ending = { kind: "returned" };
     try {
       await handler(this.#job);

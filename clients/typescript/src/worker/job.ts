@@ -1,5 +1,6 @@
 import { parseJson, type RawJson } from "../json.js";
 import type { Message } from "./compact.js";
+import { idempotencyKeyOf } from "./identity.js";
 import { type DropLog, encodeReport, jobResults } from "./reports.js";
 
 /** One delivery of a message to a handler. */
@@ -16,10 +17,12 @@ export interface Job<T = unknown> {
   readonly schemaVersion: number | undefined;
   /** The number of this delivery, from 1. */
   readonly attempt: number;
-  /** The message's ID, which is the same in every delivery. */
+  /** The message's ID. Retries keep it, but the replay of a dead letter can change it; see `idempotencyKey`. */
   readonly id: string;
-  /** The ID under which the producer's retries are deduplicated. */
+  /** The ID under which the producer's retries are deduplicated. A replay can change it too. */
   readonly transactionId: string;
+  /** See DeliveredJob. A worker always sets it, and a job that a test writes as a literal may lack it. */
+  readonly idempotencyKey?: string;
   /** The queue's name. */
   readonly queue: string;
   /** The partition's name. */
@@ -56,11 +59,23 @@ export interface ActiveJob<T = unknown> extends Job<T> {
   progress(value: unknown): void;
 }
 
+/** An ActiveJob with the fields that a literal may lack. A handler that is written inline gets this type. */
+export interface DeliveredJob<T = unknown> extends ActiveJob<T> {
+  /**
+   * The job's first message ID, which retries and replays keep. Pass it to a payment provider, or store it with the
+   * job's effect, so that a repeat does no harm.
+   */
+  readonly idempotencyKey: string;
+}
+
 /** Processes a job. Returning completes it, and throwing fails it; see also RetryAfter, Snooze and DeadLetter. */
 export type Handler<T = unknown> = (job: Job<T>) => unknown;
 
 /** A Handler that may also report a result or progress. Workers take both kinds. */
 export type ActiveHandler<T = unknown> = (job: ActiveJob<T>) => unknown;
+
+/** Any handler that a worker can call. */
+export type DeliveredHandler<T = unknown> = (job: DeliveredJob<T>) => unknown;
 
 /** Where a message was delivered, and where its reports go. */
 export interface Origin {
@@ -74,7 +89,7 @@ export interface Origin {
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Returns the job for a message. Throws if the payload does not decode. */
-export function createJob<T>(message: Message, origin: Origin, signal: AbortSignal): ActiveJob<T> {
+export function createJob<T>(message: Message, origin: Origin, signal: AbortSignal): DeliveredJob<T> {
   const job: Job<T> = {
     data: decodePayload(message) as T,
     bytes: message.payload,
@@ -84,6 +99,7 @@ export function createJob<T>(message: Message, origin: Origin, signal: AbortSign
     attempt: message.attempt,
     id: message.id,
     transactionId: message.transactionId,
+    idempotencyKey: idempotencyKeyOf(message),
     queue: origin.queue,
     partition: message.partition,
     createdAt: new Date(message.createdAtMs),
@@ -102,7 +118,7 @@ export function createJob<T>(message: Message, origin: Origin, signal: AbortSign
   // The methods are not enumerable, so that a handler can pass the fields to another thread or encode them.
   Object.defineProperty(job, "setResult", { value: setResult, writable: true, configurable: true });
   Object.defineProperty(job, "progress", { value: progress, writable: true, configurable: true });
-  return job as ActiveJob<T>;
+  return job as DeliveredJob<T>;
 }
 
 function decodePayload(message: Message): unknown {

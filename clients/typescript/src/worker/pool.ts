@@ -3,7 +3,7 @@ import type { Client } from "../client.js";
 import { type Transport, transportOf } from "../transport.js";
 import { GroupApi } from "./api.js";
 import { Engine } from "./engine.js";
-import type { ActiveHandler } from "./job.js";
+import type { DeliveredHandler } from "./job.js";
 import {
   check,
   checkHandler,
@@ -60,7 +60,7 @@ export class WorkerPool {
   }
 
   /** Adds a queue before `run`, and returns the pool. Throws an InvalidRequestError if an argument is invalid. */
-  serve<T = unknown>(queue: string, handler: ActiveHandler<T>, options: ServeOptions = {}): this {
+  serve<T = unknown>(queue: string, handler: DeliveredHandler<T>, options: ServeOptions = {}): this {
     const { queues, concurrency, hasStarted } = this.#engine;
     check(!hasStarted, "the pool has started; call serve before run");
     check(typeof options === "object" && options !== null, "the options must be an object");

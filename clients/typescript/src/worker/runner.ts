@@ -7,7 +7,7 @@ import { ackOf } from "./api.js";
 import type { Budget } from "./budget.js";
 import { Call, type Ending } from "./call.js";
 import type { Message } from "./compact.js";
-import { type ActiveHandler, type ActiveJob, createJob } from "./job.js";
+import { createJob, type DeliveredHandler, type DeliveredJob } from "./job.js";
 import type { Settings } from "./options.js";
 import { CANCELLED, COMPLETED, describe, HANDED_BACK, type Outcome } from "./outcomes.js";
 import type { Pace } from "./pace.js";
@@ -47,14 +47,14 @@ export class Runner<T> {
   /** The runs that have started, and still have unfinished messages. */
   active = 0;
 
-  readonly #handler: ActiveHandler<T>;
+  readonly #handler: DeliveredHandler<T>;
   readonly #shared: Shared;
   readonly #calls = new Set<Call<T>>();
   /** The latest completion in each partition; see #complete. */
   readonly #withheld = new Map<Run, PendingAck>();
   #isAborted = false;
 
-  constructor(handler: ActiveHandler<T>, shared: Shared) {
+  constructor(handler: DeliveredHandler<T>, shared: Shared) {
     this.#handler = handler;
     this.#shared = shared;
   }
@@ -127,7 +127,7 @@ export class Runner<T> {
     const onProgress = (value: RawJson): void => run.lease.report(message, value);
     const origin = { queue, group, leaseId: run.lease.id, onProgress, dropLog: this.#shared.dropLog };
 
-    let job: ActiveJob<T>;
+    let job: DeliveredJob<T>;
     try {
       job = createJob(message, origin, controller.signal);
     } catch {

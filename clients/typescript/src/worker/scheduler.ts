@@ -7,7 +7,7 @@ import { type Cancellation, type Exchange, type GroupApi, isPermanent, type PopL
 import { Budget } from "./budget.js";
 import { ABANDON_AFTER_MS } from "./call.js";
 import { MESSAGE_OVERHEAD } from "./compact.js";
-import type { ActiveHandler } from "./job.js";
+import type { DeliveredHandler } from "./job.js";
 import { confirmIfLate, Lease, type LeaseContext, type Sent, setTimeoutAt } from "./lease.js";
 import { exponentialDelayMs, type Settings } from "./options.js";
 import type { Delivered } from "./reply.js";
@@ -45,7 +45,7 @@ const FULL_WARNING =
 export interface ServedQueue {
   readonly api: GroupApi;
   readonly settings: Settings;
-  readonly handler: ActiveHandler<never>;
+  readonly handler: DeliveredHandler<never>;
   readonly priority: number;
   readonly weight: number;
 }
@@ -115,7 +115,7 @@ export class Scheduler implements Source {
     this.#needsProbe = settings.delivery !== "partition";
     this.#waits = new WaitWatch(() => this.#warnIfFull(), settings.rulesOf !== undefined);
 
-    const watchedHandler: ActiveHandler<never> = (job) => this.#waits.run(() => handler(job));
+    const watchedHandler: DeliveredHandler<never> = (job) => this.#waits.run(() => handler(job));
     this.#runner = new Runner(watchedHandler, {
       settings,
       acks: this.#acks,

@@ -2,7 +2,7 @@ import type { Client } from "../client.js";
 import { transportOf } from "../transport.js";
 import { GroupApi } from "./api.js";
 import { Engine } from "./engine.js";
-import type { ActiveHandler } from "./job.js";
+import type { DeliveredHandler } from "./job.js";
 import { checkHandler, settingsOf, type WorkerOptions } from "./options.js";
 
 /** The options of `Worker.run`. */
@@ -24,7 +24,7 @@ export class Worker<T = unknown> {
   readonly #engine: Engine;
 
   /** Checks the arguments, and throws an InvalidRequestError if one is invalid. Nothing happens until `run`. */
-  constructor(client: Client, queue: string, handler: ActiveHandler<T>, options: WorkerOptions = {}) {
+  constructor(client: Client, queue: string, handler: DeliveredHandler<T>, options: WorkerOptions = {}) {
     const transport = transportOf(client);
     checkHandler(handler);
 

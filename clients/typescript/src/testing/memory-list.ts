@@ -1,0 +1,71 @@
+// The job list of a TaskTester.
+import { InvalidRequestError } from "../errors.js";
+import { formatName } from "../handle/name.js";
+import { isFinal, type JobState } from "../handle/status.js";
+import { type JobQuery, STATE_GROUPS, type WireListedJob } from "../tasks/job-list.js";
+import { FLOW_HEADER, GROUP } from "../tasks/names.js";
+import { tagsOf } from "../tasks/tags.js";
+import type { MemoryJob } from "./memory-job.js";
+import { splitQueue } from "./memory-queues.js";
+
+const OPEN_STATES: readonly string[] = ["delayed", "unread", "ready", "behind_key", "retry_wait", "leased"];
+const MAX_ARGUMENT_BYTES = 4096;
+
+/** Lists the jobs that match, in a broker's order. `jobs` is in the order of submission. */
+export function listRows(jobs: Iterable<MemoryJob>, query: JobQuery): WireListedJob[] {
+  const states = query.state === undefined ? undefined : statesOf(query.state);
+  const matching = [...jobs].filter((job) => (states?.includes(job.state) ?? true) && matches(job, query));
+
+  const delayed = matching.filter((job) => job.state === "delayed").sort((a, b) => a.dueAt - b.dueAt);
+  const others = matching.filter((job) => job.state !== "delayed").reverse();
+  return [...delayed, ...others].map(rowOf);
+}
+
+function statesOf(state: string): readonly string[] {
+  if (OPEN_STATES.includes(state) || isFinal(state as JobState)) {
+    return [state];
+  }
+
+  const group = STATE_GROUPS.get(state);
+  if (group === undefined) {
+    throw new InvalidRequestError('state must be the state of a job, "queued", "running" or "failed"');
+  }
+  return group;
+}
+
+function matches(job: MemoryJob, query: JobQuery): boolean {
+  const { queue, headers, payload } = job.content;
+  const tags = [...tagsOf(headers)].map(([name, value]) => `${name}=${value}`);
+
+  return (
+    splitQueue(queue).name === query.app &&
+    (query.task === undefined || job.task === query.task) &&
+    query.tag.every((tag) => tags.includes(tag)) &&
+    payload.text.includes(query.contains ?? "") &&
+    (query.since === undefined || job.createdAt >= Date.parse(query.since))
+  );
+}
+
+function rowOf(job: MemoryJob): WireListedJob {
+  const { queue, key, headers, payload } = job.content;
+  const { attempt, dueAt } = job.status();
+  const argumentsOmitted = Buffer.byteLength(payload.text) > MAX_ARGUMENT_BYTES;
+
+  return {
+    job: formatName({ queue, group: GROUP, id: job.id }),
+    id: job.id,
+    task: job.task,
+    queue,
+    priority: splitQueue(queue).priority,
+    state: job.state,
+    createdAt: new Date(job.createdAt).toISOString(),
+    tags: Object.fromEntries(tagsOf(headers)),
+    arguments: argumentsOmitted ? null : payload,
+    argumentsOmitted,
+    key,
+    attempt,
+    dueAt,
+    flow: headers[FLOW_HEADER]?.split("/")[0],
+    lastError: job.error,
+  };
+}
