@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -20,10 +21,22 @@ import (
 	"waggle/internal/testkit"
 )
 
-func TestAnOldWorkerLeavesANewTaskWithoutUsingAnAttempt(t *testing.T) {
+// withoutRouting removes the tasks from a worker's long polls, as if the broker ignored them.
+type withoutRouting struct{}
+
+func (withoutRouting) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	query := r.URL.Query()
+	query.Del("taskDigests")
+	r.URL.RawQuery = query.Encode()
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+func TestWithoutRoutingAWorkerLeavesANewTaskWithoutUsingAnAttempt(t *testing.T) {
 	t.Parallel()
 	name, logged := uuid.NewString(), testkit.NewLog()
-	old := task.NewApp(name, task.Config{Client: broker.Client(), Logger: slog.New(slog.NewTextHandler(logged, nil))})
+	unrouted := clientThrough(withoutRouting{}, name)
+	old := task.NewApp(name, task.Config{Client: unrouted, Logger: slog.New(slog.NewTextHandler(logged, nil))})
 	task.Define(old, "double", double)
 	deployed := newApp(name, broker.Client())
 	added := task.Define(deployed, "added", func(ctx context.Context, _ task.None) (int, error) {

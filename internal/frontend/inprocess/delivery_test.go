@@ -56,6 +56,7 @@ func TestDirectChecksDeliveryParameters(t *testing.T) {
 		{Queue: "q", Delivery: client.PerKey, PerKey: -1},
 		{Queue: "q", Delivery: client.PerKey, PerKey: 10_001},
 		{Queue: "q", Delivery: client.PerMessage, Group: "g", Conflation: true},
+		{Queue: "shop.low", Delivery: client.PerKey, Group: "tasks", TaskDigests: "short"},
 	} {
 		_, err := direct.Pop(t.Context(), request)
 		require.ErrorIs(t, err, client.ErrInvalid)

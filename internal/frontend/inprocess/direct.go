@@ -20,6 +20,7 @@ import (
 	"waggle/client"
 	"waggle/fault"
 	"waggle/internal/domain/filterhint"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/feature/pushitem"
 	"waggle/internal/storage/objectread"
 )
@@ -103,6 +104,13 @@ func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer
 	}
 	if r.Conflation {
 		request.Conflation = &r.Conflation
+	}
+	if r.TaskDigests != "" {
+		tasks, err := taskinfo.ParseSet(r.TaskDigests)
+		if err != nil {
+			return nil, failure("pop", http.StatusBadRequest, fmt.Errorf("taskDigests %w", err))
+		}
+		request.Tasks = string(tasks)
 	}
 	if err := api.CheckPop(&request); err != nil {
 		return nil, failure("pop", http.StatusBadRequest, err)
