@@ -90,6 +90,7 @@ func TestExportAndApply(t *testing.T) {
 		"limit":       limitsCoverTheWholeFile,
 		"warnings":    optionsWithoutEffectWarn,
 		"many groups": anExportHasAllPages,
+		"tasks":       aFilePausesAndResumesTasks,
 	})
 }
 

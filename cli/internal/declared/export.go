@@ -18,8 +18,8 @@ import (
 	"waggle/client"
 )
 
-// Export returns the file for the queues that match a pattern, with their groups and schedules. A pattern is a name, or
-// a prefix followed by *. Without patterns, all queues match.
+// Export returns the file for the queues that match a pattern, with their groups, schedules and paused tasks. A
+// pattern is a name, or a prefix followed by *. Without patterns, all queues match.
 func Export(ctx context.Context, cl *client.Client, patterns []string) (string, error) {
 	var all []client.Declaration
 	for _, kind := range []string{client.DeclaredQueue, client.DeclaredGroup, client.DeclaredSchedule} {
@@ -38,7 +38,12 @@ func Export(ctx context.Context, cl *client.Client, patterns []string) (string, 
 	if len(patterns) > 0 {
 		all = slices.DeleteFunc(all, func(d client.Declaration) bool { return !matches(d, patterns...) })
 	}
-	return format(all)
+
+	tasks, err := exportPauses(ctx, cl, all)
+	if err != nil {
+		return "", err
+	}
+	return format(all, tasks...)
 }
 
 func matches(d client.Declaration, patterns ...string) bool {
@@ -50,7 +55,7 @@ func matches(d client.Declaration, patterns ...string) bool {
 }
 
 // format leaves out a group whose queue was created after the queues were listed.
-func format(all []client.Declaration) (string, error) {
+func format(all []client.Declaration, tasks ...*yaml.Node) (string, error) {
 	var out strings.Builder
 	groups := map[string][]*yaml.Node{}
 	for _, d := range all {
@@ -76,6 +81,7 @@ func format(all []client.Declaration) (string, error) {
 	}
 
 	root := append([]*yaml.Node{textNode("queues"), mapping(queues)}, section("schedules", schedules)...)
+	root = append(root, section("tasks", tasks)...)
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	if err := errors.Join(encoder.Encode(mapping(root)), encoder.Close()); err != nil {

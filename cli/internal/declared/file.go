@@ -40,6 +40,7 @@ var textSettings = []string{
 type File struct {
 	name           string
 	items          []item
+	pauses         []taskPause
 	errs, warnings []*yamlfile.Error
 }
 
@@ -76,8 +77,12 @@ func Parse(name string, content []byte) *File {
 				d := client.Declaration{Kind: client.DeclaredSchedule, Name: schedule.name}
 				f.add(d, schedule.place, f.entries(schedule))
 			}
+		case section.name == "tasks":
+			for _, app := range f.entries(section) {
+				f.readTasks(app)
+			}
 		case !strings.HasPrefix(section.name, "x-"):
-			f.failUnknown(section, "queues", "schedules", "x-NAME for anchors")
+			f.failUnknown(section, "queues", "schedules", "tasks", "x-NAME for anchors")
 		}
 	}
 	return f

@@ -13,7 +13,7 @@ import (
 	"waggle/client"
 )
 
-// Change creates or changes one queue, group or schedule. Its Settings are the new values.
+// Change creates or changes one queue, group, schedule or task. Its Settings are the new values.
 type Change struct {
 	client.Declaration
 	// Action is create or update.
@@ -27,6 +27,7 @@ type Change struct {
 
 	declared client.Declaration
 	preview  client.Preview
+	pause    taskPause
 }
 
 // Plan has the broker check the whole file, and returns the changes in the order in which to make them. Its error
@@ -55,9 +56,11 @@ func (f *File) Plan(ctx context.Context, cl *client.Client) ([]Change, error) {
 		}
 	}
 
-	if err := f.Err(); err != nil {
+	pauses, err := f.planPauses(ctx, cl)
+	if err := errors.Join(f.Err(), err); err != nil {
 		return nil, err
 	}
+	changes = append(changes, pauses...)
 	f.warnOfUnknownQueues(ctx, cl, queues)
 	slices.SortStableFunc(changes, func(a, b Change) int { return a.stage() - b.stage() })
 	return changes, nil
@@ -151,6 +154,10 @@ func Apply(ctx context.Context, cl *client.Client, changes []Change) error {
 // apply previews again: the plan holds only for the settings that it saw, and a queue's version also rises when its
 // groups change.
 func (c *Change) apply(ctx context.Context, cl *client.Client) error {
+	if c.Kind == declaredTask {
+		return c.pause.apply(ctx, cl)
+	}
+
 	now, err := cl.PreviewDeclaration(ctx, c.declared, 0)
 	switch {
 	case err != nil:

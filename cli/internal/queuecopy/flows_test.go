@@ -90,3 +90,19 @@ func aSourceWithoutFlowsIsCopied(p pair) {
 		p.complete(q)
 	}
 }
+
+func aPausedTaskStaysPaused(p pair) {
+	ctx, from := p.Context(), p.source.Client()
+	_, err := from.DeclareApp(ctx, "paused")
+	require.NoError(p, err)
+	_, err = from.PauseTask(ctx, "paused", "charge")
+	require.NoError(p, err)
+	for _, task := range []string{"charge", "resize"} {
+		job := client.Item{Queue: p.queue, Headers: map[string]string{"waggle-task": task}, Payload: []byte("{}")}
+		_, err = from.Push(ctx, []client.Item{job})
+		require.NoError(p, err)
+	}
+
+	p.complete(p.newCopy())
+	require.Equal(p, "resize", p.settleTask(p.target, client.Completed))
+}

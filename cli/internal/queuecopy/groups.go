@@ -91,6 +91,9 @@ func (g *groupCopy) copyJobs(ctx context.Context) error {
 	if err := g.copySettings(ctx, interim); err != nil {
 		return err
 	}
+	if err := g.copyTaskPauses(ctx); err != nil {
+		return err
+	}
 
 	if err := g.eachCopiedPartition(ctx, g.completeSettled); err != nil {
 		return err

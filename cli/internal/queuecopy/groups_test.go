@@ -33,6 +33,7 @@ func TestCopyOfGroups(t *testing.T) {
 		"unsupported": aTargetWithoutSettingsIsRefused,
 		"cancelled":   cancelledJobsDoNotRunAtTheTarget,
 		"app.normal":  anAppMovesOnceItsFlowsHaveEnded,
+		"paused.low":  aPausedTaskStaysPaused,
 		"released":    aSourceWithoutFlowsIsCopied,
 		"long": func(p pair) {
 			longtest.Require(p.T)

@@ -1,0 +1,28 @@
+package queuecopy
+
+import (
+	"context"
+	"fmt"
+
+	"waggle/cli/internal/declared"
+	"waggle/internal/domain/taskinfo"
+)
+
+// copyTaskPauses keeps the paused tasks of an app's group from running at the target. Workers store their own limits.
+func (g *groupCopy) copyTaskPauses(ctx context.Context) error {
+	app, isOfApp := taskinfo.AppOf(g.queue.Name)
+	if !isOfApp || g.group.Name != taskinfo.Group {
+		return nil
+	}
+
+	paused, err := declared.PausedTasks(ctx, g.queue.From, app)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	for _, task := range paused {
+		if _, err := g.queue.To.PauseTask(ctx, app, task); err != nil {
+			return fmt.Errorf("pause the task %q at the target: %w", task, err)
+		}
+	}
+	return nil
+}
