@@ -18,13 +18,12 @@ var BenchmarkPayload = []byte(`"` + strings.Repeat("x", 198) + `"`)
 
 // DurableDatabase returns a finalized database on a server that syncs its commits.
 func DurableDatabase(b *testing.B) *pgtest.Database {
-	return pgtest.New(
-		b,
-		pgtest.Finalized(),
-		pgtest.On(
-			pgtest.NewServer(b, map[string]string{"fsync": "on", "synchronous_commit": "on", "full_page_writes": "on"}),
-		),
-	)
+	return pgtest.New(b, pgtest.Finalized(), pgtest.On(DurableServer(b)))
+}
+
+// DurableServer returns a server that syncs its commits.
+func DurableServer(b *testing.B) *pgtest.Server {
+	return pgtest.NewServer(b, map[string]string{"fsync": "on", "synchronous_commit": "on", "full_page_writes": "on"})
 }
 
 // CallsPerSecond runs closed-loop workers for three seconds.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ const journalVariable = "WAGGLE_TEST_JOURNAL"
 
 func TestMain(m *testing.M) {
 	if path := os.Getenv(journalVariable); path != "" {
-		log.Fatal(work(path))
+		log.Fatal(work(path, os.Getenv(tasksVariable)))
 	}
 	testkit.Main(m)
 }
@@ -60,8 +61,8 @@ func newShop(c *client.Client, journal io.Writer) *shop {
 	return s
 }
 
-// work runs jobs until standard input ends.
-func work(path string) error {
+// work runs jobs until standard input ends. If it is given tasks, it runs those of the app crm.
+func work(path, tasks string) error {
 	journal, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -72,5 +73,8 @@ func work(path string) error {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		stop()
 	}()
+	if tasks != "" {
+		return newCRM(journal, strings.Fields(tasks)).Run(ctx)
+	}
 	return newShop(nil, journal).Run(ctx)
 }

@@ -48,6 +48,34 @@ func (r Release) Builder(t testing.TB) func() (string, error) {
 	return sync.OnceValues(func() (string, error) { return home.program(r, scratch) })
 }
 
+// Optimized builds the release's program as it was shipped, for benchmarks, and returns its path.
+func (r Release) Optimized(t testing.TB) string {
+	home, scratch := repositoryIn(t, testkit.Path(t, ".")), t.TempDir()
+	commit, err := home.find(r)
+	require.NoError(t, err)
+
+	program := filepath.Join(scratch, "waggle")
+	require.NoError(t, home.build(commit, scratch, "-o", program, "."))
+	return program
+}
+
+// Compile builds a program of one source file against the release's packages, and returns its path.
+func (r Release) Compile(t testing.TB, source string) string {
+	home, scratch := repositoryIn(t, testkit.Path(t, ".")), t.TempDir()
+	commit, err := home.find(r)
+	require.NoError(t, err)
+	text, err := os.ReadFile(source)
+	require.NoError(t, err)
+
+	const folder = "userprogram"
+	require.NoError(t, os.MkdirAll(filepath.Join(scratch, commit, folder), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(scratch, commit, folder, "main.go"), text, 0o600))
+
+	program := filepath.Join(scratch, "program")
+	require.NoError(t, home.build(commit, scratch, unoptimized, "-o", program, "./"+folder))
+	return program
+}
+
 // parseReleases reads "version commit" lines, oldest first; # begins a comment.
 func parseReleases(text string) (list []Release, err error) {
 	number := 0
@@ -123,24 +151,26 @@ func (r repository) program(wanted Release, scratch string) (string, error) {
 		return program, nil
 	}
 	// A build that is killed must not leave half a program under the final name.
-	if err := r.build(commit, scratch, program+".new"); err != nil {
+	if err := r.build(commit, scratch, unoptimized, "-o", program+".new", "."); err != nil {
 		return "", err
 	}
 	return program, os.Rename(program+".new", program)
 }
 
-// build compiles a commit. Compiling is much of the upgrade test's time, so the release's own packages get no
-// optimization or debug information. Its dependencies come from the build cache.
-func (r repository) build(commit, scratch, program string) error {
+// unoptimized is for tests, much of whose time is compiling. A release's dependencies come from the build cache.
+const unoptimized = "-gcflags=waggle/...=-N -l -dwarf=false"
+
+// build unpacks a commit, and runs go build in it.
+func (r repository) build(commit, scratch string, arguments ...string) error {
 	archive := filepath.Join(scratch, commit+".tar")
 	if _, err := r.git("archive", "--prefix", commit+"/", "--output", archive, commit); err != nil {
 		return err
 	}
 
+	build := []string{"build", "-C", filepath.Join(scratch, commit), "-buildvcs=false", "-ldflags=-s -w"}
 	for _, command := range []*exec.Cmd{
 		exec.Command("tar", "-xf", archive, "-C", scratch),
-		exec.Command("go", "build", "-C", filepath.Join(scratch, commit), "-buildvcs=false",
-			"-gcflags=waggle/...=-N -l -dwarf=false", "-ldflags=-s -w", "-o", program, "."),
+		exec.Command("go", append(build, arguments...)...),
 	} {
 		command.Env = append(os.Environ(), "GOGC=400") // for the compiler
 		if output, err := command.CombinedOutput(); err != nil {
