@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -163,6 +164,14 @@ var commandRows = []*row{
 		name: "dead-letter", needs: jobs, covers: list(post(groupRoute + "/messages/dead-letter")),
 		permits: []permit{{effects: buries}}, companions: list("snooze"),
 		do: func(t *turn) error { return t.withOpenMessage("", t.client.DeadLetterOpenMessage) },
+	},
+	{
+		name: "task-limit", needs: tasks, variants: slices.Sorted(maps.Keys(taskLimits)), isCommon: true,
+		covers: list(post("/tasks/register")), do: limitTask,
+	},
+	{
+		name: "task-paused", needs: tasks, variants: list("true", "true", "false"),
+		covers: list(post("/tasks/pause")), do: pauseTask,
 	},
 	{name: "cancel", needs: jobs, do: cancelLatest, covers: list(
 		post(groupRoute+"/messages/cancel"), post("/flows/{id}/cancel"), remove("/timers/{queue}/{timerKey}"),

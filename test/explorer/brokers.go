@@ -3,6 +3,7 @@ package explorer
 import (
 	"cmp"
 	"fmt"
+	"os/exec"
 	"strings"
 	"syscall"
 	"time"
@@ -35,6 +36,10 @@ func (s *site) startBrokers(count int) {
 			"server_login_retry = 1", "log_connections = 0", "log_disconnections = 0")
 	}
 
+	if s.setup.needsPrevious && !s.setup.startsOnPrevious {
+		s.installPrevious()
+	}
+
 	for number := 1; number <= count; number++ {
 		broker := testkit.NewMember(s.t, fmt.Sprintf("broker-%d", number), url, settings...)
 		broker.EnableKafka(s.t)
@@ -63,6 +68,14 @@ func (s *site) previous() string {
 	path, err := s.builds.buildPrevious()
 	require.NoError(s.t, err)
 	return path
+}
+
+// installPrevious creates the schema of the previous release. This build's own could lock that release out.
+func (s *site) installPrevious() {
+	process := exec.CommandContext(s.t.Context(), s.previous(), "migrate", "up")
+	process.Env = []string{"WAGGLE_DATABASE_URL=" + s.database.URL}
+	output, err := process.CombinedOutput()
+	require.NoError(s.t, err, "%s", output)
 }
 
 func (s *site) isPrevious(broker *testkit.Member) bool { return broker.Build != s.builds.program }

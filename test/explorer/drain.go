@@ -37,6 +37,8 @@ func (q *sequence) persist(what string, do func(context.Context, *client.Client)
 func (q *sequence) release() {
 	q.persist("create the queue", q.create)
 	q.persist("ask why the queue waits", q.checkWhy)
+	q.persist("ask why the task waits", q.checkTaskWhy)
+	q.persist("resume the task", q.resumeTask)
 	q.persist("release the queue", func(ctx context.Context, c *client.Client) error {
 		_, err := q.unblock(ctx, c, q.queue)
 		return err
@@ -155,7 +157,7 @@ func (q *sequence) drain() bool {
 		if time.Since(released) > 2*stepTimeout {
 			c := q.access.clients[q.access.anyBroker()]
 			_, err := q.unblock(ctx, c, q.queue)
-			q.note("released again: %v", errors.Join(err, q.deleteSchedules(ctx, c)))
+			q.note("released again: %v", errors.Join(err, q.deleteSchedules(ctx, c), q.resumeTask(ctx, c)))
 			released = time.Now()
 		}
 

@@ -32,6 +32,10 @@ type history struct {
 	hasOtherGroup bool
 	// keepsOrder is false for a consumer that may receive a key's messages in any order.
 	keepsOrder bool
+	// keepsIdentity says that all brokers of the round keep a job's identity in a replay.
+	keepsIdentity bool
+	// removesCompleted says that retention may have removed messages which no job needs any more.
+	removesCompleted bool
 }
 
 // outcome is what a sender was told.
@@ -66,6 +70,9 @@ type job struct {
 	elsewhere bool
 	// unique jobs all have the same unique value.
 	unique bool
+	// tagged jobs have a tag of their own. listed is what a list by that tag shows at the end, or nil.
+	tagged bool
+	listed []client.ListedJob
 	// flow is nil unless the job belongs to one. A job's handler submits child, if that is set.
 	flow, child *flow
 	// ref is nil if the sender has no handle.
@@ -86,6 +93,9 @@ type run struct {
 	messageID string
 	// transactionID is empty if the protocol does not show it.
 	transactionID string
+	// idempotencyKey is empty unless the handler is a task's. isCopy says that a replay has appended its message.
+	idempotencyKey string
+	isCopy         bool
 	// asked is when the consumer sent its pop, or 0 if a library has done that.
 	asked, began moment
 	verdict      verdict

@@ -25,6 +25,8 @@ const (
 	falseFailure   rule = "2: a job is reported as failed, and nothing made it fail"
 	falseFlowState rule = "2: a flow's state does not follow from its jobs"
 	falseDuplicate rule = "2: a submit was taken for a duplicate"
+	wrongList      rule = "2: a list of jobs is wrong"
+	changedKey     rule = "2: a replay has changed a job's idempotency key"
 
 	storedTwice    rule = "3: a job was stored twice"
 	completedTwice rule = "3: a job was delivered after its completion"
@@ -70,6 +72,8 @@ func judgeHistory(h *history) []finding {
 	for _, j := range h.jobs {
 		g.checkDeliveries(j)
 		g.checkOrder(j)
+		g.checkListed(j)
+		g.checkIdentity(j)
 		if j.flow == nil && !j.ticking {
 			g.checkAccountedFor(j)
 		}

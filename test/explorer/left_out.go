@@ -20,6 +20,8 @@ var knownFaults = map[string][]knownFault{
 		{leftOut: "group-delivery", together: list("flow-continue")},
 		{leftOut: "group-delivery", together: list("flow-two-queues")},
 		{leftOut: "sqs-redrive"},
+		{leftOut: "task-other"},
+		{leftOut: "task-both"},
 		{leftOut: "completedRetentionSeconds", together: list("kafka")},
 		{leftOut: "maxBytes", together: list("kafka")},
 		{leftOut: "copy", together: list("kafka")},

@@ -15,6 +15,9 @@ func (q *sequence) observe(ctx context.Context, c *client.Client) error {
 	if err := q.observeDeadLetters(ctx, c); err != nil {
 		return err
 	}
+	if err := q.observeList(ctx, c); err != nil {
+		return err
+	}
 	for _, f := range q.flows {
 		if err := q.observeFlow(ctx, c, f); err != nil {
 			return err

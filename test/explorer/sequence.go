@@ -53,7 +53,7 @@ func newSequences(s *site, scripts []script) []*sequence {
 	counts := map[string]int{}
 	for index, planned := range scripts {
 		tenant := otherTenant
-		if planned.uses("outbox") || counts[defaultTenant] <= counts[otherTenant] {
+		if planned.uses("outbox") || planned.uses("task-outbox") || counts[defaultTenant] <= counts[otherTenant] {
 			tenant = defaultTenant // the only one with a built-in outbox
 		}
 		counts[tenant]++
@@ -64,6 +64,8 @@ func newSequences(s *site, scripts []script) []*sequence {
 		}
 		q.queue, q.group, q.mode = placeOf(planned.consumer, q.name)
 		q.keepsOrder = planned.consumer.has.include(ordered)
+		q.keepsIdentity = !s.setup.needsPrevious && slices.Contains(s.builds.offers, post("/tasks/register"))
+		q.removesCompleted = planned.uses("completedRetentionSeconds") || planned.uses("maxBytes")
 		q.access = newAccess(q)
 		sequences = append(sequences, q)
 	}

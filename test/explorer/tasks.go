@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"waggle/client"
@@ -15,6 +16,10 @@ import (
 
 // submit sends a job of the task "run" through the SDK.
 func (t *turn) submit(j *job, options ...task.SendOption) (duplicate bool, _ error) {
+	return t.submitAs("run", j, options...)
+}
+
+func (t *turn) submitAs(name string, j *job, options ...task.SendOption) (duplicate bool, _ error) {
 	j.resent = true
 	options = append(options, task.WithHeader("waggle-topic", j.topic()))
 	if j.key != "" {
@@ -22,7 +27,7 @@ func (t *turn) submit(j *job, options ...task.SendOption) (duplicate bool, _ err
 	}
 
 	app := task.NewApp(t.name, task.Config{Client: t.client, Logger: silent})
-	handle, err := task.Remote[arguments, string](app, "run").Submit(t.ctx, j.arguments(smallPayload), options...)
+	handle, err := task.Remote[arguments, string](app, name).Submit(t.ctx, j.arguments(smallPayload), options...)
 	if err != nil {
 		return false, err
 	}
@@ -167,23 +172,38 @@ func consumeTasks(ctx context.Context, q *sequence) {
 		network.crashed.Store(true)
 		cancel()
 	}}
-	w.app = task.NewApp(q.name, task.Config{
+	config := task.Config{
 		Client: c, Concurrency: 4, Lease: leaseTime, StopTimeout: 100 * time.Millisecond, Logger: silent,
-	})
+	}
+	w.app = task.NewApp(q.name, config)
 	w.run = task.Define(w.app, "run", w.handle, task.Timeout(leaseTime))
 	w.idle = task.Define(w.app, "idle", func(context.Context, task.None) (task.None, error) { return task.None{}, nil })
 	task.Define(w.app, "tick", w.tick)
 
-	if err := w.app.Run(ctx); err != nil {
-		q.note("the worker has ended: %v", err)
+	apps := []*task.App{w.app}
+	if q.script.uses("task-other") || q.script.uses("task-both") {
+		apps = append(apps, task.NewApp(q.name, config))
+		task.Define(apps[1], otherTask, w.handle, task.Timeout(leaseTime))
 	}
+
+	var running sync.WaitGroup
+	for _, app := range apps {
+		running.Go(func() {
+			defer cancel()
+			if err := app.Run(ctx); err != nil {
+				q.note("the worker has ended: %v", err)
+			}
+		})
+	}
+	running.Wait()
 }
 
 var errHandler = errors.New("the handler has failed")
 
 func (w *taskWorker) handle(ctx context.Context, args arguments) (string, error) {
 	delivery := task.Current(ctx)
-	j, r := w.receive([]byte(args.Marker), run{messageID: delivery.ID})
+	seen := run{messageID: delivery.ID, idempotencyKey: delivery.IdempotencyKey, isCopy: isReplayedCopy(delivery)}
+	j, r := w.receive([]byte(args.Marker), seen)
 	if j.child != nil {
 		if err := w.submitChild(ctx, j.child); err != nil {
 			w.revise(r, fail)

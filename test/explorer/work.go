@@ -36,6 +36,10 @@ var workRows = []*row{
 	{name: "task", needs: tasks, covers: list(post("/tasks/declare")), do: submitTask},
 	{name: "task-delayed", needs: tasks, do: submitDelayedTask},
 	{name: "task-priority", needs: tasks, do: submitUrgentTask},
+	{name: "task-other", needs: tasks, covers: list(post("/tasks/register")), do: submitOtherTask},
+	{name: "task-both", needs: tasks, covers: list(post("/tasks/register")), do: submitBothTasks},
+	{name: "task-tagged", needs: tasks, covers: list(post("/tasks/register")), do: submitTagged},
+	{name: "task-outbox", needs: tasks, do: submitDelayedInTransaction},
 	{name: "unique", needs: tasks, covers: list(post("/tasks/submit")), do: submitUnique},
 	{
 		name: "debounce", needs: tasks, do: submitDebounced,
