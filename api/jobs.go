@@ -54,7 +54,17 @@ func (s *Server) showJob(x *exchange) {
 		return
 	}
 
-	status, err := s.parts.Jobs.Status(x.r.Context(), name, job.Wait{For: wait, Unless: s.parts.Draining})
+	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	read := s.parts.Jobs.Status
+	if parameters.flag("details") {
+		read = s.parts.Jobs.Describe
+	}
+	if parameters.err != nil {
+		x.fail(http.StatusBadRequest, parameters.err.Error(), "")
+		return
+	}
+
+	status, err := read(x.r.Context(), name, job.Wait{For: wait, Unless: s.parts.Draining})
 	if err != nil {
 		x.failJob("read job status failed", err)
 		return

@@ -100,6 +100,9 @@ func (d *metadataDecoder) decode(raw *rawMetadata, hasPartition bool, item *brok
 	}
 	d.arena = d.arena.WithAttributes(wire.attributes)
 	item.Metadata = slices.Clip(d.arena[start:])
+	if err := pushitem.CheckTags(item.Metadata); err != nil {
+		return err
+	}
 	if raw.wire == nil {
 		return nil
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/storage/migration"
 )
 
 // A replay may be the only copy of its message. An operation that discards a group's unfinished messages therefore
@@ -53,7 +55,13 @@ func returnReplays(ctx context.Context, tx pgx.Tx, queue int64, groups []string,
 	return nil
 }
 
-func deleteReplays(ctx context.Context, tx pgx.Tx, queue int64) error {
+func (d *DB) deleteReplays(ctx context.Context, tx pgx.Tx, queue int64) error {
+	if d.HasStep(migration.ReplayedJobs) { // otherwise the rows expire
+		if _, err := tx.Exec(ctx, statement("replay_delete_copies"), queue); err != nil {
+			return err
+		}
+	}
+
 	if exists, err := replaysCanExist(ctx, tx); err != nil || !exists {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
-	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/txn"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/audit"
@@ -80,7 +79,8 @@ func (svc *Service) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, er
 		Queue: letter.Queue, Partition: letter.Partition, Payload: payload, Metadata: metadata,
 		TransactionID: jobinfo.CopyPrefix + strconv.FormatInt(letter.ID, 10), HasTransactionID: true,
 	}
-	if err := svc.markCopy(ctx, letter, &item); err != nil {
+	messageID, err := svc.markCopy(ctx, letter, &item)
+	if err != nil {
 		return Replayed{}, contract.ReadFailure(err)
 	}
 	if r.Queue != nil {
@@ -106,8 +106,7 @@ func (svc *Service) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, er
 			return err
 		}
 
-		copied := pushes.Places(tx, pushed)[0]
-		return svc.db.ResumeFlow(ctx, tx.Tx(), letter, copied.Partition, copied.Offset)
+		return svc.recordCopy(ctx, tx.Tx(), letter, messageID, pushes.Places(tx, pushed)[0])
 	}
 	if err := svc.transactions.Run(ctx, txn.Bundle{Pushes: pushes, Also: takeLetter}); err != nil {
 		if errors.Is(err, contract.ErrNoDeadLetter) {
@@ -128,36 +127,6 @@ func (svc *Service) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, er
 		out.Offset = at.Offset
 	}
 	return out, nil
-}
-
-// markCopy names the original in the copy of a job, so that a batch counts only one of them. The messages of a queue
-// without jobs keep their headers.
-func (svc *Service) markCopy(ctx context.Context, letter *pg.ListedDeadLetter, item *commit.PushItem) error {
-	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
-	defer cancel()
-	hasJobs, err := store.HasGroups(ctx, svc.db, letter.QueueID)
-	if err != nil || !hasJobs {
-		return err
-	}
-
-	var earlier string
-	var headers, headerBytes int
-	for name, value := range item.Metadata.Headers() {
-		if string(name) == jobinfo.ReplayOfHeader {
-			earlier = string(value)
-			continue
-		}
-		headers++
-		headerBytes += len(name) + len(value)
-	}
-
-	replayOf, suffix := jobinfo.NameOriginal(jobinfo.OriginalID(letter.TransactionID, earlier), headers, headerBytes)
-	item.TransactionID += suffix
-	item.Metadata = item.Metadata.WithoutHeader(jobinfo.ReplayOfHeader)
-	if replayOf != "" {
-		item.Metadata = item.Metadata.WithHeader([]byte(jobinfo.ReplayOfHeader), []byte(replayOf))
-	}
-	return nil
 }
 
 func (svc *Service) findLetter(ctx context.Context, r ReplayRequest) (*pg.ListedDeadLetter, error) {

@@ -61,9 +61,22 @@ func NameOriginal(original string, headers, headerBytes int) (replayOf, suffix s
 	switch {
 	case len(original) > maxOriginalBytes:
 		return "", ""
-	case headers >= maxHeaders || headerBytes+len(ReplayOfHeader)+len(original) > maxHeaderBytes:
+	case !hasRoom(headers, headerBytes+len(ReplayOfHeader)+len(original)):
 		return "", ReplayOfInfix + original
 	default:
 		return original, ""
 	}
+}
+
+// NameFirst is NameOriginal for the FirstIDHeader. Its suffix precedes that of NameOriginal.
+func NameFirst(first uuid.UUID, headers, headerBytes int) (header, suffix string) {
+	if !hasRoom(headers, headerBytes+len(FirstIDHeader)+idBytes) {
+		return "", FirstIDInfix + first.String()
+	}
+	return first.String(), ""
+}
+
+// hasRoom reports whether one more header can follow that many others, if all together have this size.
+func hasRoom(headers, totalBytes int) bool {
+	return headers < maxHeaders && totalBytes <= maxHeaderBytes
 }

@@ -88,6 +88,7 @@ func (s *Service) find(ctx context.Context, name Name) (located, error) {
 		return located{}, err
 	}
 	scope, err := store.FindScope(ctx, s.env.DB, name.Tenant, name.Queue, name.Group, name.timerKey())
+	var job located
 	switch {
 	case err != nil:
 		return located{}, err
@@ -96,9 +97,18 @@ func (s *Service) find(ctx context.Context, name Name) (located, error) {
 	case scope.TimerID != nil && (name.MessageID == uuid.Nil || name.MessageID == *scope.TimerID):
 		return pendingTimer(scope), nil
 	case name.MessageID != uuid.Nil:
-		return s.findDeferred(ctx, name, scope)
+		job, err = s.findDeferred(ctx, name, scope)
+	default:
+		job, err = s.findDirect(ctx, name, scope)
 	}
+	if err != nil {
+		return s.findReplayed(ctx, name, scope, err)
+	}
+	return job, nil
+}
 
+// findDirect finds a job whose name has no MessageID, and which has no timer.
+func (s *Service) findDirect(ctx context.Context, name Name, scope *store.Scope) (located, error) {
 	job, err := s.findMessage(ctx, name, scope)
 	switch {
 	case err != nil && !errors.Is(err, ErrNoMessage):

@@ -86,7 +86,7 @@ func (s *Service) cancel(ctx context.Context, name Name, owner string) (_ jobinf
 	defer func() { work.End(ctx, err) }()
 
 	for {
-		job, err := s.find(ctx, name)
+		job, err := s.findLatest(ctx, name)
 		if err == nil && owner != "" {
 			err = s.checkOwner(ctx, name, job, owner)
 		}
@@ -141,5 +141,11 @@ func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, mo
 	}
 
 	endings, moreEndings, err := store.ExpireEndings(ctx, fenced)
-	return rows + endings, more || moreEndings, err
+	rows, more = rows+endings, more || moreEndings
+	if err != nil || !s.env.DB.HasStep(migration.ReplayedJobs) {
+		return rows, more, err
+	}
+
+	copies, moreCopies, err := store.ExpireCopies(ctx, fenced)
+	return rows + copies, more || moreCopies, err
 }

@@ -55,6 +55,8 @@ type Status struct {
 	DueAt time.Time `json:"dueAt,omitzero"`
 	// LastError is from the last negative ack of an open job, or from the timer of a delayed one.
 	LastError string `json:"lastError,omitempty"`
+	// Details is set only by Describe, for the job of a task whose message or dead letter is kept.
+	Details *Details `json:"details,omitempty"`
 }
 
 // Attempt is one delivery that has ended.
@@ -84,21 +86,66 @@ func (s *Service) Status(ctx context.Context, name Name, wait Wait) (*Status, er
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), wait.For+requestTimeout)
 	defer cancel()
 
-	if wait.For > 0 {
-		defer s.waits.Add(-1)
-		if s.waits.Add(1) > maxWaits {
-			return nil, ErrTooManyWaits
-		}
-	}
+	status, _, err := s.await(ctx, name, wait)
+	return status, err
+}
 
-	job, standing, err := s.poll(ctx, name, wait)
-	if wait.For > 0 && errors.Is(err, ErrNoGroup) {
-		err = s.refuseWait(ctx, name)
-	}
+// Describe is Status that also reads the job's message, for Status.Details.
+func (s *Service) Describe(ctx context.Context, name Name, wait Wait) (*Status, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), wait.For+requestTimeout)
+	defer cancel()
+
+	status, job, err := s.await(ctx, name, wait)
 	if err != nil {
 		return nil, err
 	}
+	status.Details, err = s.describe(ctx, name, job)
+	return status, err
+}
 
+// await returns the status, and the job or copy that has it.
+func (s *Service) await(ctx context.Context, name Name, wait Wait) (status *Status, job located, err error) {
+	if wait.For > 0 {
+		defer s.waits.Add(-1)
+		if s.waits.Add(1) > maxWaits {
+			return nil, job, ErrTooManyWaits
+		}
+	}
+
+	end := time.Now().Add(wait.For)
+	for follows := 0; ; follows++ {
+		var standing jobinfo.Standing
+		job, standing, err = s.poll(ctx, name, job, Wait{For: time.Until(end), Unless: wait.Unless})
+		if wait.For > 0 && errors.Is(err, ErrNoGroup) {
+			err = s.refuseWait(ctx, name)
+		}
+		if err != nil {
+			return nil, job, err
+		}
+
+		status, err = s.statusOf(ctx, job, standing)
+		if err != nil || job.timer != nil {
+			return status, job, err
+		}
+		mayHaveCopy := status.State == jobinfo.DeadLettered || status.State == jobinfo.Settled
+		if !mayHaveCopy || follows == maxFollows {
+			break
+		}
+
+		copied, err := s.findCopy(ctx, name, job)
+		if err != nil {
+			return nil, job, err
+		}
+		if copied.Partition == 0 {
+			break
+		}
+		job = copied
+	}
+	return status, job, s.addReason(ctx, job.Place, status)
+}
+
+// statusOf reads the history after the standing. A round writes both together, so a settled job has its result.
+func (s *Service) statusOf(ctx context.Context, job located, standing jobinfo.Standing) (*Status, error) {
 	status := &Status{
 		State: standing.State, Attempts: []Attempt{}, Attempt: standing.Attempt, Cancelling: standing.Cancelling,
 		StartedAt: standing.Started.UTC(), DueAt: standing.Due.UTC(),
@@ -108,15 +155,17 @@ func (s *Service) Status(ctx context.Context, name Name, wait Wait) (*Status, er
 		return status, nil
 	}
 
-	// The history is read last. A round writes it with the state, so a settled job is never without its result.
 	status.Partition, status.Offset = &job.partitionName, &job.Offset
 	if err := s.addHistory(ctx, job.Place, status); err != nil {
 		return nil, err
 	}
-	return status, s.addReason(ctx, job.Place, status)
+	return status, nil
 }
 
-func (s *Service) poll(ctx context.Context, name Name, wait Wait) (job located, standing jobinfo.Standing, err error) {
+// poll finds the job, unless it has a partition already.
+func (s *Service) poll(
+	ctx context.Context, name Name, job located, wait Wait,
+) (_ located, standing jobinfo.Standing, err error) {
 	end := time.Now().Add(wait.For)
 	var fetchedAt time.Time
 	for interval := firstPoll; ; interval = min(2*interval, lastPoll) {

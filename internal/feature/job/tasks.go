@@ -9,7 +9,6 @@ import (
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/feature"
 	"waggle/internal/feature/job/store"
-	timerstore "waggle/internal/feature/timer/store"
 	"waggle/pg"
 )
 
@@ -92,46 +91,15 @@ var errMoved = errors.New("the timer has changed")
 
 // checkOwner accepts a job that has ended as a timer, because cancelling that changes nothing.
 func (s *Service) checkOwner(ctx context.Context, name Name, job located, subject string) error {
-	switch {
-	case job.timerID != nil:
-		return s.checkTimerOwner(ctx, name, job, subject)
-	case job.timer != nil:
+	if job.timer != nil && job.timerID == nil {
 		return nil
 	}
 
-	fetched, release, err := s.fetch(ctx, name, job)
-	if err != nil {
-		return err
-	}
-	defer release()
-	if fetched.Cause.Reason != "" {
-		return fetched.Cause
-	}
-	if !holds(fetched, job.Offset) {
-		return ErrNoMessage
-	}
-
-	message := &fetched.Records[0]
-	if message.ProducerSub != subject || taskinfo.TaskOf(message.Metadata.Headers()) == "" {
-		return ErrNotOwned
-	}
-	return nil
-}
-
-func (s *Service) checkTimerOwner(ctx context.Context, name Name, job located, subject string) error {
-	id := timerstore.ID{Tenant: name.Tenant, Queue: name.Queue, Key: name.timerKey()}
-	pending, err := timerstore.Get(ctx, s.env.DB, id)
-	switch {
-	case err != nil:
-		return err
-	case pending == nil || pending.MessageID != *job.timerID:
-		return errMoved
-	case string(pending.ProducerSub) != subject:
-		return ErrNotOwned
-	}
-
-	message, err := s.timers.Unpack(pending)
-	if err == nil && taskinfo.TaskOf(message.Metadata.Headers()) == "" {
+	var isOwn bool
+	err := s.readMessage(ctx, name, job, func(message Message) {
+		isOwn = message.ProducerSub == subject && taskinfo.TaskOf(message.Metadata.Headers()) != ""
+	})
+	if err == nil && !isOwn {
 		return ErrNotOwned
 	}
 	return err

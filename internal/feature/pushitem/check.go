@@ -11,6 +11,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/internal/domain/payload"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/lib/jsonscan"
 )
 
@@ -74,7 +75,35 @@ func Check(item *broker.PushItem) error {
 	if err := CheckWire(item.Metadata); err != nil {
 		return err
 	}
+	if err := CheckTags(item.Metadata); err != nil {
+		return err
+	}
 	return checkPayload(item.Metadata.Encoding(), item.Payload)
+}
+
+// CheckTags refuses the job of a task whose tags are invalid. Other messages may use that header as they like.
+func CheckTags(metadata segment.Metadata) error {
+	var tags []byte
+	var hasTask, hasTags bool
+	for name, value := range metadata.Headers() {
+		switch string(name) {
+		case taskinfo.TaskHeader:
+			hasTask = true
+		case taskinfo.TagsHeader:
+			tags, hasTags = value, true
+		}
+	}
+	if !hasTask || !hasTags {
+		return nil
+	}
+
+	if len(tags) == 0 {
+		return fmt.Errorf("headers has an empty %s: omit it for a job without tags", taskinfo.TagsHeader)
+	}
+	if _, err := taskinfo.ParseTags(string(tags)); err != nil {
+		return fmt.Errorf("headers has an invalid %s: %w", taskinfo.TagsHeader, err)
+	}
+	return nil
 }
 
 // CheckWire applies the limits of a key and headers in their wire form, and the rules of attributes.

@@ -2,8 +2,10 @@ package store
 
 import (
 	"context"
+	"strings"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/storage/migration"
@@ -67,4 +69,35 @@ func ForgetSeeks(ctx context.Context, db *pg.DB) (rows int64, more bool, _ error
 func ExpireEndings(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 2000
 	return sweep.Run(ctx, fenced, sql("expire_endings"), batch)
+}
+
+// Ending is what the tables say of a job that its group has settled.
+type Ending struct {
+	// State and Attempt are those of its last row of history, if there is one.
+	State   jobinfo.State
+	Attempt int
+	// HasLetter says that it has a dead letter, whose error begins with Error.
+	HasLetter bool
+	Error     []byte
+	// Reason is set if it was dropped.
+	Reason jobinfo.Reason
+	// HasCopy says that a copy has taken its place.
+	HasCopy bool
+}
+
+// ReadEndings returns an Ending for each job. They are of one group, and there is at least one. It needs
+// migration.JobEndings.
+func ReadEndings(ctx context.Context, db *pg.DB, jobs []jobinfo.Place) ([]Ending, error) {
+	dropped := strings.NewReplacer("$2", "j.partition_id", "$3", "j.record_offset").Replace(sql("find_dropped"))
+	query := strings.Replace(sql("read_endings"), "/*dropped*/", dropped, 1)
+	if db.HasStep(migration.ReplayedJobs) {
+		query = strings.Replace(query, "/*copied*/", sql("has_copy"), 1)
+	}
+
+	partitions, offsets := make([]int64, len(jobs)), make([]int64, len(jobs))
+	for i, job := range jobs {
+		partitions[i], offsets[i] = job.Partition, job.Offset
+	}
+	return pg.Read(ctx, db, pgx.RowToStructByPos[Ending], query,
+		jobs[0].Group, partitions, offsets, migration.JobEndings, jobs[0].GroupName)
 }

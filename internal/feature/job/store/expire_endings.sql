@@ -1,5 +1,5 @@
 -- ExpireEndings: handles up to $1 expired rows of each table. The place of a job is kept for another day
--- while a group has not settled it, or has history or a dropped range for it. Skips locked rows.
+-- while a group has not settled it, or has history, a dropped range, a dead letter or a replay for it. Skips locked rows.
 -- $2 and the result are those of package sweep.
 with due as materialized (
   select j.ctid as place, j.expires_at, exists (
@@ -13,7 +13,12 @@ with due as materialized (
       or (select j.record_offset < d.next_offset
           from waggle.dropped_range d
           where d.partition_id = j.partition_id and d.group_id = g.id and d.first_offset <= j.record_offset
-          order by d.first_offset desc limit 1)))
+          order by d.first_offset desc limit 1)
+      or (select true from waggle.dead_letter d
+          where d.partition_id = j.partition_id and d.record_offset = j.record_offset and d.group_name = g.name limit 1)
+      or (select true from waggle.replay r
+          where r.partition_id = j.partition_id and r.group_name = g.name and r.record_offset between j.record_offset and j.record_offset
+          order by r.record_offset limit 1)))
     or (select j.record_offset < d.next_offset and d.for_all from waggle.dropped_range d
         where d.partition_id = j.partition_id and d.group_id = 0 and d.first_offset <= j.record_offset
         order by d.first_offset desc limit 1) is true as needed
