@@ -2,9 +2,9 @@ package admin
 
 import (
 	"bytes"
-	"encoding/json"
 
 	"waggle/broker/segment"
+	"waggle/internal/lib/jsonscan"
 )
 
 // ContentFilter selects messages by what was pushed. A message must meet all conditions, and an empty one selects all.
@@ -37,7 +37,7 @@ func (f *ContentFilter) matches(metadata segment.Metadata, payload []byte) bool 
 		return true
 	}
 	isJSON := metadata.Encoding() == 0
-	return isJSON && stringsContain(payload, f.Contains)
+	return isJSON && jsonscan.StringsContain(payload, f.Contains)
 }
 
 func (f *ContentFilter) matchesHeader(metadata segment.Metadata) bool {
@@ -56,37 +56,4 @@ func (f *ContentFilter) matchesHeader(metadata segment.Metadata) bool {
 		}
 	}
 	return false
-}
-
-// stringsContain searches the strings of a JSON document that have escapes, because many encoders write "é" as
-// "\u00e9" and "<" as "\u003c".
-func stringsContain(document, sought []byte) bool {
-	if bytes.IndexByte(document, '\\') < 0 {
-		return false
-	}
-
-	start, escaped := -1, false
-	for i := 0; i < len(document); i++ {
-		switch {
-		case document[i] == '\\':
-			escaped = true
-			i++
-		case document[i] == '"' && start < 0:
-			start, escaped = i, false
-		case document[i] == '"':
-			if escaped && literalContains(document[start:i+1], sought) {
-				return true
-			}
-			start = -1
-		}
-	}
-	return false
-}
-
-func literalContains(literal, sought []byte) bool {
-	var decoded string
-	if err := json.Unmarshal(literal, &decoded); err != nil {
-		return false
-	}
-	return bytes.Contains([]byte(decoded), sought)
 }

@@ -23,6 +23,9 @@ func (r *Reader) WithObjects(objects *objectread.Reader) *Reader {
 	return &with
 }
 
+// Objects returns what WithObjects has set, for other scans of the log.
+func (r *Reader) Objects() *objectread.Reader { return r.objects }
+
 // bodyReader resolves references for one request. It must not be used inside a transaction.
 type bodyReader struct {
 	objects *objectread.Reader

@@ -23,7 +23,9 @@ var errJobName = errors.New("name the job by id alone, by partition and offset, 
 func (s *Server) jobRoutes() []*route {
 	const messages = "/api/v1/consumer-groups/:group/queues/:queue/messages"
 	status := map[string]handler{http.MethodGet: s.showJob, http.MethodHead: s.showJob}
+	list := map[string]handler{http.MethodGet: s.inTurn(s.listJobs), http.MethodHead: s.inTurn(s.listJobs)}
 	return []*route{
+		{pattern: "/api/v1/tasks/jobs", scoped: true, methods: list},
 		{pattern: messages + "/status", scoped: true, methods: status},
 		{pattern: messages + "/cancel", scoped: true, methods: map[string]handler{http.MethodPost: s.cancelJob}},
 	}

@@ -13,9 +13,10 @@ import (
 // A wait for a job without a handle repeats long polls of jobPoll, with jobPause between them.
 const jobPoll, jobPause = 30 * time.Second, 250 * time.Millisecond
 
-// jobCmd acts on one job of a group with key or message delivery.
+// jobCmd finds jobs, and acts on one job of a group with key or message delivery.
 type jobCmd struct {
-	Status jobStatusCmd `cmd:"" help:"Show a job's state, attempts, progress and result, or wait for them."`
+	List   jobListCmd   `cmd:"" help:"List and search the jobs of an app's tasks."`
+	Status jobStatusCmd `cmd:"" help:"Show a job's state, task, arguments, attempts and result, or wait for them."`
 	Cancel jobCancelCmd `cmd:"" help:"Cancel a waiting or running job."`
 }
 
@@ -34,6 +35,7 @@ type jobName struct {
 
 // namedJob is a *client.JobHandle or a jobByRef.
 type namedJob interface {
+	Ref() client.JobRef
 	Status(context.Context) (*client.JobStatus, error)
 	Wait(context.Context) (*client.JobStatus, error)
 	Cancel(context.Context) (client.JobState, error)
@@ -80,6 +82,9 @@ type jobByRef struct {
 	client *client.Client
 	ref    client.JobRef
 }
+
+// Ref implements namedJob.
+func (j jobByRef) Ref() client.JobRef { return j.ref }
 
 // Status implements namedJob.
 func (j jobByRef) Status(ctx context.Context) (*client.JobStatus, error) {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -51,6 +52,14 @@ func (c *jobStatusCmd) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return withSettingsExitCode(fmt.Errorf("read job status: %w", err))
 	}
+
+	// This is a request of its own, so that the polls of a wait do not read the message.
+	described, err := cl.DescribeJob(ctx, job.Ref())
+	if err == nil {
+		status.Details = described.Details
+	} else if !errors.Is(err, client.ErrNotFound) {
+		printf(s.Stderr, "waggle: warning: read the job's arguments: %s\n", show.EscapeValue(err.Error()))
+	}
 	if err := c.print(s.Stdout, status, func(w io.Writer) { writeJobStatus(w, status) }); err != nil {
 		return err
 	}
@@ -93,6 +102,12 @@ func writeJobStatus(w io.Writer, status *client.JobStatus) {
 		if present {
 			fields = append(fields, []string{name, value})
 		}
+	}
+	if details := status.Details; details != nil {
+		add(details.Task != "", "task", details.Task)
+		add(true, "arguments", argumentsText(details))
+		add(len(details.Tags) > 0, "tags", tagsText(details.Tags))
+		add(details.Flow != "", "flow", details.Flow)
 	}
 	add(status.Reason != "", "reason", jobinfo.Reason(status.Reason).Explain())
 	add(status.Cancelling, "cancelling", "true")

@@ -29,6 +29,8 @@ type Page[T any] struct {
 	Rows      []T    `json:"rows"`
 	Truncated bool   `json:"truncated"`
 	NextAfter string `json:"nextAfter"`
+	// Unreadable counts the jobs that ListJobs could not filter, for lack of a key or an object store.
+	Unreadable int `json:"unreadable,omitempty"`
 }
 
 func orNull(payload json.RawMessage) json.RawMessage {

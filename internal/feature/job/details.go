@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/fault"
 	"waggle/internal/domain/jobinfo"
@@ -16,6 +17,7 @@ import (
 	"waggle/internal/feature/job/store"
 	"waggle/internal/feature/timer"
 	timerstore "waggle/internal/feature/timer/store"
+	"waggle/internal/storage/objectread"
 )
 
 // maxStatusArguments is the size limit of the arguments that a status shows.
@@ -102,9 +104,9 @@ func (s *Service) MessageOfLetter(job jobinfo.Place, content []byte, sealed bool
 func (s *Service) describe(ctx context.Context, name Name, job located) (*Details, error) {
 	var details Details
 	err := s.readMessage(ctx, name, job, func(message Message) { details = message.Details(maxStatusArguments) })
-	_, isUnreadable := errors.AsType[fault.Cause](err)
+	reason := broker.CauseOf(err).Reason
 	switch {
-	case isUnreadable:
+	case reason == fault.Encryption || objectread.IsReason(reason):
 		return new(Message{}.Details(0)), nil
 	case errors.Is(err, ErrNoMessage) || errors.Is(err, errMoved):
 		return nil, nil
@@ -115,7 +117,7 @@ func (s *Service) describe(ctx context.Context, name Name, job located) (*Detail
 }
 
 // readMessage calls use, which must not keep the message. The error is ErrNoMessage if nothing holds the message any
-// more, errMoved if its timer has changed, and a fault.Cause if it cannot be read.
+// more, and errMoved if its timer has changed.
 func (s *Service) readMessage(ctx context.Context, name Name, job located, use func(Message)) error {
 	switch {
 	case job.timerID != nil:

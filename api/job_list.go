@@ -1,0 +1,75 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"waggle/internal/feature/job"
+	"waggle/internal/feature/joblist"
+	"waggle/internal/storage/objectread"
+)
+
+// jobListParameters is strict, because an ignored filter would look like a match.
+var jobListParameters = []string{"app", "task", "state", "tag", "contains", "since", "limit", "after"}
+
+// objectSource is the optional part of a MessageFinder that downloads tiered bodies. *admin.Reader implements it.
+type objectSource interface {
+	Objects() *objectread.Reader
+}
+
+// listJobs is GET /api/v1/tasks/jobs.
+func (s *Server) listJobs(x *exchange) { x.answerTask(s.readJobList(x.r.Context(), x)) }
+
+func (s *Server) readJobList(ctx context.Context, x *exchange) (*joblist.Page, error) {
+	query, err := readJobQuery(parseQuery(x.r.URL.RawQuery))
+	if err != nil {
+		return nil, job.Invalid("%v", err)
+	}
+
+	var objects *objectread.Reader
+	if source, ok := s.parts.Messages.(objectSource); ok {
+		objects = source.Objects()
+	}
+	return joblist.New(s.parts.Jobs, objects).List(ctx, x.tenant, query)
+}
+
+// readJobQuery leaves the ranges of the values to package joblist.
+func readJobQuery(q query) (joblist.Query, error) {
+	for _, name := range slices.Sorted(maps.Keys(q)) {
+		if !slices.Contains(jobListParameters, name) {
+			known := strings.Join(jobListParameters, ", ")
+			return joblist.Query{}, fmt.Errorf("unknown parameter %+.64q: the parameters are %s", name, known)
+		}
+	}
+
+	parameters := typed{query: q}
+	jobs := joblist.Query{
+		App:      parameters.text("app"),
+		Task:     parameters.text("task"),
+		State:    parameters.text("state"),
+		Contains: []byte(parameters.text("contains")),
+		After:    parameters.text("after"),
+		Limit:    parameters.number("limit", joblist.DefaultLimit),
+	}
+	for _, tag := range q["tag"] {
+		name, value, hasValue := strings.Cut(tag, "=")
+		if !hasValue {
+			return jobs, errors.New("tag must have the form NAME=VALUE, such as order=1234")
+		}
+		jobs.Tags = append(jobs.Tags, joblist.Tag{Name: name, Value: value})
+	}
+
+	if text := parameters.text("since"); text != "" {
+		since, err := time.Parse(time.RFC3339, text)
+		if err != nil {
+			return jobs, errors.New("since must be an RFC 3339 time, such as 2031-04-05T06:07:08Z")
+		}
+		jobs.Since = since
+	}
+	return jobs, parameters.err
+}

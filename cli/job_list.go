@@ -1,0 +1,163 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"waggle/cli/internal/show"
+	"waggle/client"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/lib/spelling"
+)
+
+const (
+	// maxListedJobs is the highest --limit, and jobPageRows the most that one request returns.
+	maxListedJobs, jobPageRows = 100_000, 1000
+	// shownJobRunes is the width of a list's columns of tags and arguments.
+	shownJobRunes = 60
+)
+
+// jobListCmd lists and searches the jobs of an app.
+type jobListCmd struct {
+	Remote
+	App      string   `env:"-" required:"" help:"App name."`
+	Task     string   `env:"-" help:"List only jobs of this task."`
+	State    string   `env:"-" help:"Filter by state: queued, running, failed, or one that job status shows."`
+	Tag      []string `env:"-" sep:"none" placeholder:"NAME=VALUE" help:"List only jobs with this tag. Repeatable."`
+	Contains string   `env:"-" placeholder:"TEXT" help:"List only jobs with this text in their arguments."`
+	Since    string   `env:"-" help:"List only jobs created since a date such as 2031-04-05, or an age such as 2h."`
+	Limit    int      `env:"-" default:"100" help:"Maximum number of jobs to list, up to 100000."`
+	After    string   `env:"-" help:"Continue a list. The previous page prints the value."`
+	Handles  bool     `env:"-" help:"Add each job's handle, for job status and job cancel."`
+}
+
+// Help implements kong.HelpProvider.
+func (c *jobListCmd) Help() string {
+	return `Delayed jobs come first, by due time. The others follow, newest first, while their message or dead letter is kept.
+
+    waggle job list --app shop --tag order=1234
+    waggle job list --app shop --task resize --state failed --since 2h --handles
+
+A filter reads the jobs one by one. --task, --state and --since make a search in many jobs faster.`
+}
+
+// Run implements the command.
+func (c *jobListCmd) Run(ctx context.Context, s *Session) error {
+	query, err := c.query()
+	if err != nil {
+		return err
+	}
+
+	send := func(cl *client.Client) (client.Page[client.ListedJob], error) {
+		page, err := c.list(ctx, cl, query)
+		if page.Unreadable > 0 {
+			printf(s.Stderr, "waggle: warning: %d jobs could not be compared with the filters; "+
+				"check the brokers' encryption keys and object store\n", page.Unreadable)
+		}
+		return page, withSettingsExitCode(named("list jobs", err))
+	}
+	return request(c, s, send, c.write)
+}
+
+func (c *jobListCmd) query() (client.JobQuery, error) {
+	query := client.JobQuery{
+		App: c.App, Task: c.Task, State: client.JobState(c.State), Contains: c.Contains, After: c.After,
+		Tags: map[string]string{},
+	}
+	if c.Limit < 1 || c.Limit > maxListedJobs {
+		return query, usageError("--limit must be from 1 to %d; use --after to list more", maxListedJobs)
+	}
+
+	for _, tag := range c.Tag {
+		name, value, hasValue := strings.Cut(tag, "=")
+		if !hasValue {
+			return query, usageError("--tag %q: must have the form NAME=VALUE, such as order=1234", tag)
+		}
+		if err := taskinfo.CheckTag(name, value); err != nil {
+			return query, usageError("--%w", err)
+		}
+		if earlier, found := query.Tags[name]; found && earlier != value {
+			return query, usageError("--tag %q has two values, and a job must match both: list each on its own", name)
+		}
+		query.Tags[name] = value
+	}
+	if c.Since == "" {
+		return query, nil
+	}
+
+	since, err := parsePosition("--since", c.Since)
+	if err != nil || since.end {
+		const format = "--since %q: must be a date such as 2031-04-05 or 2031-04-05T06:07:08Z, or an age such as 2h"
+		return query, usageError(format, c.Since)
+	}
+	query.Since = since.at
+	if since.age > 0 {
+		query.Since = time.Now().Add(-since.age)
+	}
+	return query, nil
+}
+
+// list joins pages until it has enough jobs, or the scan has ended.
+func (c *jobListCmd) list(
+	ctx context.Context, cl *client.Client, query client.JobQuery,
+) (client.Page[client.ListedJob], error) {
+	all := client.Page[client.ListedJob]{Rows: []client.ListedJob{}}
+	for {
+		query.Limit = min(c.Limit-len(all.Rows), jobPageRows)
+		page, err := cl.ListJobs(ctx, query)
+		if err != nil {
+			return all, err
+		}
+
+		all.Rows = append(all.Rows, page.Rows...)
+		all.Unreadable += page.Unreadable
+		all.Truncated, all.NextAfter = page.Truncated, page.NextAfter
+		if !page.Truncated || len(all.Rows) >= c.Limit {
+			return all, nil
+		}
+		query.After = page.NextAfter
+	}
+}
+
+func (c *jobListCmd) write(w io.Writer, page client.Page[client.ListedJob]) {
+	if len(page.Rows) == 0 {
+		printf(w, "no job of app %s matches\n", show.EscapeValue(c.App))
+		return
+	}
+
+	heading := []string{"CREATED", "TASK", "PRIORITY", "STATE", "UNTIL", "TAGS", "ARGUMENTS", "ERROR"}
+	if c.Handles {
+		heading = append(heading, "HANDLE")
+	}
+	pageTable(w, page, heading, func(job client.ListedJob) []string {
+		row := []string{
+			show.Time(job.CreatedAt), show.OrDash(job.Task), job.Priority, string(job.State), show.Time(job.DueAt),
+			show.OrDash(spelling.Clip(tagsText(job.Tags), shownJobRunes)),
+			spelling.Clip(argumentsText(&job.JobDetails), shownJobRunes),
+			show.OrDash(show.ShortError(job.LastError)),
+		}
+		if c.Handles {
+			row = append(row, job.Job)
+		}
+		return row
+	})
+}
+
+func tagsText(tags map[string]string) string {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
+		pairs = append(pairs, name+"="+tags[name])
+	}
+	return strings.Join(pairs, ", ")
+}
+
+func argumentsText(details *client.JobDetails) string {
+	if details.ArgumentsOmitted {
+		return "(too large or unreadable)"
+	}
+	return string(details.Arguments)
+}

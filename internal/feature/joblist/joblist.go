@@ -1,0 +1,125 @@
+// Package joblist lists and searches the jobs of an app's tasks.
+//
+// There is no row or index per job, and contents may be encrypted. A list is therefore a scan, which decodes messages
+// in the broker and compares them with the filters. Each request does a bounded part of it, and returns a cursor.
+//
+// The scan has two phases. The first goes through the delayed jobs by due time. The second merges these sources,
+// newest first:
+//
+//   - the log of all partitions of the app's three queues
+//   - the dead letters and replays of the group tasks, which can outlast their messages
+//   - the timers that could not fire
+//
+// A dead letter has the position of its message, so the merge yields such a job once. Positions never change, and new
+// jobs do not shift them.
+//
+// A state filter selects the sources, and the offsets that are read from the log (states.go). Those may include jobs in
+// other states: the state of each match is then read as for a status, and decides.
+package joblist
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/feature/job"
+	"waggle/internal/feature/joblist/store"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectread"
+	"waggle/pg"
+)
+
+// requestTimeout ends a request whose statements are too slow for its limits to apply.
+const requestTimeout = 15 * time.Second
+
+// limits bound one request. It examines one job whatever they are, so that a repeated scan always ends.
+type limits struct {
+	// duration counts from the first job, and is checked before each read.
+	duration time.Duration
+	// jobs bounds the jobs that are examined, and bytes their decoded contents.
+	jobs, bytes int
+	// fewTimers is up to how many timers an app's own are sorted.
+	fewTimers int
+	// openRows is up to how many rows of a group's open messages are read.
+	openRows int
+}
+
+var defaultLimits = limits{duration: time.Second, jobs: 500_000, bytes: 256 << 20, fewTimers: 5000, openRows: 200_000}
+
+// Lister lists jobs. It has no state, and is safe for concurrent use.
+type Lister struct {
+	jobs    *job.Service
+	objects *objectread.Reader
+	limits  limits
+}
+
+// New returns a lister. objects is nil for a broker without an object store.
+func New(jobs *job.Service, objects *objectread.Reader) *Lister {
+	return &Lister{jobs: jobs, objects: objects, limits: defaultLimits}
+}
+
+// Page is the result of one request, in the form of the HTTP API.
+type Page struct {
+	// Rows can be fewer than the limit, or none, although the list is truncated.
+	Rows []*Row `json:"rows"`
+	// Truncated says that there may be more.
+	Truncated bool `json:"truncated"`
+	// NextAfter continues a truncated list.
+	NextAfter string `json:"nextAfter"`
+	// Unreadable counts the jobs whose content the filters needed, but which could not be decrypted or downloaded.
+	Unreadable int `json:"unreadable,omitempty"`
+}
+
+// List returns the next jobs that match, from those of the app's queues that the caller may inspect. Its errors include
+// a *feature.Error that names an invalid field, and a *grant.MissingError if the caller may inspect none.
+func (l *Lister) List(ctx context.Context, tenant uuid.UUID, query Query) (*Page, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
+	defer cancel()
+
+	start, err := query.check()
+	if err != nil {
+		return nil, job.Invalid("%v", err)
+	}
+	queues, err := l.findQueues(ctx, tenant, query.App)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &scan{
+		Lister: l, db: l.jobs.Env().DB, tenant: tenant, queues: queues, query: query, plan: planOf(query.State),
+		cursor: start, listedTimers: map[uuid.UUID]bool{}, page: Page{Rows: []*Row{}},
+	}
+	if err := s.run(ctx); err != nil {
+		return nil, err
+	}
+	return &s.page, nil
+}
+
+func (l *Lister) findQueues(ctx context.Context, tenant uuid.UUID, app string) ([]*store.Queue, error) {
+	var names []string
+	for _, priority := range taskinfo.Priorities {
+		name := taskinfo.Queue(app, priority)
+		if grant.Require(ctx, grant.ToInspect(name)) == nil {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil, grant.Require(ctx, grant.ToInspect(taskinfo.Queue(app, "normal")))
+	}
+
+	db := l.jobs.Env().DB
+	if err := db.RequireStep(ctx, migration.Tasks); err != nil {
+		return nil, err
+	}
+	queues, err := store.FindQueues(ctx, db, tenant, names)
+	for _, queue := range queues {
+		if queue.Delivery == string(broker.PerPartition) {
+			return nil, job.ErrByPartition
+		}
+	}
+	return queues, err
+}

@@ -1,0 +1,240 @@
+package joblist
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/feature/job"
+	"waggle/internal/feature/joblist/store"
+	"waggle/pg"
+)
+
+// errPageEnd unwinds a scan whose page is full, or which has reached a limit.
+var errPageEnd = errors.New("the page has ended")
+
+// entry is a job as a source yields it.
+type entry struct {
+	position
+	// queue is nil for an entry that only advances the position.
+	queue *store.Queue
+	// id is zero if it follows from the place.
+	id uuid.UUID
+	// message is zero unless isReadable.
+	message    job.Message
+	isReadable bool
+	// owner is the task that the partition is named after, if the message is not readable.
+	owner string
+	// pending is set for a timer.
+	pending *store.Timer
+}
+
+// source yields jobs in the order of their phase.
+type source interface {
+	// next returns nil at the end. The entry is valid until the next call. It calls scan.mayRead before each read.
+	next(ctx context.Context) (*entry, error)
+}
+
+// scan is one request.
+type scan struct {
+	*Lister
+	db     *pg.DB
+	tenant uuid.UUID
+	queues []*store.Queue
+	query  Query
+	plan   *plan
+
+	cursor cursor
+	// examined counts the jobs that the cursor has passed, and bytes their contents.
+	examined, bytes int
+	// deadline is set once the first job has been examined.
+	deadline time.Time
+	// listedTimers holds the message IDs of this page's delayed jobs, and now is the time when the second phase began.
+	listedTimers map[uuid.UUID]bool
+	now          int64
+
+	// matches wait for their states. rejected counts the earlier ones that were in another state.
+	matches  []*match
+	rejected int
+	page     Page
+}
+
+func (s *scan) run(ctx context.Context) error {
+	err := s.runPhases(ctx)
+	if err != nil && !errors.Is(err, errPageEnd) {
+		return err
+	}
+
+	isCut := err != nil
+	err = s.addMatches(ctx)
+	if err != nil && !errors.Is(err, errPageEnd) {
+		return err
+	}
+	if isCut || err != nil {
+		s.page.Truncated, s.page.NextAfter = true, s.cursor.String()
+	}
+	return nil
+}
+
+func (s *scan) runPhases(ctx context.Context) error {
+	if !s.cursor.pastDelayed {
+		if err := s.scanDelayed(ctx); err != nil {
+			return err
+		}
+		s.cursor.pastDelayed = true
+		s.cursor.position = position{at: endOfTime}
+	}
+	return s.scanOthers(ctx)
+}
+
+func (s *scan) scanDelayed(ctx context.Context) error {
+	if !s.plan.delayed {
+		return nil
+	}
+	timers, err := s.openDelayed(ctx)
+	if err != nil {
+		return err
+	}
+
+	for {
+		next, err := timers.next(ctx)
+		if next == nil {
+			return err
+		}
+		if s.cursor.began == 0 {
+			if s.cursor.began, err = s.readClock(ctx); err != nil {
+				return err
+			}
+		}
+		if err := s.examine(ctx, next); err != nil {
+			return err
+		}
+	}
+}
+
+// scanOthers merges the sources of the second phase. Of entries with one position, it takes that of the first source.
+func (s *scan) scanOthers(ctx context.Context) error {
+	sources, err := s.openOthers(ctx)
+	if err != nil {
+		return err
+	}
+	heads := make([]*entry, len(sources))
+	for i, source := range sources {
+		if heads[i], err = source.next(ctx); err != nil {
+			return err
+		}
+	}
+
+	for {
+		newest := indexOfNewest(heads)
+		if newest < 0 || !s.query.Since.IsZero() && heads[newest].time().Before(s.query.Since) {
+			return nil
+		}
+		if heads[newest].compare(&s.cursor.position) < 0 {
+			if err := s.examine(ctx, heads[newest]); err != nil {
+				return err
+			}
+		}
+		if heads[newest], err = sources[newest].next(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// indexOfNewest returns -1 if all entries are nil.
+func indexOfNewest(entries []*entry) int {
+	newest := -1
+	for i, e := range entries {
+		if e != nil && (newest < 0 || e.compare(&entries[newest].position) > 0) {
+			newest = i
+		}
+	}
+	return newest
+}
+
+// openOthers puts letters before the log: they stay readable while an object store is unavailable.
+func (s *scan) openOthers(ctx context.Context) (sources []source, err error) {
+	if s.cursor.began != 0 {
+		if s.now, err = s.readClock(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	if s.plan.deadTimers {
+		sources = append(sources, s.openDeadTimers())
+	}
+	if s.plan.deadLetters {
+		sources = append(sources, s.openLetters(store.ListDeadLetters))
+	}
+	if s.plan.replays {
+		sources = append(sources, s.openLetters(store.ListReplays))
+	}
+	if !s.plan.readsLog() {
+		return sources, nil
+	}
+
+	log, err := s.openLog(ctx)
+	return append(sources, log), err
+}
+
+func (s *scan) readClock(ctx context.Context) (int64, error) {
+	now, err := store.Now(ctx, s.db)
+	return now.UnixMicro(), err
+}
+
+// mayRead ends the page once its time is up. What has been read is still examined, so that no read is in vain.
+func (s *scan) mayRead() error {
+	if s.examined > 0 && !time.Now().Before(s.deadline) {
+		return errPageEnd
+	}
+	return nil
+}
+
+// examine moves the cursor to an entry.
+func (s *scan) examine(ctx context.Context, e *entry) error {
+	if s.examined == 0 {
+		s.deadline = time.Now().Add(s.limits.duration)
+	}
+	s.examined++
+	s.bytes += len(e.message.Metadata) + len(e.message.Payload)
+	s.cursor.position = e.position
+
+	if s.selects(e) {
+		if err := s.addMatch(ctx, e); err != nil {
+			return err
+		}
+	}
+	if s.examined >= s.limits.jobs || s.bytes >= s.limits.bytes {
+		return errPageEnd
+	}
+	return nil
+}
+
+// selects applies all filters but the state, and counts the jobs to which they cannot be applied.
+func (s *scan) selects(e *entry) bool {
+	switch {
+	case e.queue == nil:
+		return false
+	case e.pending != nil && e.pending.CreatedAt.Before(s.query.Since):
+		return false
+	case e.pending == nil && e.id != uuid.Nil && s.wasListedAsDelayed(e):
+		return false
+	case !s.query.needsContent():
+		return true
+	case e.isReadable:
+		return s.query.matches(&e.message)
+	case e.owner != "" && len(s.query.Tags) == 0 && len(s.query.Contains) == 0:
+		return e.owner == s.query.Task
+	}
+
+	s.page.Unreadable++
+	return false
+}
+
+// wasListedAsDelayed reports whether a message may be a delayed job that has become due since the list began. A time
+// in the future says only that the clock was set back.
+func (s *scan) wasListedAsDelayed(e *entry) bool {
+	return s.cursor.began < e.at && e.at <= s.now || s.listedTimers[e.id]
+}

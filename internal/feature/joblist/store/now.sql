@@ -1,0 +1,2 @@
+-- Now. Locks nothing.
+select clock_timestamp()
