@@ -15,11 +15,12 @@ const (
 	showFlow    = "GET flows/f"
 	listJobs    = "GET flows/f/jobs"
 	readInputs  = "GET flows/f/inputs?position=0&leaseId={lease}"
+	findJobs    = "GET tasks/jobs?app=app"
 	otherGrants = "manage:other.* kv:* "
 )
 
 // taskRequests are not part of a walk, because they need an app, or their refusals hide the queue's name.
-var taskRequests = []string{declareApp, submitTask, cancelTask, showFlow, listJobs, readInputs}
+var taskRequests = []string{declareApp, submitTask, cancelTask, showFlow, listJobs, readInputs, findJobs}
 
 func TestTasksNeedTheirGrants(t *testing.T) {
 	t.Parallel()
@@ -42,6 +43,7 @@ func TestTasksNeedTheirGrants(t *testing.T) {
 	require.Contains(t, s.call(t, writeOnly, values.fill(cancelTask)).Body, "not_owned")
 	for request, allowed := range map[string]string{
 		submitTask: sender, cancelTask: sender, showFlow: reader, listJobs: reader, readInputs: worker,
+		findJobs: reader,
 	} {
 		for _, token := range []string{sender, worker, reader} {
 			if token != allowed {

@@ -64,6 +64,7 @@ func (s *site) useTasks(t *testing.T) {
 		must(c.FlowJobs(ctx, id, client.FlowJobQuery{}))
 		must(c.Flows(ctx, client.FlowQuery{Limit: 10}))
 		must(c.CancelFlow(ctx, id))
+		must(c.ListJobs(ctx, client.JobQuery{App: "app", Limit: 10}))
 
 		job, _, err := c.SubmitUnique(ctx, client.UniqueJob{
 			Queue: "app.high", Unique: uuid.NewString(), Headers: map[string]string{"waggle-task": "t"},
