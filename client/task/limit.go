@@ -43,7 +43,8 @@ func (d *definition) checkLimit() error {
 
 	names, known := taskjson.FieldNames(d.argsType)
 	if d.limit.By != "" && known && !slices.Contains(names, d.limit.By) {
-		return fmt.Errorf("the limit is by %q, which is not an argument; use one of the JSON names %q", d.limit.By, names)
+		return fmt.Errorf("the limit is by %q, which is not an argument; use one of the JSON names %q",
+			d.limit.By, names)
 	}
 	return nil
 }

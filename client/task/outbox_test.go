@@ -61,7 +61,8 @@ func TestAnAppSendsThroughItsOwnOutbox(t *testing.T) {
 	t.Parallel()
 	conn := testkit.ConnectTo(t, broker.DatabaseURL)
 	must(conn.Exec(t.Context(), must(usertable.New(usertable.Outbox, "public.Own jobs", nil)).DDL()))
-	setting := testkit.ConnectorsFile(t, "outboxes:\n  own: {databaseUrl: %q, table: public.Own jobs}\n", broker.DatabaseURL)
+	const connectors = "outboxes:\n  own: {databaseUrl: %q, table: public.Own jobs}\n"
+	setting := testkit.ConnectorsFile(t, connectors, broker.DatabaseURL)
 	file, problems := connector.Load(strings.TrimPrefix(setting, "WAGGLE_CONNECTORS="), os.Getenv)
 	require.Empty(t, problems)
 	relaying := enginetest.New(t, func(config *engine.Config) {
@@ -76,7 +77,8 @@ func TestAMissingOutboxNamesTheRemedy(t *testing.T) {
 	t.Parallel()
 	db := must(sql.Open("pgx", broker.DatabaseURL))
 	defer func() { require.NoError(t, db.Close()) }()
-	own := outbox.ForTask(task.Remote[number, int](task.NewApp("shop", task.Config{Outbox: "a; drop table b"}), "double"))
+	app := task.NewApp("shop", task.Config{Outbox: "a; drop table b"})
+	own := outbox.ForTask(task.Remote[number, int](app, "double"))
 
 	for remedy, send := range map[string]func(*sql.Tx) error{
 		"database; create a table with `waggle outbox ddl`": func(tx *sql.Tx) error {

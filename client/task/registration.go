@@ -62,7 +62,8 @@ func (r *registration) start(ctx context.Context) (stop func(), _ error) {
 		return func() {}, nil
 	}
 
-	err := retryUnlessRefused(ctx, r.logger, "cannot register the worker; retrying", func() error { return r.first(ctx) })
+	register := func() error { return r.first(ctx) }
+	err := retryUnlessRefused(ctx, r.logger, "cannot register the worker; retrying", register)
 	switch {
 	case err == nil:
 	case len(r.limited) > 0:

@@ -68,7 +68,8 @@ func (b *registry) serve(r *http.Request) (int, string) {
 
 func newRegistry(respond func(earlier int) (int, string)) (*registry, *task.App) {
 	b := &registry{respond: respond, log: testkit.NewLog(), digests: map[string]bool{}}
-	c := must(client.New(client.Config{URLs: []string{"http://stub.invalid"}, Rounds: 1, HTTP: &http.Client{Transport: b}}))
+	config := client.Config{URLs: []string{"http://stub.invalid"}, Rounds: 1, HTTP: &http.Client{Transport: b}}
+	c := must(client.New(config))
 	return b, task.NewApp("shop", task.Config{Client: c, Logger: slog.New(slog.NewTextHandler(b.log, nil))})
 }
 

@@ -37,7 +37,8 @@ func tokenForApp(name string) string {
 }
 
 func clientThrough(transport http.RoundTripper, app string) *client.Client {
-	config := client.Config{URLs: []string{broker.URL()}, Token: tokenForApp(app), HTTP: &http.Client{Transport: transport}}
+	config := client.Config{URLs: []string{broker.URL()}, Token: tokenForApp(app)}
+	config.HTTP = &http.Client{Transport: transport}
 	return must(client.New(config))
 }
 
@@ -45,7 +46,8 @@ func TestAWorkerReceivesOnlyItsTasks(t *testing.T) {
 	t.Parallel()
 	overBothTransports(t, func(t *testing.T, name string, c *client.Client) {
 		logged := testkit.NewLog()
-		app := task.NewApp(name, task.Config{Client: c, Concurrency: 2, Logger: slog.New(slog.NewTextHandler(logged, nil))})
+		logger := slog.New(slog.NewTextHandler(logged, nil))
+		app := task.NewApp(name, task.Config{Client: c, Concurrency: 2, Logger: logger})
 		known := task.Define(app, "known", double)
 		foreign := task.Remote[number, int](app, "foreign")
 
@@ -153,7 +155,8 @@ func TestANewLimitNeedsTheManageGrant(t *testing.T) {
 	name := uuid.NewString()
 	must(broker.Client().DeclareApp(t.Context(), name))
 	limited := task.Limited(task.Limit{Rate: 100})
-	unprivileged := newApp(name, clientWith(t, newToken("consume:"+name+".*", "produce:"+name+".*", "inspect:"+name+".*")))
+	queues := name + ".*"
+	unprivileged := newApp(name, clientWith(t, newToken("consume:"+queues, "produce:"+queues, "inspect:"+queues)))
 	doubler := task.Define(unprivileged, "double", double, limited)
 	require.ErrorIs(t, unprivileged.Run(t.Context()), client.ErrForbidden)
 

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"context"
 	"encoding/json"
 	"log/slog"
 	"strconv"
@@ -68,4 +69,16 @@ func TestNilSlicesAndMapsAreSentAsEmptyOnes(t *testing.T) {
 	encoded, err := encodeArgs(&definition{}, map[string]any{"list": []int(nil), "map": map[string]int(nil)})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"list":[],"map":{}}`, string(encoded))
+}
+
+func TestOnlyTheQueueOfALimitedTaskStopsFetchingAhead(t *testing.T) {
+	t.Parallel()
+	app := NewApp("shop", Config{})
+	nothing := func(context.Context, None) (None, error) { return None{}, nil }
+	Define(app, "resize", nothing, Limited(Limit{Rate: 1}), DefaultPriority(Low))
+	Remote[None, None](app, "remote", Limited(Limit{Rate: 1}))
+
+	d := app.newDispatcher(nil)
+	require.Equal(t, jobrules.Routing{TaskDigests: "rNUy2J", HasLimits: true}, d.RoutingFor("shop.low"))
+	require.Equal(t, jobrules.Routing{TaskDigests: "rNUy2J"}, d.RoutingFor("shop.normal"))
 }

@@ -53,10 +53,11 @@ func TestInheritedTagsThatDoNotFitAreLeftOut(t *testing.T) {
 	inherited := []task.SendOption{task.WithTag("a", long), task.WithTag("b", uint8(2)), task.WithTag("c", time.March)}
 
 	own = []task.SendOption{task.WithTag("z", long)}
-	require.Equal(t, tags{"b": "2", "c": "3", "z": long}, resultOf(t, must(parent.Submit(t.Context(), task.None{}, inherited...))))
+	got := resultOf(t, must(parent.Submit(t.Context(), task.None{}, inherited...)))
+	require.Equal(t, tags{"b": "2", "c": "3", "z": long}, got)
 
 	own = numberedTags(14)
-	got := resultOf(t, must(parent.Submit(t.Context(), task.None{}, inherited...)))
+	got = resultOf(t, must(parent.Submit(t.Context(), task.None{}, inherited...)))
 	require.Len(t, got, 16)
 	require.Equal(t, "2", got["b"])
 	require.NotContains(t, got, "c")

@@ -115,7 +115,8 @@ func TestAHandlerGuardsItsEffectWithTheKeyValueStore(t *testing.T) {
 	must(charge.Submit(t.Context(), task.None{}))
 	tasks.Drain()
 	require.Equal(t, 2, charges)
-	require.Equal(t, []client.KVNamespace{{Namespace: "charged", Keys: 2}}, must(tasks.Client().KVNamespaces(t.Context())))
+	namespaces := must(tasks.Client().KVNamespaces(t.Context()))
+	require.Equal(t, []client.KVNamespace{{Namespace: "charged", Keys: 2}}, namespaces)
 
 	tasks.Advance(time.Hour)
 	require.Empty(t, must(tasks.Client().KVNamespaces(t.Context())))

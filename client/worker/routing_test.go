@@ -39,7 +39,8 @@ func TestAQueueWithLimitsLeasesOnlyWhatCanStart(t *testing.T) {
 				}
 				return nil
 			}
-			stop := b.start(b.config(queue, worker.PerKey, slots), worker.HandleWithCodec(routedCodec{routing: routing}, handle))
+			handler := worker.HandleWithCodec(routedCodec{routing: routing}, handle)
+			stop := b.start(b.config(queue, worker.PerKey, slots), handler)
 			<-time.After(time.Hour)
 			stop()
 

@@ -104,7 +104,8 @@ func (j *job) tags() map[string]string {
 
 // handle returns the string of the job's handle.
 func (j *job) handle() string {
-	name, _ := json.Marshal(map[string]string{"queue": j.item.Queue, "group": taskinfo.Group, "id": j.id}) // only strings
+	fields := map[string]string{"queue": j.item.Queue, "group": taskinfo.Group, "id": j.id}
+	name, _ := json.Marshal(fields) // only strings
 	return "wj1." + base64.RawURLEncoding.EncodeToString(name)
 }
 
