@@ -2,6 +2,7 @@ package upgradetest
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
@@ -284,10 +285,45 @@ var cases = map[string]featureCase{
 		use:     func(s *site) { s.call("GET", "status/backlog?app=shop", "") },
 		refused: "status/backlog?app=shop",
 	},
+	"task-limits": {
+		use: func(s *site) {
+			s.run("migrate", "finalize")
+			s.call("POST", "tasks/declare", `{"app":"shop"}`)
+			s.call("POST", "push", `{"items":[{%s,"partition":"task:resize"}]}`, taskJob)
+			s.call("POST", "push", `{"items":[{%s}]}`, taskJob)
+			s.call("POST", "tasks/register", `{"app":"shop","worker":"w","tasks":[{"name":"resize","limit":{"rate":1}}]}`)
+			s.run("task", "pause", "shop.resize")
+			require.Equal(s, http.StatusNoContent, s.request("GET", taskPop, "").Status)
+		},
+		older: func(s *site) {
+			require.Equal(s, 2, strings.Count(s.call("GET", taskPop+"&tasks=other", ""), "waggle-task"))
+		},
+	},
+	"task-figures": {refused: "tasks"},
+	"job-lists": {
+		use: func(s *site) {
+			s.call("POST", "tasks/declare", `{"app":"shop"}`)
+			s.call("POST", "push", `{"items":[{%s}]}`, taskJob)
+			require.Contains(s, s.call("GET", "tasks/jobs?app=shop", ""), "resize")
+		},
+		refused: "tasks/jobs?app=shop",
+	},
+	"replayed-jobs": {
+		older: func(s *site) {
+			s.call("POST", "tasks/declare", `{"app":"shop"}`)
+			s.call("POST", "push", `{"items":[{%s}]}`, taskJob)
+			s.reject(taskPop, "tasks")
+			s.call("POST", "dlq/replay", `{"queue":"shop.normal","scope":"queue"}`)
+			replayed := s.call("GET", taskPop+"&wait=true", "")
+			require.Contains(s, replayed, "waggle-replay-of")
+			require.NotContains(s, replayed, "waggle-first-id")
+		},
+	},
 }
 
 const (
 	groupPath = "consumer-groups/g/queues/q"
 	taskJob   = `"queue":"shop.normal","headers":{"waggle-task":"resize"},"payload":{}`
+	taskPop   = "pop/queue/shop.normal?consumerGroup=tasks&delivery=key"
 	cronTask  = `{"app":"shop","schedules":[{"task":"tick","cron":"@every 1s"%s}]}`
 )

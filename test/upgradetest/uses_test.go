@@ -66,13 +66,18 @@ func (s *site) servesQueue() {
 // deadLetter leaves one for the group g of the queue q.
 func (s *site) deadLetter() {
 	s.push("")
+	s.reject("pop/queue/q?consumerGroup=g&subscriptionMode=all", "g")
+}
+
+// reject dead-letters the first message of a pop.
+func (s *site) reject(pop, group string) {
 	var popped struct{ Messages []map[string]any }
-	body := s.call("GET", "pop/queue/q?consumerGroup=g&subscriptionMode=all&wait=true", "")
+	body := s.call("GET", pop+"&wait=true", "")
 	require.NoError(s, json.Unmarshal([]byte(body), &popped))
 
 	m := popped.Messages[0]
-	s.call("POST", "ack", `{"consumerGroup":"g","transactionId":%q,"partitionId":%q,"leaseId":%q,"status":"dlq"}`,
-		m["transactionId"], m["partitionId"], m["leaseId"])
+	s.call("POST", "ack", `{"consumerGroup":%q,"transactionId":%q,"partitionId":%q,"leaseId":%q,"status":"dlq"}`,
+		group, m["transactionId"], m["partitionId"], m["leaseId"])
 	require.True(s, s.holds("exists (select from waggle.dead_letter)"))
 }
 

@@ -33,6 +33,12 @@
 // cached with the group's generation, and the first cancellation raises that generation too. Statements then take their
 // /*tracked*/ form, which has the extra columns. A status or a cancellation is a request in a round.
 //
+// # Routing
+//
+// The group of an app's queue is routed: a claim names its tasks, and a task can have a limit or a pause. Those rules
+// are cached with the generation. A claim opens a job that it may not take, unless that is in a partition of a task that
+// is held as a whole, which it does not read. Direct rounds lease only tasks without a limit. routing.go has the terms.
+//
 // # Locking
 //
 // The group's row is locked after partitions and before cursors. Group.stateMu is taken after the row lock and held
@@ -42,11 +48,14 @@
 // # Files
 //
 //	message.go state.go heap.go   open messages and their indexes
+//	ready.go                      those that can be delivered, by task and value
+//	routing.go task_rate.go       the rules of tasks, and the balances of their rates
 //	rows.go                       conversion between a state and stored rows
 //	rules.go                      the delivery rules, which do no I/O except through a messageLog:
 //	  claim.go claim_unread.go    choosing messages
 //	  claim_fill.go               reading ahead to fill a claim from one key, for SQS
 //	  claim_fair.go limits.go     equal shares for partitions; limits on open and leased messages
+//	  claim_tasks.go              classifying messages; turns of an argument's values
 //	  claim_tiered.go             partitions whose bodies must be downloaded
 //	  ack.go reject.go            acks
 //	  lease.go expire.go          extensions, progress and expiry
@@ -59,6 +68,7 @@
 //	feed.go                       partitions that may have unread messages
 //	log.go reader*.go             access to the log within a transaction
 //	tx.go round.go engine.go      transactions, group commit and the cache of groups
+//	expect.go                     what a round reads together with its lock
 //	load.go                       filling that cache
 //	request*.go                   what callers ask of a round
 //	direct.go direct_plan.go      direct rounds

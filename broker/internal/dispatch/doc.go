@@ -32,7 +32,8 @@
 //	partition_*.go  The set chooses partitions for each call, and a flush leases them.
 //	message_*.go    The set hands its partitions to the group's rounds (package delivery), which choose the messages.
 //
-// In both, a claim can share the transaction of the append that it takes.
+// In both, a claim can share the transaction of the append that it takes. Pops that name tasks wait in a line for each
+// set of tasks, because an empty claim says nothing of the others.
 //
 // # Failures
 //

@@ -21,6 +21,7 @@ var repairedColumns = map[string][]string{
 	"open_messages": {"open_message.due_at", "open_message.stamp"},
 	"replays":       {"replay.due_at", "replay.stamp"},
 	"rates":         {"consumer_group.rate_at"},
+	"task_rates":    {"task_rate.taken_at", "task_rate.full_at"},
 	"kafka_groups": {
 		"kafka_group.check_at", "kafka_group.deadline", "kafka_group.not_before", "kafka_member.seen_at",
 	},
@@ -57,6 +58,7 @@ var otherColumns = map[string][]string{
 		"source_key.expires_at", "trace.created_at", "trace_name.created_at", "broker_metric.bucket",
 		"group_metric.bucket", "queue_metric.bucket", "deferred_job.expires_at", "dropped_range.expires_at",
 		"idle_period.since", "idle_period.until", "idle_period.connected_at", "flow.ended_at", "unique_job.check_at",
+		"task_metric.bucket", "replayed_job.expires_at",
 	},
 	"a step back delays the deletion, and after a step forward the object store's clock must agree": {
 		"object.marked_at", "object.delete_after", "object_beacon.created_at", "object_beacon.inherited_at",
@@ -67,7 +69,7 @@ var otherColumns = map[string][]string{
 	},
 	"its owner notices a time in the future and starts again": {
 		"compaction_state.discovered_until", "job.next_due", "schedule.next_at", "schedule.last_at",
-		"idle_run.seen_at", "idle_run.expires_at",
+		"idle_run.seen_at", "idle_run.expires_at", "task_worker.seen_at", "task.registered_at",
 	},
 	"stays after a step back, so that a planned time which fires again gets a new ID": {
 		"schedule.fired_until",

@@ -96,6 +96,11 @@ var repairCases = []struct {
 		ended: "rate_at <= now() from waggle.consumer_group",
 	},
 	{
+		name: "task_rates", atOnce: true,
+		insert: "insert into waggle.task_rate select -1, 0, 1, at, at + interval '1 hour', '' from t",
+		ended:  "taken_at <= now() and full_at = taken_at + interval '1 hour' from waggle.task_rate",
+	},
+	{
 		name: "kafka_groups", insert: kafkaRows, atOnce: true,
 		ended: `greatest(check_at, seen_at) <= now() and not_before < now() + interval '1 second'
 			and deadline - now() between '0' and '1 minute' from waggle.kafka_group, waggle.kafka_member`,

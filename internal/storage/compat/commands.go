@@ -63,6 +63,17 @@ func stopApp(u Use, target Target) []Command {
 	return nil
 }
 
+// freeTask ends a use that task_rules.sql has found.
+func freeTask(u Use, _ Target) (commands []Command) {
+	if u.Has("limit") {
+		commands = append(commands, u.command("task unlimit", []string{u.Name}))
+	}
+	if u.Has("pause") {
+		commands = append(commands, u.command("task resume", []string{u.Name}))
+	}
+	return commands
+}
+
 func setOption(option string) func(Use, Target) []Command {
 	return func(u Use, _ Target) []Command {
 		return []Command{u.command("queue configure", []string{u.Queue, option})}

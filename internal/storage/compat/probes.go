@@ -31,3 +31,7 @@ func taskApps(withIdle bool) []probe {
 func uniqueJobs(withEnded bool) []probe {
 	return []probe{{statement: "unique_jobs", step: migration.Tasks, arguments: []any{appGroup, withEnded}}}
 }
+
+func taskRules() []probe {
+	return []probe{{statement: "task_rules", step: migration.TaskRouting, kind: "task", arguments: []any{appQueue}}}
+}

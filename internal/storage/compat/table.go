@@ -299,4 +299,27 @@ var Features = []*Feature{
 		Release: "0.7.0",
 		Effect:  Ignores, Older: "responds with 404, so workers are not scaled",
 	},
+	{
+		Name: "task-limits", Title: "routing, limits and pauses by task", Page: "guides/tasks.md",
+		Release: "0.7.0", Step: migration.TaskRouting,
+		Effect: LockedOut, Older: "deliver a task's jobs beyond its limit or pause",
+		Stop:   "Deploy workers without limits, which cannot start otherwise. Remove the limits, and resume the tasks",
+		probes: taskRules(), commands: freeTask,
+	},
+	{
+		Name: "task-figures", Title: "the list of tasks and their figures", Page: "reference/task-control.md",
+		Release: "0.7.0", Step: migration.TaskActivity, Always: true,
+		Effect: Ignores, Older: "records none, and responds with 404", Loses: "The figures and workers of tasks",
+	},
+	{
+		Name: "job-lists", Title: "job lists", Page: "reference/job-list.md",
+		Release: "0.7.0",
+		Effect:  Ignores, Older: "responds with 404, and stores tags unchecked",
+	},
+	{
+		Name: "replayed-jobs", Title: "the identity of replayed jobs", Page: "reference/job-endings.md#replayed-jobs",
+		Release: "0.7.0", Step: migration.ReplayedJobs, Always: true,
+		Effect: Ignores, Older: "gives a job a new idempotency key in a replay with the scope `queue`",
+		Loses: "The way from a handle to the copy of its replayed job",
+	},
 }

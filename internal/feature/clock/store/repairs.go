@@ -34,6 +34,7 @@ var Repairs = []Repair{
 	{Name: "open_messages", migration: migration.Stamps, groups: "open_message_groups"},
 	{Name: "replays", migration: migration.Stamps},
 	{Name: "rates", migration: 16},
+	{Name: "task_rates", migration: migration.TaskRouting},
 	{Name: "kafka_groups", migration: 18},
 	{Name: "kafka_transactions", migration: migration.KafkaTransactions},
 	{Name: "timers", migration: migration.Stamps},

@@ -12,7 +12,7 @@ begin
     limit 1;
   end if;
   if used is not null then
-    raise exception '% has a limit or a pause that earlier releases ignore: start a worker without the limit, or run `waggle task resume`', used;
+    raise exception '% has a limit or a pause that earlier releases ignore: run `waggle task unlimit` or `waggle task resume`', used;
   end if;
 
   update waggle.consumer_group set generation = generation + 1 where id < 0 and name = 'tasks';
