@@ -10,6 +10,8 @@ from functools import partial
 from ..errors import InvalidRequestError, WaggleError
 from .app import App
 from .processes import ChildLimits, Loader, ProcessRunner
+from .reload import Supervisor, follow_supervisor
+from .sources import Sources
 from .worker import TaskWorker
 
 _MAX_PROCESSES = 1024
@@ -21,7 +23,11 @@ def main() -> None:
     parser = new_parser("waggle.tasks")
     parser.add_argument("app", metavar="MODULE:APP", help="the module and the variable of the app, such as shop:app")
     arguments = parser.parse_args()
-    run(parser, arguments, partial(_import_app, arguments.app))
+    try:
+        module_name, _ = _split_target(arguments.app)
+    except InvalidRequestError as error:
+        sys.exit(f"error: {error}")
+    run(parser, arguments, partial(_import_app, arguments.app), module_name)
 
 
 def new_parser(module: str) -> argparse.ArgumentParser:
@@ -68,21 +74,32 @@ def new_parser(module: str) -> argparse.ArgumentParser:
         default=30,
         help="how long running jobs may continue after a signal (default: 30)",
     )
+    parser.add_argument(
+        "--reload",
+        action="store_true",
+        help="for development: restart when a Python file changes in the current folder, "
+        "in PYTHONPATH or in the app's package",
+    )
     return parser
 
 
-def run(parser: argparse.ArgumentParser, arguments: argparse.Namespace, load: Loader) -> None:
-    """Check the flags, and work until a signal. Exit with status 1 after a refusal."""
+def run(parser: argparse.ArgumentParser, arguments: argparse.Namespace, load: Loader, module_name: str) -> None:
+    """Check the flags, and work until a signal. Exit with status 1 after a refusal. The module locates the app."""
     if not 0 <= arguments.processes <= _MAX_PROCESSES:
         parser.error(f"--processes must be from 0 to {_MAX_PROCESSES}")
     if arguments.processes and arguments.concurrency is not None:
         parser.error("a child process runs one job at a time; raise --processes, or add --processes 0")
     if arguments.processes and os.name != "posix":
         parser.error("child processes need a POSIX system; pass --processes 0")
+    if arguments.reload and os.name != "posix":
+        parser.error("--reload needs a POSIX system; remove it")
     _check_child_limit(parser, "--max-jobs-per-child", arguments.max_jobs_per_child, arguments.processes)
     _check_child_limit(parser, "--max-memory-per-child", arguments.max_memory_per_child, arguments.processes)
 
     try:
+        if arguments.reload and not follow_supervisor():
+            configure_logging()
+            sys.exit(Supervisor(Sources(module_name)).run())
         _work(arguments, load)
     except WaggleError as error:
         sys.exit(f"error: {error}")
@@ -123,11 +140,15 @@ def _work(arguments: argparse.Namespace, load: Loader) -> None:
         worker._run_in(runner)
 
 
-def _import_app(target: str) -> list[App]:
+def _split_target(target: str) -> tuple[str, str]:
     module_name, _, variable = target.partition(":")
     if not module_name or module_name.startswith(".") or not variable:
         raise InvalidRequestError(f"{target!r} is not MODULE:APP; for `app` in shop.py, write shop:app")
+    return module_name, variable
 
+
+def _import_app(target: str) -> list[App]:
+    module_name, variable = _split_target(target)
     try:
         module = importlib.import_module(module_name)
     except ModuleNotFoundError as error:

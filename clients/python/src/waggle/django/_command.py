@@ -24,7 +24,9 @@ def main() -> None:
         os.environ["DJANGO_SETTINGS_MODULE"] = arguments.settings
     if not os.environ.get("DJANGO_SETTINGS_MODULE"):
         parser.error("Django's settings are unknown; pass --settings, or set DJANGO_SETTINGS_MODULE")
-    command.run(parser, arguments, partial(_load, arguments.backend, arguments.queue))
+
+    load = partial(_load, arguments.backend, arguments.queue)
+    command.run(parser, arguments, load, os.environ["DJANGO_SETTINGS_MODULE"])
 
 
 def _load(alias: str, queues: list[str] | None) -> list[App]:

@@ -1,0 +1,122 @@
+"""The worker command's flag --reload."""
+
+import os
+import signal
+import socket
+
+import pytest
+from tasks_support import WAIT, python, until
+
+from waggle import Client, InvalidRequestError
+from waggle._tasks import sources
+from waggle.tasks import App
+
+PROGRAM = """
+import os, socket
+from waggle.tasks import App
+from parts.version import VERSION
+
+app = App(os.environ["APP"])
+
+@app.task
+def version():
+    return VERSION
+
+@app.task
+def hold(port):
+    with socket.create_connection(("127.0.0.1", port)) as connection:
+        connection.recv(1)
+    return VERSION
+"""
+
+
+@pytest.fixture
+def version_file(tmp_path):
+    (tmp_path / "parts").mkdir()
+    (tmp_path / "program.py").write_text(PROGRAM)
+    path = tmp_path / "parts" / "version.py"
+    path.write_text("VERSION = 1")
+    return path
+
+
+@pytest.fixture
+def app(urls, name):
+    with Client(urls) as client:
+        yield App(name, client)
+
+
+@pytest.fixture
+def wait_for_log(capfd):
+    """Return a function that waits for a text, and discards the output up to its end."""
+    unread = ""
+
+    def has_appeared(text):
+        nonlocal unread
+        unread += capfd.readouterr().err
+        if text not in unread:
+            return False
+        unread = unread.partition(text)[2]
+        return True
+
+    return lambda text: until(lambda: has_appeared(text))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("processes", ["0", "1"])
+def test_a_change_restarts_the_worker_after_its_jobs(app, version_file, tmp_path, wait_for_log, processes):
+    version = app.external_task(name="version")(lambda: None)
+    hold = app.external_task(name="hold")(lambda port: None)
+    command = ["-m", "waggle.tasks", "program:app", "--reload", "--processes", processes]
+    with python(*command, cwd=tmp_path, APP=app.name) as supervisor, socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(WAIT)
+        held = hold.submit(listener.getsockname()[1])
+        with listener.accept()[0]:
+            # Python's bytecode cache sees neither a new size nor a new second.
+            before = version_file.stat().st_mtime_ns
+            version_file.write_text("VERSION = 2")
+            os.utime(version_file, ns=(before, before ^ 1000))
+            wait_for_log("version.py' has changed")
+
+        assert (held.result(WAIT), len(held.status().attempts)) == (1, 1)
+        wait_for_log("the worker runs the tasks")
+        assert version.submit().result(WAIT) == 2
+
+        version_file.write_text("VERSION = (")
+        wait_for_log("SyntaxError")
+        wait_for_log("restarts at the next change")
+        queued = version.submit()
+        version_file.write_text("VERSION = 3")
+        assert queued.result(WAIT) == 3
+
+        held = hold.submit(listener.getsockname()[1])
+        with listener.accept()[0]:
+            os.killpg(supervisor.pid, signal.SIGINT)
+        assert (supervisor.wait(WAIT), held.result(WAIT)) == (0, 3)
+
+
+@pytest.mark.slow
+def test_the_worker_stops_when_its_supervisor_is_killed(app, tmp_path, wait_for_log):
+    program = "import atexit, sys, waggle.tasks\natexit.register(print, 'worker ended', file=sys.stderr)\n"
+    (tmp_path / "program.py").write_text(f"{program}app = waggle.tasks.App({app.name!r})")
+    with python("-m", "waggle.tasks", "program:app", "--reload", "--processes", "0", cwd=tmp_path) as supervisor:
+        wait_for_log("the worker runs the tasks")
+        supervisor.kill()
+        wait_for_log("worker ended")
+
+
+def test_only_the_apps_python_files_are_watched(tmp_path, monkeypatch):
+    watched = ["here/a.py", "here/sub/b.py", "path/c.py", "editable/watched_package/__init__.py"]
+    ignored = ["here/a.txt", "here/.#a.py", "here/.git/d.py", "here/env/e.py", "here/env/pyvenv.cfg", "editable/f.py"]
+    for name in (*watched, *ignored, "here/node_modules/g.py"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text("raise SystemExit")
+    monkeypatch.chdir(tmp_path / "here")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "path"))
+    monkeypatch.syspath_prepend(tmp_path / "editable")
+
+    found = sources.Sources("watched_package.tasks")
+    assert found.snapshot().keys() == {str(tmp_path / name) for name in watched}
+
+    monkeypatch.setattr(sources, "_MAX_ENTRIES", 3)
+    with pytest.raises(InvalidRequestError, match="start in the app's folder"):
+        found.snapshot()
