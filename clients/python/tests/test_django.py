@@ -19,9 +19,11 @@ from django.core.exceptions import ImproperlyConfigured
 from django.tasks import default_task_backend, task_backends
 from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist, TaskResultMismatch
 
-from waggle import Client, ForbiddenError, UnavailableError
+from waggle import Client, ForbiddenError, InvalidRequestError, UnavailableError
+from waggle._tasks import api
 from waggle._tasks.connection import Connection
 from waggle.django import WaggleBackend
+from waggle.tasks import Limit
 
 
 @pytest.fixture(scope="module")
@@ -207,3 +209,44 @@ def test_enqueue_has_a_time_limit(tasks, monkeypatch):
         monkeypatch.setattr("waggle.django._backend._shared_connection", lambda _: Connection(client, "waggle"))
         with pytest.raises(UnavailableError, match="send_timeout"):
             backend.enqueue(tasks.add, (1, 1), {})
+
+
+def test_a_limited_task_has_its_own_partitions_and_keeps_its_results(tasks, monkeypatch):
+    registered = []
+    request = api.request
+
+    async def record(transport, method, route, **options):
+        if route == "tasks/register":
+            registered.extend(json.loads(options["body"])["tasks"])
+        return await request(transport, method, route, **options)
+
+    monkeypatch.setattr(api, "request", record)
+    backend = task_backends["limited"]
+    sync = tasks.sync.using(backend="limited")
+    later = sync.using(run_after=datetime.now(timezone.utc) + timedelta(hours=1)).enqueue(1, "ana")
+    results = [sync.enqueue(1, "ana"), sync.enqueue(2, customer="ana"), sync.enqueue(3)]
+    (app,) = backend._worker_apps(["default"])
+    with working(app):
+        partitions = [finished(result).return_value for result in results]
+
+    assert partitions == [f"task.{number}:store.tasks.sync" for number in (36, 36, 52)]
+    assert (results[0].args, backend.get_result(later.id)) == ([1, "ana"], later)
+    assert {"name": "store.tasks.sync", "limit": {"concurrency": 1, "by": "customer"}} in registered
+    (job,) = app.jobs(state="delayed")
+    assert job.arguments["customer"] == "ana"
+
+
+def test_mistakes_with_limits_are_refused(tasks):
+    sync = tasks.sync.using(backend="limited")
+    for changed in (sync.using(priority=0), sync.using(queue_name="mail")):
+        with pytest.raises(InvalidTask, match="has a limit"):
+            changed.enqueue(1)
+
+    with pytest.raises(ImproperlyConfigured, match="LIMITS must map"):
+        WaggleBackend("default", {"OPTIONS": {"LIMITS": {"store.tasks.sync": 5}}})
+    for by in ("client", "context"):
+        backend = WaggleBackend("default", {"OPTIONS": {"LIMITS": {"store.tasks.sync": Limit(rate=1, by=by)}}})
+        with pytest.raises(InvalidTask, match=repr(by)):
+            backend.enqueue(tasks.sync, (1,), {})
+    with pytest.raises(InvalidRequestError, match=r"unknown task 'store\.tasks\.absent'"):
+        WaggleBackend("default", {"OPTIONS": {"LIMITS": {"store.tasks.absent": Limit(rate=1)}}})._worker_apps([])

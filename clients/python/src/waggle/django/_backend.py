@@ -22,15 +22,17 @@ from .._tasks.app import App
 from .._tasks.connection import Connection
 from .._tasks.context import current_job
 from .._tasks.options import DEFAULT_TIMEOUT, Priority, SubmitOptions, TaskOptions, check_name, rules_of
+from .._tasks.routing import value_number
 from .._tasks.task import Definition, Submission
 from .._worker.job import Job
 from ..errors import ForbiddenError, InvalidRequestError
 from ._attempt import Attempt
+from ._limits import by_field, check_limited_task, check_limits
 from ._results import apply_status, new_result
-from ._stored import QUEUE_NAME, ResultId, read_job
+from ._stored import QUEUE_NAME, ResultId, limited_transaction_id, read_job
 from ._values import argument_fields
 
-_OPTIONS = ("APP", "CLIENT", "IMPORTS", "RETRIES", "BACKOFF", "TIMEOUT", "SEND_TIMEOUT")
+_OPTIONS = ("APP", "CLIENT", "IMPORTS", "RETRIES", "BACKOFF", "TIMEOUT", "SEND_TIMEOUT", "LIMITS")
 _MAX_DELAY = timedelta(days=90)
 
 # The tasks that this process has defined, by module path. A job can select only these, and never causes an import.
@@ -45,6 +47,7 @@ class WaggleBackend(BaseTaskBackend):
     IMPORTS: The modules with tasks, besides the module `tasks` of each installed application.
     RETRIES, BACKOFF, TIMEOUT: As in `waggle.tasks.TaskOptions`, for all tasks of this backend.
     SEND_TIMEOUT: The limit for `enqueue`, as the `send_timeout` of an App.
+    LIMITS: A `waggle.tasks.Limit` by a task's module path. `using` cannot change such a task's priority or queue.
     """
 
     supports_defer = True
@@ -67,6 +70,7 @@ class WaggleBackend(BaseTaskBackend):
             rules_of(self._task_options)
             self._send_timeout = check_send_timeout(self.options.get("SEND_TIMEOUT"))
             self._name = check_name(self.options.get("APP", "django"), "app")
+            self._limits = check_limits(self.options.get("LIMITS", {}))
         except InvalidRequestError as problem:
             raise ImproperlyConfigured(f"TASKS[{alias!r}] has invalid OPTIONS: {problem}") from None
 
@@ -79,6 +83,8 @@ class WaggleBackend(BaseTaskBackend):
             _check_run_after(task.run_after)
         try:
             check_name(task.module_path, "task")
+            if task.module_path in self._limits:
+                check_limited_task(task, self._limits[task.module_path])
         except InvalidRequestError as problem:
             raise InvalidTask(str(problem)) from None
         _tasks.setdefault(task.module_path, task)
@@ -89,8 +95,9 @@ class WaggleBackend(BaseTaskBackend):
         now = _aware(timezone.now())
         priority = _priority_of(task)
         options = SubmitOptions(priority=priority)
+        plain_args, plain_kwargs = normalize_json(args), normalize_json(kwargs)
         payload = {
-            **argument_fields(normalize_json(args), normalize_json(kwargs)),
+            **argument_fields(plain_args, plain_kwargs),
             "priority": task.priority,
             "enqueued_at": format_time(now),
         }
@@ -100,9 +107,16 @@ class WaggleBackend(BaseTaskBackend):
             payload["run_after"] = format_time(run_after)
 
         definition = self._define(self._app(task.queue_name), task, task.queue_name)
+        limit = definition.limit
+        if limit is not None:
+            _check_same_queue(task)
+            payload |= by_field(task, limit, plain_args, plain_kwargs)
+
         submission = Submission(definition, options, (), payload)
+        if limit is not None:
+            submission.transaction_id = limited_transaction_id(definition.name, value_number(limit, payload))
         result_id = ResultId(submission.transaction_id, priority, task.queue_name)
-        submission.partition = result_id.partition
+        submission.partition = result_id.partition([definition.name])
         try:
             submission.submit()
         except ForbiddenError as refusal:
@@ -120,8 +134,15 @@ class WaggleBackend(BaseTaskBackend):
         if parsed is None or not self._has_queue(parsed.queue_name):
             raise TaskResultDoesNotExist(result_id)
 
+        partition = parsed.partition(list(_tasks))
+        if partition is None:
+            self._import_tasks()
+            partition = parsed.partition(list(_tasks))
+        if partition is None:
+            raise InvalidTask("the result's task is unknown here; add its module to the option IMPORTS")
+
         app = self._app(parsed.queue_name)
-        job = app._connection.call(lambda client: read_job(client, app.name, parsed))
+        job = app._connection.call(lambda client: read_job(client, app.name, parsed, partition))
         if job is None:
             raise TaskResultDoesNotExist(result_id)
 
@@ -137,6 +158,11 @@ class WaggleBackend(BaseTaskBackend):
     def _worker_apps(self, queue_names: Iterable[str]) -> list[App]:
         """Give each queue's app all tasks, because `Task.using` can change the queue."""
         self._import_tasks()
+        for path in self._limits:
+            if path not in _tasks:
+                raise InvalidRequestError(f"LIMITS names the unknown task {path!r}; correct it, or extend IMPORTS")
+            check_limited_task(_tasks[path], self._limits[path])
+
         apps = []
         for queue_name in queue_names:
             if not self._has_queue(queue_name):
@@ -177,7 +203,18 @@ class WaggleBackend(BaseTaskBackend):
 
         definition = Definition(app, handle, {**self._task_options, "name": task.module_path}, is_external=False)
         definition.on_loss = report_loss
+        definition.limit = self._limits.get(task.module_path)  # Its `by` names an argument of Django's function.
         return definition
+
+
+def _check_same_queue(task: Task) -> None:
+    """Refuse to send a limited task elsewhere, because each queue and priority has a limit of its own."""
+    declared = _tasks[task.module_path]
+    if (task.queue_name, _priority_of(task)) != (declared.queue_name, _priority_of(declared)):
+        raise InvalidTask(
+            f"the task {task.module_path!r} has a limit, which holds only within its queue and priority; "
+            "remove priority and queue_name from using()"
+        )
 
 
 def _check_run_after(run_after: datetime) -> None:

@@ -3,6 +3,7 @@
 import hashlib
 import re
 import uuid
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,6 +15,7 @@ from .._json import dumps
 from .._message import partition_of
 from .._tasks import api
 from .._tasks.options import GROUP, TASK_HEADER, WEIGHTS
+from .._tasks.routing import task_partition
 from .._transport import Transport
 from ..errors import NotFoundError
 
@@ -21,6 +23,20 @@ from ..errors import NotFoundError
 QUEUE_NAME = re.compile(r"[A-Za-z0-9_.-]{1,29}")
 _ID = re.compile(rf"([0-9a-f]{{32}})([hnl])-({QUEUE_NAME.pattern})")
 _PRIORITIES = {priority[0]: priority for priority in WEIGHTS}
+
+# The ID of a limited task's job is a UUID of version 8. It begins with a hash of the task and the partition's number.
+_LIMITED_VERSION = 8
+_TASK_HASH_BYTES = 4
+_NO_NUMBER = 0xFF
+
+
+def limited_transaction_id(task: str, number: int | None) -> str:
+    """Return a new transaction ID that leads to one of a task's own partitions."""
+    fields = bytearray(uuid.uuid4().bytes)
+    fields[:_TASK_HASH_BYTES] = _task_hash(task)
+    fields[_TASK_HASH_BYTES] = _NO_NUMBER if number is None else number
+    fields[6] = _LIMITED_VERSION << 4 | fields[6] & 0x0F
+    return str(uuid.UUID(bytes=bytes(fields)))
 
 
 @dataclass(frozen=True)
@@ -39,10 +55,20 @@ class ResultId:
             return None
         return ResultId(str(uuid.UUID(match[1])), _PRIORITIES[match[2]], match[3])
 
-    @property
-    def partition(self) -> str:
-        """The partition to which the job is sent."""
-        return str(partition_of(self.transaction_id))
+    def partition(self, tasks: Iterable[str]) -> str | None:
+        """Return the partition to which the job is sent, or None if that belongs to a task other than these.
+
+        The jobs of tasks without a limit stay in shared partitions, where release 0.6.0 also finds their results.
+        """
+        identifier = uuid.UUID(self.transaction_id)
+        if identifier.version != _LIMITED_VERSION:
+            return str(partition_of(self.transaction_id))
+
+        number = identifier.bytes[_TASK_HASH_BYTES]
+        for task in tasks:
+            if identifier.bytes.startswith(_task_hash(task)):
+                return task_partition(task, None if number == _NO_NUMBER else number)
+        return None
 
     def __str__(self) -> str:
         return f"{self.transaction_id.replace('-', '')}{self.priority[0]}-{self.queue_name}"
@@ -57,14 +83,14 @@ class StoredJob:
     payload: dict[str, Any]
 
 
-async def read_job(client: AsyncClient, app: str, result_id: ResultId) -> StoredJob | None:
+async def read_job(client: AsyncClient, app: str, result_id: ResultId, partition: str) -> StoredJob | None:
     """Return a job, or None if its message or its outcome is not stored."""
     queue = f"{app}.{result_id.priority}"
-    ref = JobRef(queue, GROUP, partition=result_id.partition, transaction_id=result_id.transaction_id)
+    ref = JobRef(queue, GROUP, partition=partition, transaction_id=result_id.transaction_id)
     try:
         status = await job_api.status(client._transport, ref)
         if status.offset is None:
-            timer = await client.timers(queue).get(_timer_key(result_id))
+            timer = await client.timers(queue).get(_timer_key(partition, result_id.transaction_id))
             if timer is not None:
                 return StoredJob(status, timer.headers.get(TASK_HEADER, ""), timer.data)
             status = await job_api.status(client._transport, ref)  # The timer may just have fired.
@@ -85,7 +111,11 @@ async def _fetch(transport: Transport, queue: str, status: JobStatus) -> StoredJ
     return None
 
 
-def _timer_key(result_id: ResultId) -> str:
+def _task_hash(task: str) -> bytes:
+    return hashlib.sha256(task.encode()).digest()[:_TASK_HASH_BYTES]
+
+
+def _timer_key(partition: str, transaction_id: str) -> str:
     """Return the key of a delayed push. Stored timers depend on the broker's formula, so it never changes."""
-    text = f"false {len(result_id.partition)} {result_id.partition}{result_id.transaction_id}"
+    text = f"false {len(partition.encode())} {partition}{transaction_id}"
     return "push:" + hashlib.sha256(text.encode()).hexdigest()[:32]

@@ -1,5 +1,7 @@
 import os
 
+from waggle.tasks import Limit
+
 INSTALLED_APPS = ["store"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}}
 TASKS = {
@@ -7,6 +9,14 @@ TASKS = {
         "BACKEND": "waggle.django.WaggleBackend",
         "QUEUES": ["default", "mail"],
         "OPTIONS": {"APP": os.environ["STORE_APP"], "RETRIES": 1, "BACKOFF": 0},
+    },
+    "limited": {
+        "BACKEND": "waggle.django.WaggleBackend",
+        "QUEUES": ["default", "mail"],
+        "OPTIONS": {
+            "APP": os.environ["STORE_APP"] + "-limited",
+            "LIMITS": {"store.tasks.sync": Limit(concurrency=1, by="customer")},
+        },
     },
     "hasty": {
         "BACKEND": "waggle.django.WaggleBackend",

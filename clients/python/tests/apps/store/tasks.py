@@ -8,6 +8,8 @@ from django.db import connection
 from django.dispatch import receiver
 from django.tasks import signals, task
 
+from waggle.tasks import current_job
+
 events = []
 
 
@@ -103,3 +105,8 @@ release = threading.Event()
 @task(backend="hasty")
 def late():
     release.wait()
+
+
+@task(takes_context=True, priority=1)
+def sync(context, order, customer=None):
+    return current_job().partition
