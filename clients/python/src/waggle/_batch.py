@@ -1,5 +1,7 @@
 """Batches: one follow-up job when a number of jobs are done. The clients of all languages can share a batch.
 
+Flows supersede batches, which remain for existing programs.
+
 The counter `<name>/left` expires at the timeout, and the follow-up waits as a timer that is due a little later. Each
 job's ack commits with a step of the counter, and the last step makes the timer due at once. No step succeeds after the
 expiry, so the timer is never scheduled again after it has fired.
@@ -35,6 +37,8 @@ def original_id(job: Ackable) -> str:
 
 class AsyncBatch:
     """Sends `{"batch": name, "timedOut": False}` to a queue, exactly once, when all jobs of a batch are done.
+
+    Superseded by flows, which also pass results on: in new code, use `waggle.tasks.App.flow`. Batches keep working.
 
     Args:
         client: The client for its requests.
@@ -136,7 +140,7 @@ class AsyncBatch:
 
 
 class Batch:
-    """The blocking form of AsyncBatch."""
+    """The blocking form of AsyncBatch. Superseded by flows: in new code, use `waggle.tasks.App.flow`."""
 
     def __init__(self, client: Client, name: str, follow_up_queue: str) -> None:
         if not isinstance(client, Client):

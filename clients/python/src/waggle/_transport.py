@@ -24,6 +24,8 @@ from .errors import ClosedError, InvalidRequestError, UnavailableError, Unsuppor
 
 __all__ = ["Response", "Transport", "error_of_response", "is_retryable_reason", "path_segment"]
 
+Query = Mapping[str, str | int | bool | list[str] | None]
+
 FIRST_PAUSE = 0.2
 """The seconds between the first two rounds through the brokers. The pause doubles with each round."""
 
@@ -104,7 +106,7 @@ class Transport:
         path: str,
         *,
         repeatable: bool,
-        query: Mapping[str, str | int | bool | None] | None = None,
+        query: Query | None = None,
         body: str | bytes | None = None,
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
@@ -122,7 +124,7 @@ class Transport:
             method: The HTTP method.
             path: The escaped path; see `path_segment`.
             repeatable: Whether the request may be sent again after an unknown outcome.
-            query: The query parameters. Those that are None are left out.
+            query: The query parameters. Those that are None are left out, and a list repeats its parameter.
             body: JSON text.
             headers: Further headers.
             timeout: The seconds for one attempt, including the response body. The default is the client's.
@@ -359,10 +361,12 @@ def _summarize(failures: dict[str, WaggleError], unknown: bool) -> WaggleError:
     )
 
 
-def _query_string(query: Mapping[str, str | int | bool | None]) -> str:
+def _query_string(query: Query) -> str:
     pairs = []
     for name, value in query.items():
-        if value is not None:
+        if isinstance(value, list):
+            pairs += [(name, utf8(text, name)) for text in value]
+        elif value is not None:
             text = str(value).lower() if isinstance(value, bool) else str(value)
             pairs.append((name, utf8(text, name)))
     return "?" + urlencode(pairs) if pairs else ""

@@ -69,11 +69,7 @@ class _BaseOutbox(Generic[T]):
         """`schema` is the brokers' --schema."""
         if not 0 < _text_bytes(queue, "the queue name") <= _MAX_NAME_BYTES or min(queue) < " ":
             raise InvalidRequestError("the queue name must have 1 to 1,024 bytes and no control characters")
-        if not _SCHEMA.fullmatch(schema):
-            raise InvalidRequestError(
-                "schema must be the brokers' --schema: up to 30 lowercase letters, digits and underscores, "
-                "and not reserved"
-            )
+        check_schema(schema)
 
         self._queue = queue
         self._insert = _INSERT.format(schema=schema)
@@ -83,7 +79,7 @@ class _BaseOutbox(Generic[T]):
         rows = []
         size = 0
         for message in messages:
-            row = _row_of(message)
+            row = encode_row(message)
             size += sum(len(column.encode()) for column in row)
             if size > _MAX_CALL_BYTES:
                 raise TooLargeError("the messages exceed 64 MiB; send them with several calls in the same transaction")
@@ -157,7 +153,16 @@ class AsyncOutbox(_BaseOutbox[T]):
         return columns[0]
 
 
-def _row_of(message: OutboxMessage[Any]) -> _Row:
+def check_schema(schema: str) -> None:
+    """Raise InvalidRequestError unless brokers can have this --schema."""
+    if not _SCHEMA.fullmatch(schema):
+        raise InvalidRequestError(
+            "schema must be the brokers' --schema: up to 30 lowercase letters, digits and underscores, and not reserved"
+        )
+
+
+def encode_row(message: OutboxMessage[Any]) -> _Row:
+    """Check a message, and return its columns."""
     if not isinstance(message, OutboxMessage):
         raise InvalidRequestError("send_many takes OutboxMessage objects; wrap each payload in one")
     if message.key is not None and _text_bytes(message.key, "key") > _MAX_KEY_BYTES:

@@ -61,13 +61,18 @@ def stumble():
     app.client.transaction().ack(current_job()).commit()
 
 
+def relay(remaining):
+    child = str(tasks.relay.submit(remaining - 1)) if remaining else None
+    return [current_job().tags, current_job().idempotency_key, child]
+
+
 def define(app):
-    tasks = {each.__name__: app.task(backoff=0)(each) for each in (pid, fork, hold, echo, tick, stumble)}
+    tasks = {each.__name__: app.task(backoff=0)(each) for each in (pid, fork, hold, echo, tick, stumble, relay)}
     return SimpleNamespace(**tasks, hang=app.task(timeout=0.05, retries=0)(hang))
 
 
 app = App(os.environ.get("CHORES_APP", "chores"))
-define(app)
+tasks = define(app)
 
 if "CHORES_BROKEN" in os.environ and Path(os.environ["CHORES_BROKEN"]).exists():
     os.remove(os.environ["CHORES_BROKEN"])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
@@ -14,6 +14,7 @@ from . import tracing
 from .connection import Connection
 from .flow import Flow, OnFailure
 from .flow_handle import FlowHandle
+from .job_list import JobFilter, JobList, ListedJob
 from .middleware import HandlerMiddleware, SendMiddleware
 from .options import TASK_HEADER, WEIGHTS, TaskOptions, check_name
 from .outcomes import Outcomes
@@ -50,17 +51,25 @@ class App:
         client: The connection to the brokers, also for asyncio. By default it comes from the variables WAGGLE_URL,
             WAGGLE_TOKEN or WAGGLE_TOKEN_FILE, and WAGGLE_TENANT.
         schema: The brokers' --schema, for jobs that are sent in a database transaction. Default "waggle".
+        outbox: The application's own table for such jobs, as in "public.outbox", if its database is not the brokers'.
+            Create it with `waggle outbox ddl`, and list it in the connectors file. The default is the built-in outbox.
         send_timeout: The limit for each submit of a job or flow. The default is the client's.
     """
 
     def __init__(
-        self, name: str, client: Client | None = None, *, schema: str = "waggle", send_timeout: Duration | None = None
+        self,
+        name: str,
+        client: Client | None = None,
+        *,
+        schema: str = "waggle",
+        outbox: str | None = None,
+        send_timeout: Duration | None = None,
     ) -> None:
         if client is not None and not isinstance(client, Client):
             raise InvalidRequestError("an App needs a waggle.Client, which also serves its methods for asyncio")
 
         self.name = check_name(name, "app")
-        self._connection = Connection(client, schema)
+        self._connection = Connection(client, schema, outbox)
         self._send_timeout = check_send_timeout(send_timeout)
         self._queues = {f"{name}.{priority}": weight for priority, weight in WEIGHTS.items()}
         self._tasks: dict[str, Definition] = {}
@@ -110,6 +119,18 @@ class App:
             (queue, task.name): task.signature.result_type for queue in self._queues for task in self._definitions()
         }
         return FlowHandle(self._connection, id, result_types)
+
+    def jobs(self, **filters: Unpack[JobFilter]) -> Iterator[ListedJob]:
+        """Iterate over the app's jobs: delayed ones by due time, then the others newest first.
+
+        It requests pages as it goes, and needs the grant `inspect`. A job is listed while its message or dead letter
+        is kept, but not while it is in an outbox, a spool or a stage that has not started.
+        """
+        return iter(JobList(self, filters))
+
+    def jobs_async(self, **filters: Unpack[JobFilter]) -> AsyncIterator[ListedJob]:
+        """Do the same as `jobs`, for `async for`."""
+        return aiter(JobList(self, filters))
 
     def send_middleware(self, middleware: SendMiddleware) -> SendMiddleware:
         """Wrap each send in the context manager that this function returns for a Send. The first is the outermost.

@@ -6,18 +6,20 @@ import logging
 import os
 import time
 from collections.abc import Awaitable, Callable
+from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, TypeVar
 
-from .. import _database
 from .._client import AsyncClient, Client
 from .._deadline import Deadline
+from .._duration import Duration
 from .._handle.ref import JobRef
 from .._producer import RETRY_FOR
 from .._transport import Transport
 from ..errors import InvalidRequestError, WaggleError
-from ..outbox import AsyncOutbox, Outbox, OutboxMessage
+from ..outbox import OutboxMessage
 from . import api
+from .job_outbox import JobOutbox
 
 T = TypeVar("T")
 
@@ -30,8 +32,8 @@ DECLARE_PAUSE = 1.0
 class Connection:
     """All that an app does outside its process. The test harness replaces it."""
 
-    def __init__(self, client: Client | None, schema: str) -> None:
-        self._schema = schema
+    def __init__(self, client: Client | None, schema: str, outbox: str | None = None) -> None:
+        self._outbox = JobOutbox(schema, outbox)
         # There are no locks, because another thread could hold one at a fork. The first client in the list counts.
         self._clients = [] if client is None else [client]
         self._declarations: dict[tuple[int, str], Declaration] = {}
@@ -63,28 +65,24 @@ class Connection:
             self._declarations[key] = Declaration(client._transport, app)
         return self._declarations[key]
 
-    def insert(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
+    def insert(self, transaction: object, queue: str, message: OutboxMessage[Any], delay: Duration | None) -> None:
         """Write a job to the outbox."""
-        if _database.is_async(transaction):
-            raise InvalidRequestError(
-                f"submit cannot use the {type(transaction).__name__} in transaction=, which is for asyncio; "
-                "await submit_async instead"
-            )
-        Outbox[Any](queue, schema=self._schema).send_many(transaction, [message])
+        self._outbox.insert(transaction, queue, message, delay)
 
-    async def insert_async(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
+    async def insert_async(
+        self, transaction: object, queue: str, message: OutboxMessage[Any], delay: Duration | None
+    ) -> None:
         """Do the same in asyncio."""
-        if _database.is_blocking(transaction):
-            raise InvalidRequestError(
-                f"submit_async cannot use the {type(transaction).__name__} in transaction=, which blocks; "
-                "call submit in the transaction's thread instead"
-            )
-        await AsyncOutbox[Any](queue, schema=self._schema).send_many(transaction, [message])
+        await self._outbox.insert_async(transaction, queue, message, delay)
 
-    def before_wait(self, subject: JobRef | str) -> None:
+    def now(self) -> datetime:
+        """Return the time, which the test harness simulates."""
+        return datetime.now(timezone.utc)
+
+    def before_wait(self, subject: JobRef | str, timeout: Duration | None) -> None:
         """Let the test harness run a job, or the flow with this ID. With real brokers, workers do that."""
 
-    async def before_wait_async(self, subject: JobRef | str) -> None:
+    async def before_wait_async(self, subject: JobRef | str, timeout: Duration | None) -> None:
         """Do the same in asyncio."""
 
 

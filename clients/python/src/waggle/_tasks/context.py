@@ -20,7 +20,7 @@ current_attempt: ContextVar[Attempt | None] = ContextVar("waggle.tasks.attempt",
 
 
 def current_job() -> Job[dict[str, Any]]:
-    """Return the job of the running handler, with its attempt, headers, progress and cancellation."""
+    """Return the job of the running handler, with its attempt, idempotency key, tags, progress and cancellation."""
     attempt = current_attempt.get()
     if attempt is None:
         raise InvalidRequestError("no task runs here; call current_job in the thread or asyncio task of a handler")

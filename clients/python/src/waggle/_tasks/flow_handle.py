@@ -94,12 +94,12 @@ class FlowHandle(Generic[R]):
 
     def wait(self, timeout: Duration | None = None) -> FlowStatus:
         """Return the status once the flow no longer runs. This outlasts outages, and raises WaitTimeoutError."""
-        self._connection.before_wait(self.id)
+        self._connection.before_wait(self.id, timeout)
         return self._connection.call(_Wait(self.id, timeout).final_status)
 
     def result(self, timeout: Duration | None = None) -> R:
         """Wait for the last stage's result. Raises JobFailedError unless the flow and that stage's jobs completed."""
-        self._connection.before_wait(self.id)
+        self._connection.before_wait(self.id, timeout)
         status, rows = self._connection.call(_Wait(self.id, timeout).last_stage)
         return self._result_of(status, rows)
 
@@ -117,12 +117,12 @@ class FlowHandle(Generic[R]):
 
     async def wait_async(self, timeout: Duration | None = None) -> FlowStatus:
         """Do the same as `wait` in asyncio."""
-        await self._connection.before_wait_async(self.id)
+        await self._connection.before_wait_async(self.id, timeout)
         return await self._connection.call_async(_Wait(self.id, timeout).final_status)
 
     async def result_async(self, timeout: Duration | None = None) -> R:
         """Do the same as `result` in asyncio."""
-        await self._connection.before_wait_async(self.id)
+        await self._connection.before_wait_async(self.id, timeout)
         status, rows = await self._connection.call_async(_Wait(self.id, timeout).last_stage)
         return self._result_of(status, rows)
 

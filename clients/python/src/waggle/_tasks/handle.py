@@ -39,7 +39,7 @@ class TaskHandle(JobHandle, Generic[R]):
 
     def wait(self, timeout: Duration | None = None, *, on_progress: Callable[[Any], object] | None = None) -> JobStatus:
         """Return the status once it is final, whether or not the job succeeded. See AsyncJobHandle.wait."""
-        self._connection.before_wait(self._ref)
+        self._connection.before_wait(self._ref, timeout)
         return super().wait(timeout, on_progress=on_progress)
 
     def cancel(self) -> CancelState:
@@ -54,7 +54,7 @@ class TaskHandle(JobHandle, Generic[R]):
         self, timeout: Duration | None = None, *, on_progress: Callable[[Any], object] | None = None
     ) -> JobStatus:
         """Do the same as `wait` in asyncio. `on_progress` may be async."""
-        await self._connection.before_wait_async(self._ref)
+        await self._connection.before_wait_async(self._ref, timeout)
         wait = Wait(self._ref, timeout, follows_progress=on_progress is not None)
         while True:
             status = await self._connection.call_async(lambda client: wait.next_status(client._transport))

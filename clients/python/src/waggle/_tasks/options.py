@@ -7,6 +7,7 @@ from .._deadline import check_send_timeout
 from .._duration import Duration, seconds
 from .._json import utf8
 from .._message import Message, metadata_fields
+from .._tags import Tags, check_tags
 from .._worker.options import Backoff, JobRules
 from ..errors import InvalidRequestError
 from .limit import Limit
@@ -18,6 +19,8 @@ TASK_HEADER = "waggle-task"
 FLOW_HEADER = "waggle-flow"
 WEIGHTS: dict[Priority, int] = {"high": 16, "normal": 4, "low": 1}
 DEFAULT_TIMEOUT = 600.0
+FROM_A_JOB = "submit a plain job in the transaction, and let its handler make this submit"
+"""The remedy for what the outbox cannot send."""
 
 _MAX_NAME_BYTES = 120
 _MAX_UNIQUE_BYTES = 1024
@@ -67,8 +70,11 @@ class SubmitOptions(TypedDict, total=False):
     """With `unique`, starts the job this long after the last submit, with the last arguments."""
     headers: Mapping[str, str] | None
     """Further headers of the job."""
+    tags: Tags | None
+    """Up to 16 names and values within 1 KiB, by which `App.jobs` finds the job. Jobs that it submits inherit them."""
     transaction: object
-    """Sends the job only if this database transaction commits. `waggle.outbox` lists the supported libraries."""
+    """Sends the job only if this database transaction commits. `waggle.outbox` lists the supported libraries. With
+    `delay`, the job stays in the outbox until it is due, and cannot be found or cancelled before."""
     send_timeout: Duration | None
     """Replaces the app's limit for the submit."""
 
@@ -85,7 +91,7 @@ def check_name(name: str, kind: str) -> str:
 
 def check_task_options(options: TaskOptions) -> None:
     """Raise InvalidRequestError for options that `rules_of` does not cover."""
-    _check_known(options, TaskOptions)
+    check_known(options, TaskOptions)
     _check_priority(options.get("priority", "normal"))
     for name in ("timezone", "catch_up", "overlap"):
         if options.get(name) is not None and options.get("cron") is None:
@@ -127,9 +133,10 @@ def rules_of(options: TaskOptions) -> JobRules:
 
 def check_submit_options(options: SubmitOptions) -> None:
     """Raise InvalidRequestError for a bad value or combination."""
-    _check_known(options, SubmitOptions)
+    check_known(options, SubmitOptions)
     check_send_timeout(options.get("send_timeout"))
     metadata_fields(Message(None, key=options.get("key"), headers=options.get("headers")))
+    check_tags(options.get("tags"))
     if options.get("priority") is not None:
         _check_priority(options["priority"])
 
@@ -141,24 +148,25 @@ def check_submit_options(options: SubmitOptions) -> None:
     if unique is not None and not 0 < len(utf8(unique, "unique")) <= _MAX_UNIQUE_BYTES:
         raise InvalidRequestError(f"unique must have 1 to {_MAX_UNIQUE_BYTES} bytes")
 
+    if options.get("transaction") is not None:
+        refuse(options, "in a transaction", "debounce", "unique", remedy=FROM_A_JOB)
+
     debounce = options.get("debounce")
     if debounce is not None:
         refuse(options, "with debounce", "delay")
         if unique is None or seconds(debounce) == 0:
             raise InvalidRequestError("debounce must be positive, and needs unique to say which submits it combines")
 
-    if options.get("transaction") is not None:
-        refuse(options, "in a transaction", "delay", "unique")
 
-
-def refuse(options: SubmitOptions, where: str, *names: str) -> None:
+def refuse(options: SubmitOptions, where: str, *names: str, remedy: str = "remove the option") -> None:
     """Raise InvalidRequestError if one of these options is set."""
     for name in names:
         if options.get(name) is not None:
-            raise InvalidRequestError(f"{name} cannot be used {where}; remove the option")
+            raise InvalidRequestError(f"{name} cannot be used {where}; {remedy}")
 
 
-def _check_known(options: Mapping[str, object], kind: type) -> None:
+def check_known(options: Mapping[str, object], kind: type) -> None:
+    """Raise InvalidRequestError for an option that this TypedDict lacks."""
     unknown = options.keys() - kind.__annotations__.keys()
     if unknown:
         raise InvalidRequestError(f"unknown options {sorted(unknown)}; see waggle.tasks.{kind.__name__}")

@@ -16,15 +16,18 @@ from .._duration import milliseconds
 from .._eager import eager
 from .._handle.ref import JobRef, parse_ref, ref_of
 from .._message import Message, encode_item, metadata_fields, timing_fields, with_payload
+from .._tags import TAGS_HEADER, check_tags, encode_tags, tags_of, with_inherited
 from .._worker.job import Job
 from ..errors import InvalidRequestError, UnavailableError
 from ..outbox import OutboxMessage
 from . import api, tracing
+from .context import current_attempt
 from .flow_id import work_headers
 from .handle import TaskHandle
 from .limit import check_limit
 from .middleware import Send, sending
 from .options import (
+    FROM_A_JOB,
     GROUP,
     SubmitOptions,
     TaskOptions,
@@ -128,8 +131,9 @@ class Task(Generic[P, R]):
         submit_async = eager(submit_async)
 
     def job(self, /, *args: P.args, **kwargs: P.kwargs) -> FlowJob[R]:
-        """Return a job for a flow, without sending it. It may have the options `key`, `priority` and `headers`."""
-        refuse(self._options, "in a flow", "delay", "debounce", "unique", "transaction", "send_timeout")
+        """Return a job for a flow, without sending it. It may have `key`, `priority`, `headers` and `tags`."""
+        refuse(self._options, "in a flow", "transaction", remedy=FROM_A_JOB)
+        refuse(self._options, "in a flow", "delay", "debounce", "unique", "send_timeout")
         return FlowJob(Submission(self._definition, self._options, args, kwargs))
 
     def handle(self, text: str) -> TaskHandle[R]:
@@ -163,6 +167,7 @@ class Submission:
         self._options = options
         self._send_timeout = check_send_timeout(options.get("send_timeout")) or task.app._send_timeout
         self.headers = dict(options.get("headers") or {})
+        self._tags = check_tags(options.get("tags"))
         self._connection = task.app._connection
 
     def submit(self) -> TaskHandle[Any]:
@@ -174,7 +179,7 @@ class Submission:
                 return self._connection.call(lambda client: self._send(client, send))
 
             self._connection.call(self._declare_for_outbox)
-            self._connection.insert(transaction, self.queue, self._outbox_message(send))
+            self._connection.insert(transaction, self.queue, self._outbox_message(send), self._options.get("delay"))
             return self._outbox_handle()
 
     async def submit_async(self) -> TaskHandle[Any]:
@@ -186,7 +191,8 @@ class Submission:
                 return await self._connection.call_async(lambda client: self._send(client, send))
 
             await self._connection.call_async(self._declare_for_outbox)
-            await self._connection.insert_async(transaction, self.queue, self._outbox_message(send))
+            message = self._outbox_message(send)
+            await self._connection.insert_async(transaction, self.queue, message, self._options.get("delay"))
             return self._outbox_handle()
 
     def work(self) -> list[object]:
@@ -201,7 +207,15 @@ class Submission:
             return {"queue": self.queue, "payload": send.arguments, **metadata_fields(self._message(send))}
 
     def _new_send(self) -> Send:
-        return Send(task=self.task.name, queue=self.queue, arguments=self._arguments, headers=dict(self.headers))
+        """Call this in the sender's context, where a handler's job passes its tags on."""
+        attempt = current_attempt.get()
+        inherited = {} if attempt is None else attempt.job.tags
+        tags = with_inherited(self._tags, inherited | tags_of(self.headers))
+
+        headers = dict(self.headers)
+        if tags:
+            headers[TAGS_HEADER] = encode_tags(tags)
+        return Send(task=self.task.name, queue=self.queue, arguments=self._arguments, headers=headers)
 
     def _message(self, send: Send, partition: str | None = None) -> Message[Any]:
         key = self._options.get("key")

@@ -127,10 +127,7 @@ class TaskWorker(Consumer[Client]):
 class TaskQueue(Options):
     """The worker's options for one queue of an app, where each job follows the rules of its task."""
 
-    def __init__(
-        self, app: App, queue: str, handler: Callable[[Job[Any]], object] = lambda _: None, **options: Any
-    ) -> None:
-        """The test harness needs only the rules, and passes no handler."""
+    def __init__(self, app: App, queue: str, handler: Callable[[Job[Any]], object], **options: Any) -> None:
         super().__init__(queue, handler, group=GROUP, weight=app._queues[queue], **options)
         self._app = app
         self._application = Application()

@@ -2,10 +2,13 @@
 
 import asyncio
 import contextlib
+import copy
+import inspect
 import math
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from datetime import datetime
 from typing import Any
 
 from .._duration import Duration, seconds
@@ -19,14 +22,14 @@ from .._tasks.connection import Connection
 from .._tasks.context import current_attempt
 from .._tasks.options import GROUP, TASK_HEADER
 from .._tasks.task import Definition, Task
-from .._tasks.worker import TaskQueue
 from .._worker.job import Job
+from .._worker.options import Options
 from .._worker.outcome import make_job, rejection_for
 from ..errors import InvalidRequestError
 from ..outbox import OutboxMessage
 from .handler import as_popped
 from .model import Model, ModelJob
-from .model_client import ModelClient
+from .model_client import ModelClient, status_of
 from .sent import SentMessage
 
 _MAX_DELIVERIES = 20_000
@@ -37,9 +40,10 @@ _PAUSE = 0.001
 class TaskHarness:
     """Within its `with` block, the apps send to memory, and their jobs run when the test asks for that.
 
-    Waiting on a handle runs jobs until it has ended. Delays and back-offs pass on a simulated clock. Timeouts and
-    schedules do not apply, and a job with a `transaction` is sent at once. For an external task, also pass an app of
-    the same name that has a handler for it.
+    Waiting on a handle runs jobs until it has ended. Delays, back-offs and the timeout of a wait pass on a simulated
+    clock, on which the keys of `app.client.kv` also expire. A task's timeout, limit and schedule do not apply, and a
+    job with a `transaction` is sent without it. For an external task, call `stub`, or also pass an app of the same name
+    that has a handler for it.
     """
 
     def __init__(self, app: App, *others: App) -> None:
@@ -55,6 +59,25 @@ class TaskHarness:
 
     def __exit__(self, *_: object) -> None:
         self._cleanup.close()
+
+    def stub(self, task: Task[..., Any], handler: Callable[..., object]) -> None:
+        """Run a plain or async function for the jobs of a task, usually an external one, instead of its handler.
+
+        It gets the arguments by name, with the task's types and options. Its result and exceptions count as usual.
+        """
+        if not isinstance(task, Task) or task._definition.app not in self._connection.apps:
+            raise InvalidRequestError("stub needs a task of one of this TaskHarness's apps; pass its app too")
+        if not callable(handler):
+            raise InvalidRequestError("the stub must be a function; for a fixed result, write lambda **_: RESULT")
+
+        definition = copy.copy(task._definition)
+        definition._signature = task._definition.signature
+        definition.function = handler
+        definition.is_async = inspect.iscoroutinefunction(handler)
+        definition.is_external = False
+        with self._connection.lock:
+            for queue in definition.app._queues:
+                self._connection.stubs[queue, definition.name] = definition
 
     def sent(self, task: Task[..., Any] | None = None) -> list[SentMessage]:
         """Return the jobs of one task or of all, in order. Their `data` holds the arguments as JSON values."""
@@ -79,28 +102,36 @@ class _ModelConnection(Connection):
     def __init__(self, apps: list[App]) -> None:
         self.apps = apps
         self.model = Model()
-        # Guards the model. It is never held while a handler runs.
+        # The tasks whose handlers are replaced, by queue and name.
+        self.stubs: dict[tuple[str, str], Definition] = {}
+        # Guards the model and the stubs. It is never held while a handler runs.
         self.lock = threading.Lock()
         super().__init__(ModelClient(self.model, self.lock), "waggle")
 
-    def insert(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
-        pushed = Message(message.data, key=message.key, headers=message.headers)
+    def insert(self, transaction: object, queue: str, message: OutboxMessage[Any], delay: Duration | None) -> None:
+        pushed = Message(message.data, key=message.key, headers=message.headers, delay=delay)
         item = encode_item(queue, pushed, str(message.transaction_id))
         with self.lock:
             self.model.push(loads(item.json))
 
-    async def insert_async(self, transaction: object, queue: str, message: OutboxMessage[Any]) -> None:
-        self.insert(transaction, queue, message)
+    async def insert_async(
+        self, transaction: object, queue: str, message: OutboxMessage[Any], delay: Duration | None
+    ) -> None:
+        self.insert(transaction, queue, message, delay)
 
-    def before_wait(self, subject: JobRef | str) -> None:
-        _run(self.deliveries(subject, None))
+    def now(self) -> datetime:
+        return self.model.time_at(self.model.now)
 
-    async def before_wait_async(self, subject: JobRef | str) -> None:
-        await _run_async(self.deliveries(subject, None))
+    def before_wait(self, subject: JobRef | str, timeout: Duration | None) -> None:
+        _run(self.deliveries(subject, timeout))
+
+    async def before_wait_async(self, subject: JobRef | str, timeout: Duration | None) -> None:
+        await _run_async(self.deliveries(subject, timeout))
 
     def deliveries(self, subject: JobRef | str | None, duration: Duration | None) -> Iterator["_Delivery | None"]:
         """Yield what to run until the subject has ended or nothing is left, and None while another caller runs jobs."""
-        until = math.inf if duration is None else self.model.now + seconds(duration)
+        span = math.inf if duration is None else seconds(duration, "the duration" if subject is None else "timeout")
+        until = self.model.now + span
         count = 0
         while True:
             with self.lock:
@@ -118,12 +149,29 @@ class _ModelConnection(Connection):
             count += delivery is not None
             yield delivery
 
-        if subject is not None:
-            raise WaitTimeoutError(
-                "the wait cannot end, since no job can run; give TaskHarness an app with its handler"
-            )
-        if duration is not None:
-            self.model.now = max(self.model.now, until)
+        with self.lock:
+            if duration is not None:
+                self.model.now = max(self.model.now, until)
+            if subject is not None:
+                raise self._timeout_error(subject, span)
+
+    def _timeout_error(self, subject: JobRef | str, span: float) -> WaitTimeoutError:
+        jobs = self.model.open.values()
+        unhandled = [job.message.headers.get(TASK_HEADER) for job in jobs if not self._tasks_for(job.message)]
+        ending = (
+            "cannot end, since no job can run" if math.isinf(span) else f"timed out after {span:g} simulated seconds"
+        )
+        if unhandled:
+            remedy = f"the task {unhandled[0]!r} has no handler; stub it, or give TaskHarness an app with its handler"
+        elif math.isinf(span):
+            remedy = "a handler waits for its own job or key; continue in a flow's next stage instead"
+        else:
+            remedy = "raise the timeout, or omit it to pass all delays"
+
+        error = WaitTimeoutError(f"the wait {ending}: {remedy}")
+        if isinstance(subject, JobRef):
+            error.last_status = status_of(self.model, self.model.job(subject.id or subject.transaction_id))
+        return error
 
     def _has_ended(self, subject: JobRef | str | None) -> bool:
         if isinstance(subject, JobRef):
@@ -138,8 +186,20 @@ class _ModelConnection(Connection):
         return None if job is None else _Delivery(self, job, self._tasks_for(job.message)[0])
 
     def _tasks_for(self, message: SentMessage) -> list[Definition]:
+        stub = self.stubs.get((message.queue, message.headers.get(TASK_HEADER, "")))
+        if stub is not None:
+            return [stub]
+
         tasks = (app._task_for(message.headers) for app in self.apps if message.queue in app._queues)
         return [task for task in tasks if task is not None]
+
+
+class _TaskRules(Options):
+    """A worker's options for the jobs of one task, which may be a stub."""
+
+    def __init__(self, task: Definition, queue: str) -> None:
+        super().__init__(queue, task.function, group=GROUP)
+        self._rules = task.rules
 
 
 class _Delivery:
@@ -150,7 +210,7 @@ class _Delivery:
         message = Message(sent.data, key=sent.key, headers=sent.headers, transaction_id=stored.id)
         self._connection = connection
         self._stored = stored
-        self._options = TaskQueue(task.app, sent.queue)
+        self._options = _TaskRules(task, sent.queue)
         self._message = as_popped(sent.queue, message, len(stored.attempts) + 1)
         self._message.id = stored.id
         self._message.uncounted_attempts = len(stored.attempts) - stored.failures

@@ -3,6 +3,7 @@
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from .._handle.ref import JobRef
@@ -11,12 +12,15 @@ from .._tasks.options import FLOW_HEADER, GROUP, TASK_HEADER, WEIGHTS
 from .._worker.job import Job, JobCancelledError
 from .._worker.outcome import Rejection
 from ..errors import NotFoundError
+from .model_kv import ModelKV
 from .sent import SentMessage, read_item
 
 # The defaults of an app's queues.
 _RETRY_LIMIT = 19
 _MAX_BACKOFF = 4 * 3600
 _MAX_ERROR_BYTES = 1024
+# A snooze takes at least this many seconds, so that the clock reaches a timeout.
+_MIN_SNOOZE = 0.01
 _RANKS: dict[str, int] = {priority: rank for rank, priority in enumerate(WEIGHTS)}
 
 
@@ -66,11 +70,27 @@ class Model:
 
     def __init__(self) -> None:
         self.now = 0.0
+        self._began_at = datetime.now(timezone.utc)
+        self.kv = ModelKV(lambda: self.time_at(self.now))
         # The jobs that have been sent, and those of them that have not ended.
         self.jobs: dict[str, ModelJob] = {}
         self.open: dict[str, ModelJob] = {}
         self._flows: dict[str, ModelFlow] = {}
         self._unique: dict[tuple[str, str, str], ModelJob] = {}
+
+    def time_at(self, clock: float) -> datetime:
+        """Return the date and time for a value of the clock."""
+        return self._began_at + timedelta(seconds=clock)
+
+    def state_of(self, job: ModelJob) -> str:
+        """Return where a job stands."""
+        if job.ending is not None:
+            return job.ending
+        if job.running is not None:
+            return "leased"
+        if job.due <= self.now:
+            return "ready"
+        return "retry_wait" if job.attempts else "delayed"
 
     def job(self, job_id: str | None) -> ModelJob:
         """Return a job, or raise NotFoundError."""
@@ -185,8 +205,10 @@ class Model:
             self._end(job, "dead_lettered")
         elif rejection.is_default_delay:
             job.due = self.now + min(2 ** (job.failures - 1), _MAX_BACKOFF)
-        else:
+        elif has_failed:
             job.due = self.now + rejection.delay
+        else:
+            job.due = self.now + max(rejection.delay, _MIN_SNOOZE)
 
     def _urgency(self, job: ModelJob) -> tuple[float, int]:
         priority = job.message.queue.rpartition(".")[2]

@@ -1,7 +1,6 @@
 """A client whose requests go to a Model. Only the producer and the transport are replaced."""
 
 import threading
-from datetime import datetime, timezone
 from typing import Any
 
 import httpx
@@ -11,6 +10,7 @@ from .._client import AsyncClient, Client
 from .._deadline import Deadline
 from .._duration import format_time
 from .._handle.ref import parse_ref
+from .._handle.status import JobStatus, read_status
 from .._json import dumps, loads
 from .._loop import Loop
 from .._message import Item, SendResult
@@ -21,6 +21,7 @@ from .._token import TokenSource
 from .._transport import Transport
 from ..errors import InvalidRequestError, UnsupportedError
 from .model import Model, ModelFlow, ModelJob
+from .model_list import list_jobs
 
 
 class ModelClient(Client):
@@ -28,6 +29,20 @@ class ModelClient(Client):
 
     def __init__(self, model: Model, lock: threading.Lock) -> None:
         self._loop = Loop(lambda: _AsyncClient(_Transport(model, lock)))
+
+
+def status_of(model: Model, job: ModelJob) -> JobStatus:
+    """Return what a job's handle reports."""
+    return read_status(_job_status(model, job))
+
+
+def _job_status(model: Model, job: ModelJob) -> Row:
+    time = format_time(model.time_at(0))
+    attempts = [
+        {"attempt": number, "startedAt": time, "endedAt": time, "outcome": outcome, "error": error}
+        for number, (outcome, error) in enumerate(job.attempts, 1)
+    ]
+    return {"state": model.state_of(job), "result": job.result, "progress": job.progress, "attempts": attempts}
 
 
 class _AsyncClient(AsyncClient):
@@ -48,7 +63,7 @@ class _Transport(Transport):
         super().__init__([], TokenSource(None, 0), None, 0, None)
         self._model = model
         self._lock = lock
-        self._time = format_time(datetime.now(timezone.utc))
+        self._time = format_time(model.time_at(0))
 
     def push(self, item: Item) -> SendResult:
         with self._lock:
@@ -61,7 +76,7 @@ class _Transport(Transport):
             body = dumps(self._respond(path, fields))
         return Response(200, httpx.Headers(), body.encode(), "the test harness")
 
-    def _respond(self, path: str, fields: Row) -> Row:
+    def _respond(self, path: str, fields: Any) -> Row:
         model = self._model
         match path.removeprefix("/api/v1/").split("/"):
             case ["tasks", "declare"]:
@@ -72,8 +87,14 @@ class _Transport(Transport):
             case ["tasks", "cancel"]:
                 ref = parse_ref(fields["job"])
                 return {"state": model.cancel(model.job(ref.id or ref.transaction_id))}
+            case ["tasks", "jobs"]:
+                return list_jobs(model, fields)
+            case ["kv"]:
+                return {"results": [model.kv.apply(operation) for operation in fields]}
+            case ["resources", "kv", "list"]:
+                return model.kv.page(fields)
             case [*_, "messages", "status"]:
-                return self._job_status(model.job(fields.get("id") or fields["transactionId"]))
+                return _job_status(model, model.job(fields.get("id") or fields["transactionId"]))
             case ["flows"]:
                 return {"id": fields["id"], "duplicate": model.start_flow(fields)}
             case ["flows", flow_id]:
@@ -85,23 +106,9 @@ class _Transport(Transport):
             case ["flows", flow_id, "inputs"]:
                 flow = model.flow(flow_id)
                 return self._page(flow, flow.stage - 1)
-        raise UnsupportedError(f"{path} needs a broker, and a TaskHarness only runs tasks and flows; use `waggle dev`")
-
-    def _job_status(self, job: ModelJob) -> Row:
-        attempts = [
-            {"attempt": number, "startedAt": self._time, "endedAt": self._time, "outcome": outcome, "error": error}
-            for number, (outcome, error) in enumerate(job.attempts, 1)
-        ]
-        return {"state": self._state(job), "result": job.result, "progress": job.progress, "attempts": attempts}
-
-    def _state(self, job: ModelJob) -> str:
-        if job.ending is not None:
-            return job.ending
-        if job.running is not None:
-            return "leased"
-        if job.due <= self._model.now:
-            return "ready"
-        return "retry_wait" if job.attempts else "delayed"
+        raise UnsupportedError(
+            f"{path} needs a broker, and a TaskHarness has only tasks, flows and the key-value store; use `waggle dev`"
+        )
 
     def _flow_status(self, flow: ModelFlow) -> Row:
         stages = [

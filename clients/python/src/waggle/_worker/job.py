@@ -1,6 +1,7 @@
 """What a handler receives, and the exceptions with which it selects a job's outcome."""
 
 import builtins
+import re
 import threading
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -8,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Generic
 
 from .._reports import Reports
 from .._settlement import Settlement
+from .._tags import tags_of
 from ..errors import WaggleError
 from .options import delay_seconds
 
@@ -19,6 +21,8 @@ else:
     from typing import TypeVar
 
     T = TypeVar("T")
+
+_FIRST_ID = re.compile(r":first-id:([0-9a-fA-F-]{36})")
 
 
 @dataclass(eq=False, kw_only=True)
@@ -38,9 +42,9 @@ class Job(Generic[T]):
     attempt: int
     """The number of this delivery, from 1."""
     id: str
-    """The message ID that the broker assigned."""
+    """The message ID that the broker assigned. A replay can change it; see `idempotency_key`."""
     transaction_id: str
-    """The producer's deduplication key, which is the same in every delivery."""
+    """The producer's deduplication key. A replay can change it; see `idempotency_key`."""
     queue: str
     """The name of the queue."""
     partition: str
@@ -63,6 +67,26 @@ class Job(Generic[T]):
     _settlement: Settlement = field(default_factory=Settlement, init=False, repr=False)
     # This is an argument, so that `dataclasses.replace` passes it on.
     _reports: Reports = field(default_factory=Reports, repr=False)
+
+    @property
+    def idempotency_key(self) -> str:
+        """The job's first message ID, which is the same in every attempt and after `waggle dlq replay`.
+
+        Store it with the job's effect, or pass it to a payment provider. A replay with the scope queue keeps it only
+        after `waggle migrate finalize` of release 0.7.0.
+        """
+        # The header counts only on a replayed copy, because a handler may pass its headers on to other jobs.
+        if not self.transaction_id.startswith("dlq:"):
+            return self.id
+
+        # The broker uses the transaction ID if the headers have no room.
+        match = _FIRST_ID.search(self.transaction_id.partition(":replay-of:")[0])
+        return match[1] if match else self.headers.get("waggle-first-id") or self.id
+
+    @property
+    def tags(self) -> dict[str, str]:
+        """A copy of the tags of a task's job, including inherited ones."""
+        return tags_of(self.headers)
 
     def set_result(self, value: object) -> None:
         """Set the JSON value that is stored when the job is completed, or given up with DeadLetter.

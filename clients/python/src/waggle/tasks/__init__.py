@@ -17,6 +17,7 @@ from .._tasks.context import current_job
 from .._tasks.flow import Flow
 from .._tasks.flow_handle import FlowHandle, FlowStatus, StageStatus
 from .._tasks.handle import TaskHandle
+from .._tasks.job_list import JobFilter, ListedJob
 from .._tasks.limit import Limit
 from .._tasks.middleware import Send
 from .._tasks.options import SubmitOptions, TaskOptions
@@ -31,7 +32,9 @@ __all__ = [
     "FlowJob",
     "FlowStatus",
     "JobFailedError",
+    "JobFilter",
     "Limit",
+    "ListedJob",
     "Outcome",
     "Outcomes",
     "Send",
