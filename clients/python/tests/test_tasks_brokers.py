@@ -33,6 +33,7 @@ def app(urls, name):
 
 def test_an_old_worker_leaves_a_new_task_without_using_an_attempt(app, caplog, monkeypatch):
     monkeypatch.setattr("waggle._tasks.unknown._MIN_DELAY", 0.01)
+    monkeypatch.setattr("waggle._tasks.worker.digests_of", lambda names: None)  # as with brokers that do not route
     handle = app.task(name="new", retries=0)(lambda: current_job().attempt).submit()
     with working(App(app.name, app.client)):
         until(lambda: "unknown task 'new'" in caplog.text)

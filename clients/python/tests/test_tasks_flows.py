@@ -79,7 +79,7 @@ def test_a_poller_that_snoozes_starts_each_new_flow(app):
 
 
 def id_in_attempt(app, job):
-    attempt = Attempt(SimpleNamespace(queue="shop.low", transaction_id="schedule:a"))
+    attempt = Attempt(SimpleNamespace(queue="shop.low", transaction_id="schedule:a", tags={"order": "7"}))
     token = current_attempt.set(attempt)
     try:
         return app.flow(job, name="album").submit().id

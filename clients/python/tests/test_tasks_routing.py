@@ -83,11 +83,28 @@ def test_every_pop_names_the_tasks_that_its_app_can_run(app, rig):
     assert tasks == {app.name: [{"name": "resize"}], other.name: []}
 
 
-def test_a_running_worker_receives_a_task_that_is_imported_later(app, rig):
+def test_a_task_that_is_defined_later_is_registered_and_ends_the_long_polls(app, rig):
+    respond_to_registrations(rig, lambda _: reply(200, {"routed": True, "renewMs": 300_000}))
+    with working(app):
+        tasks_support.until(lambda: sum(pop["wait"] == "true" for pop in rig.pops()) >= 3)
+        task = app.task(resize, limit=Limit(rate=5))
+        tasks_support.until(lambda: any(request.is_end for request in rig.requests))
+        assert task.submit("a").result(WAIT) == "A"
+
+    stated = [body["tasks"] for body in registrations(rig) if "renew" not in body]
+    assert (stated, app._on_define) == ([[], [{"name": "resize", "limit": {"rate": 5}}]], [])
+
+
+def test_a_later_task_is_not_received_until_its_limit_is_stored(app, rig, caplog):
+    respond_to_registrations(rig, lambda _: reply(404, {"code": "no_such_route"}))
     with working(app):
         tasks_support.until(rig.pops)
-        assert app.task(resize).submit("a").result(WAIT) == "A"
-        tasks_support.until(lambda: rig.pops()[-1]["taskDigests"] == RESIZE)
+        task = app.task(resize, limit=Limit(rate=5))
+        tasks_support.until(lambda: "defined after its start: the task 'resize' has a limit" in caplog.text)
+        assert {pop["taskDigests"] for pop in rig.pops()} == {"------"}
+
+        respond_to_registrations(rig, lambda _: reply(200, {"routed": True}))
+        assert task.submit("a").result(WAIT) == "A"
 
 
 @pytest.mark.slow

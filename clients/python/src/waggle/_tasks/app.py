@@ -73,6 +73,8 @@ class App:
         self._send_timeout = check_send_timeout(send_timeout)
         self._queues = {f"{name}.{priority}": weight for priority, weight in WEIGHTS.items()}
         self._tasks: dict[str, Definition] = {}
+        # Running workers learn of a new task through these, in the thread that defines it.
+        self._on_define: list[Callable[[], None]] = []
         self._send_middleware: list[SendMiddleware] = []
         self._handler_middleware: list[HandlerMiddleware] = []
         if tracing.IS_INSTALLED:
@@ -166,6 +168,9 @@ class App:
         task = Definition(self, function, options, is_external)
         if self._tasks.setdefault(task.name, task) is not task:
             raise InvalidRequestError(f"the app {self.name!r} already has a task {task.name!r}; set another name=")
+
+        for listener in list(self._on_define):
+            listener()
         return Task(task)
 
     def _task_for(self, headers: Mapping[str, str]) -> Definition | None:

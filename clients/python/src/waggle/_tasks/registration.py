@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from .._json import dumps
 from .._refusal import printable
+from .._remote import Mailbox
 from .._transport import Transport
 from ..errors import NotFoundError, UnsupportedError, WaggleError
 from . import api
@@ -18,6 +20,7 @@ from .routing import MAX_TASKS
 
 if TYPE_CHECKING:
     from .app import App
+    from .task import Definition
 
 # All in seconds: the time between renewals until a broker names one, its bounds, and the wait for the last request.
 _DEFAULT_INTERVAL = 20.0
@@ -28,42 +31,76 @@ _MAX_WARNINGS = 2 * MAX_TASKS
 
 
 class Registration:
-    """One worker's presence in one app. It belongs to the client's event loop."""
+    """One worker's presence in one app. It belongs to the client's event loop.
 
-    def __init__(self, transport: Transport, app: App, worker_id: str) -> None:
+    `on_stated` receives the tasks whose limits the brokers have, which the worker may then ask for.
+    """
+
+    def __init__(
+        self, transport: Transport, app: App, worker_id: str, on_stated: Callable[[list[Definition]], None]
+    ) -> None:
         self._transport = transport
         self._app = app
         self._worker_id = worker_id
+        self._on_stated = on_stated
         self._interval = _DEFAULT_INTERVAL
+        self._stated: list[Definition] = []
         self._has_begun = asyncio.Event()
         # Whether a broker has accepted a request, and so must learn of the stop.
         self._is_known = False
         self._warnings: set[str] = set()
 
-    async def begin(self) -> None:
+    async def state_tasks(self) -> None:
         """State the tasks and their limits. Raises UnsupportedError if the brokers cannot enforce a limit."""
-        await self._register({})
+        tasks = self._app._runnable()
+        await self._register(tasks, {})
+
+        self._stated = tasks
+        self._on_stated(tasks)
         self._has_begun.set()
 
     async def renew_forever(self) -> None:
-        """Keep the worker present. No failure ends this."""
+        """Keep the worker present, and state the tasks again when another is defined. No failure ends this."""
         await self._has_begun.wait()
-        while True:
-            await asyncio.sleep(self._interval)
-            try:
-                await self._register({"renew": True})
-            except WaggleError as error:
-                if not error.retryable:  # The pops report an outage.
-                    self._warn_once(f"the worker's registration was not renewed: {error}")
+        defined = asyncio.Event()
+        listener = partial(Mailbox().post, defined.set)
+        self._app._on_define.append(listener)
+        try:
+            while True:
+                defined.clear()
+                is_stated = await self._state_new_tasks()
+                if await _wait(defined, self._interval if is_stated else _MIN_INTERVAL):
+                    continue
+
+                with self._outlasting("the worker's registration was not renewed"):
+                    await self._register(self._stated, {"renew": True})
+        finally:
+            self._app._on_define.remove(listener)
 
     async def end(self) -> None:
         """Say that the worker has stopped. After a failure, its presence expires."""
         if self._is_known:
             with contextlib.suppress(WaggleError):
-                await self._register({"renew": True, "stopped": True})
+                await self._register(self._stated, {"renew": True, "stopped": True})
 
-    async def _register(self, flags: dict[str, bool]) -> None:
-        tasks = self._task_fields()
+    async def _state_new_tasks(self) -> bool:
+        """Report whether all tasks are stated."""
+        with self._outlasting("the worker cannot run the tasks that were defined after its start"):
+            if self._app._runnable() != self._stated:
+                await self.state_tasks()
+            return True
+        return False
+
+    @contextlib.contextmanager
+    def _outlasting(self, consequence: str) -> Iterator[None]:
+        try:
+            yield
+        except WaggleError as error:
+            if not error.retryable:  # The pops report an outage.
+                self._warn_once(f"{consequence}: {error}")
+
+    async def _register(self, definitions: list[Definition], flags: dict[str, bool]) -> None:
+        tasks = _task_fields(definitions)
         body = dumps({"app": self._app.name, "worker": self._worker_id, "tasks": tasks, **flags})
         try:
             response = await api.request(self._transport, "POST", "tasks/register", body=body, limited=False, rounds=1)
@@ -78,19 +115,6 @@ class Registration:
         self._interval = min(max(interval, _MIN_INTERVAL), _MAX_INTERVAL)
         for warning in warnings:
             self._warn_once(printable(str(warning)))
-
-    def _task_fields(self) -> list[api.Row]:
-        tasks = self._app._runnable()
-        if len(tasks) > MAX_TASKS:
-            tasks = [task for task in tasks if task.limit is not None]
-
-        rows = []
-        for task in tasks:
-            row: api.Row = {"name": task.name}
-            if task.limit is not None:
-                row["limit"] = limit_fields(task.limit)
-            rows.append(row)
-        return rows
 
     def _warn_once(self, warning: str) -> None:
         if warning not in self._warnings and len(self._warnings) < _MAX_WARNINGS:
@@ -114,6 +138,29 @@ async def renewed(registrations: Sequence[Registration]) -> AsyncIterator[None]:
         finally:
             for ending in endings:
                 ending.cancel()
+
+
+async def _wait(event: asyncio.Event, timeout: float) -> bool:
+    """Report whether the event is set in time. Before Python 3.12, asyncio.wait_for can lose a cancellation."""
+    waiting = asyncio.create_task(event.wait())
+    try:
+        await asyncio.wait([waiting], timeout=timeout)
+    finally:
+        waiting.cancel()
+    return event.is_set()
+
+
+def _task_fields(tasks: list[Definition]) -> list[api.Row]:
+    if len(tasks) > MAX_TASKS:
+        tasks = [task for task in tasks if task.limit is not None]
+
+    rows = []
+    for task in tasks:
+        row: api.Row = {"name": task.name}
+        if task.limit is not None:
+            row["limit"] = limit_fields(task.limit)
+        rows.append(row)
+    return rows
 
 
 def _read_response(fields: api.Row) -> tuple[list[object], float]:

@@ -31,6 +31,7 @@ from .unknown import UnknownJobs
 
 if TYPE_CHECKING:
     from .app import App
+    from .task import Definition
 
 # The seconds between checks for a stop during a declaration.
 _STOP_CHECK_INTERVAL = 0.1
@@ -102,13 +103,25 @@ class TaskWorker(Consumer[Client]):
 
     async def _declare_and_work(self, transport: Transport, runner: Runner) -> None:
         worker_id = str(uuid.uuid4())
-        registrations = [Registration(transport, app, worker_id) for app in self._apps]
+        registrations = [Registration(transport, app, worker_id, partial(self._ask_for, app)) for app in self._apps]
         async with renewed(registrations):
             for app, registration in zip(self._apps, registrations, strict=True):
                 if not await self._unless_stopped(_declare(transport, app, registration)):
                     return
 
             await self._work(transport, runner)
+
+    def _ask_for(self, app: App, tasks: list[Definition]) -> None:
+        """Have the pops of an app's queues name these tasks."""
+        digests = digests_of([task.name for task in tasks])
+        for options in self._queues:
+            if options.queue in app._queues:
+                options.task_digests = digests
+                # A limited job that waits for a slot would use up its limit, and could start in a burst.
+                options.may_prefetch = all(task.limit is None for task in tasks)
+
+        if self._scheduler is not None:
+            self._scheduler.apply_options()
 
     async def _unless_stopped(self, step: Coroutine[Any, Any, None]) -> bool:
         """Run a step of the start. Report whether it has ended before a stop."""
@@ -131,26 +144,11 @@ class TaskQueue(Options):
         super().__init__(queue, handler, group=GROUP, weight=app._queues[queue], **options)
         self._app = app
         self._application = Application()
-        # The digests, and how many tasks the app had then. Another thread may be importing more.
-        self._digests: str | None = None
-        self._digested_tasks = -1
 
     def rules_for(self, headers: Mapping[str, str]) -> JobRules:
         """See Options."""
         task = self._app._task_for(headers)
         return JobRules() if task is None else task.rules
-
-    def task_digests(self) -> str | None:
-        """See Options."""
-        count = len(self._app._tasks)
-        if count != self._digested_tasks:
-            self._digested_tasks = count
-            self._digests = digests_of([task.name for task in self._app._runnable()])
-        return self._digests
-
-    def may_prefetch(self) -> bool:
-        """See Options. A limited job that waits for a slot would use up its limit, and could start in a burst."""
-        return all(task.limit is None for task in self._app._runnable())
 
     def abandoned(self, job: Job[Any]) -> None:
         """See Options. The application's code gets a thread of its own, because this is the client's event loop."""
@@ -219,7 +217,7 @@ async def _declare(transport: Transport, app: App, registration: Registration) -
     for failures in itertools.count(1):
         try:
             await api.declare(transport, app.name, schedules)
-            await registration.begin()
+            await registration.state_tasks()
             break
         except WaggleError as error:
             if is_permanent(error) or isinstance(error, ConflictError):

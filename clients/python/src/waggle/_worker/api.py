@@ -365,7 +365,7 @@ class Api:
             "maxBytes": pop.max_bytes,
             "partitions": pop.partitions,
             "perKey": pop.per_key,
-            "taskDigests": options.task_digests(),
+            "taskDigests": options.task_digests,
             "wait": pop.wait,
             "timeout": round(self._poll * 1000) if pop.wait else None,
         }

@@ -99,6 +99,11 @@ class Engine:
             self._stop_timer.cancel()
         self._stop_timer = self._loop.call_later(slots.ABANDON_AFTER + _LAST_REQUESTS, self._finished.set)
 
+    def restart_long_poll(self) -> None:
+        """End a waiting long poll, so that the next one has the current options."""
+        if self._popping is not None and self._popping.wait:
+            self._popping.progress.stop.set()
+
     @property
     def reserved(self) -> int:
         """The jobs that the queue is about to fetch. A long poll reserves none."""

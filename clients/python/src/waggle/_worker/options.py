@@ -90,20 +90,16 @@ class Options:
         self.topics = list(topics or ())
         self.filter = filter or ""
         self.logger = logger or logging.getLogger("waggle")
+        # Only a worker for tasks changes these: the tasks that a pop asks for, and whether the pool may lease jobs
+        # before it has slots for them.
+        self.task_digests: str | None = None
+        self.may_prefetch = True
 
         _require(all(isinstance(topic, str) for topic in self.topics), "topics must be strings")
 
     def rules_for(self, headers: Mapping[str, str]) -> JobRules:
         """Return the rules for a job with these headers. Only a worker for tasks tells jobs apart."""
         return self._rules
-
-    def task_digests(self) -> str | None:
-        """Return the tasks that a pop asks for, or None for all messages. Only a worker for tasks names any."""
-        return None
-
-    def may_prefetch(self) -> bool:
-        """Report whether the pool may lease jobs before it has slots for them."""
-        return True
 
     def abandoned(self, job: "Job[Any]") -> None:
         """Learn of a job whose handler ignores its cancellation. Only a worker for tasks acts on it."""

@@ -30,7 +30,7 @@ class Scheduler:
     def __init__(self, transport: Transport, queues: Sequence[Options], concurrency: int, runner: Runner) -> None:
         self._concurrency = concurrency
         self._loop = asyncio.get_running_loop()
-        may_prefetch = all(options.may_prefetch() for options in queues)
+        may_prefetch = all(options.may_prefetch for options in queues)
         self._shared = Shared(runner, self._changed, self._fail, may_prefetch=may_prefetch)
         self._advance_scheduled = False
         self._fatal: BaseException | None = None
@@ -64,6 +64,12 @@ class Scheduler:
         """Stop, and cancel the running handlers now."""
         for engine in self._engines:
             engine.abort()
+
+    def apply_options(self) -> None:
+        """Follow a change of a queue's `task_digests` or `may_prefetch`."""
+        self._shared.may_prefetch = all(engine.options.may_prefetch for engine in self._engines)
+        for engine in self._engines:
+            engine.restart_long_poll()
 
     def check_wait(self, waiter: str, awaited: Awaited) -> None:
         """Warn if a handler waits for work of this worker, for which no slot is free."""
