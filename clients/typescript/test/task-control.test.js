@@ -40,7 +40,7 @@ function setUp(t, name = uniqueName()) {
     t.after(() => worker.stop());
     void worker.run();
   }
-  return { app, deliveriesOf, logs, pops, start };
+  return { app, acks, deliveriesOf, logs, pops, start };
 }
 
 function submitMany(task, count, argsOf = () => ({})) {
@@ -110,6 +110,28 @@ describe("with brokers", { concurrency: 2 }, () => {
     start({ concurrency: 2 });
     assert.equal(await deliveriesOf(handles), 60);
     assert.equal(Math.max(...pops.map((pop) => pop.batch)), 2);
+  });
+
+  test("a busy worker's waiting poll leases one job of a limited task, and leaves the rest to others", async (t) => {
+    const [busy, release] = [setUp(t), gate()];
+    const free = setUp(t, busy.app.name);
+    const options = { priority: "high", limit: { concurrency: 100 } };
+    let blocked = 0;
+    const slow = busy.app.task("slow", () => ++blocked && release);
+    const limited = busy.app.task("limited", options, () => {});
+    free.app.task("limited", options, () => {});
+    t.after(() => release.open());
+
+    busy.start({ concurrency: 4 });
+    await until(() => busy.pops.filter((pop) => pop.wait).length >= 3);
+    await submitMany(slow, 4);
+    await until(() => blocked === 4);
+
+    const handles = await submitMany(limited, 10);
+    await until(() => busy.acks.length > 0);
+    free.start();
+    assert.equal(await free.deliveriesOf(handles), 10);
+    assert.equal(busy.acks.length, 1);
   });
 
   for (const scope of ["queue", "group"]) {

@@ -49,6 +49,7 @@ export class Slots {
   readonly throttle = new Throttle(performance.now());
 
   readonly #concurrency: number;
+  readonly #prefetches: boolean;
   readonly #ticker: NodeJS.Timeout;
   readonly #sources: Source[] = [];
   /** The sources by priority, the highest first. */
@@ -59,6 +60,7 @@ export class Slots {
   constructor(concurrency: number, prefetches = true) {
     this.pace = new Pace(prefetches);
     this.#concurrency = concurrency;
+    this.#prefetches = prefetches;
     this.#ticker = setInterval(() => this.#tick(), TICK_MS);
   }
 
@@ -111,6 +113,11 @@ export class Slots {
     }
     if (source.isBacklogged) {
       return source.granted;
+    }
+
+    // The slots that are free now may be taken when a long poll ends. Its message makes the source backlogged.
+    if (!this.#prefetches) {
+      return Math.min(1, this.#headroom(source));
     }
 
     // While others fill the pool, an idle source asks for one message, so that it can claim its share.
