@@ -21,6 +21,7 @@ type CLI struct {
 	Ack       AckCmd       `cmd:"" help:"Acknowledge messages by ID or from pop output."`
 	Queue     QueueCmd     `cmd:"" help:"Inspect, configure, pause, purge and delete queues."`
 	Group     GroupCmd     `cmd:"" help:"List, describe and delete consumer groups."`
+	Task      taskCmd      `cmd:"" help:"List, pause and resume tasks."`
 	Job       jobCmd       `cmd:"" help:"List, show, wait for and cancel jobs."`
 	Flow      flowCmd      `cmd:"" help:"List, show and cancel flows."`
 	Seek      SeekCmd      `cmd:"" help:"Move a consumer group backwards or forwards in a queue."`

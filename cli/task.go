@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"waggle/cli/internal/show"
+	"waggle/client"
+	"waggle/internal/domain/taskinfo"
+)
+
+// taskCmd groups the commands about tasks.
+type taskCmd struct {
+	List   taskListCmd   `cmd:"" help:"List tasks with their backlogs, outcomes, durations and workers."`
+	Pause  taskPauseCmd  `cmd:"" help:"Stop delivering the jobs of one task. Running jobs continue."`
+	Resume taskResumeCmd `cmd:"" help:"Deliver the jobs of a paused task again."`
+}
+
+type taskListCmd struct {
+	Remote
+	App   string `arg:"" optional:"" help:"List only the tasks of this app."`
+	Since string `env:"-" default:"1h" help:"Count outcomes and durations within an age of up to 7d, or since a date."`
+}
+
+// Help implements kong.HelpProvider.
+func (c *taskListCmd) Help() string {
+	return `QUEUED counts the jobs that are due and do not run. A + marks a minimum: shared partitions have more unread ` +
+		`jobs. FAILED counts dead-lettered and dropped jobs. MEDIAN and P95 are estimates. Brokers store outcomes and ` +
+		`durations once a minute (--metrics-flush).`
+}
+
+// Run implements the command.
+func (c *taskListCmd) Run(ctx context.Context, s *Session) error {
+	if err := taskinfo.CheckName("APP", c.App); c.App != "" && err != nil {
+		return usageError("%v", err)
+	}
+	since, err := parsePosition("--since", c.Since)
+	if err != nil || since.end || since.beginning {
+		return usageError("--since %q: must be an age such as 2h or 7d, or a date such as 2031-04-05", c.Since)
+	}
+	query := client.TaskQuery{App: c.App, Since: since.at}
+	if since.age > 0 {
+		query.Since = time.Now().Add(-since.age)
+	}
+
+	send := func(cl *client.Client) (client.TaskList, error) {
+		list, err := cl.Tasks(ctx, query)
+		return list, named("list tasks", err)
+	}
+	return request(c, s, send, c.write)
+}
+
+func (c *taskListCmd) write(w io.Writer, list client.TaskList) {
+	if len(list.Tasks) == 0 {
+		printf(w, "no task has a worker, a limit, a pause or recent jobs\n")
+		return
+	}
+
+	rows := [][]string{{"TASK", "QUEUED", "RUNNING", "COMPLETED", "FAILED", "MEDIAN", "P95", "WORKERS", "NOTES"}}
+	for i := range list.Tasks {
+		task := &list.Tasks[i]
+		queued := number(task.Queued)
+		if task.QueuedIsMinimum {
+			queued += "+"
+		}
+		rows = append(rows, []string{
+			task.App + "." + task.Task, queued, number(task.Running), number(task.Completed), number(task.Failed),
+			estimate(task.MedianMs, task.Timed), estimate(task.P95Ms, task.Timed),
+			strconv.Itoa(task.Workers + task.OlderWorkers), show.OrDash(strings.Join(taskNotes(task), "; ")),
+		})
+	}
+	table(w, rows)
+
+	printf(w, "outcomes and durations since %s\n", show.Time(list.Since))
+	switch {
+	case list.Truncated && c.App == "":
+		printf(w, "more tasks follow; list one app with `waggle task list APP`\n")
+	case list.Truncated:
+		printf(w, "these are the first %d tasks of the app\n", len(list.Tasks))
+	}
+}
+
+// estimate rounds a duration, because its last digits mean nothing.
+func estimate(millis float64, samples int64) string {
+	duration := time.Duration(millis * float64(time.Millisecond))
+	switch {
+	case samples == 0:
+		return "-"
+	case duration < time.Millisecond:
+		return "<1ms"
+	case duration < time.Second:
+		return duration.Round(time.Millisecond).String()
+	case duration < time.Minute:
+		return duration.Round(100 * time.Millisecond).String()
+	}
+	return duration.Round(time.Second).String()
+}
+
+func taskNotes(task *client.TaskStatus) (notes []string) {
+	if task.Paused {
+		notes = append(notes, "paused")
+	}
+	if task.Held == client.TaskNoWorker {
+		notes = append(notes, "no worker")
+	}
+	if task.Limit != nil {
+		notes = append(notes, describeTaskLimit(task.Limit))
+	}
+	if task.Retrying > 0 {
+		notes = append(notes, fmt.Sprintf("%d retrying or snoozed", task.Retrying))
+	}
+	if task.OlderWorkers > 0 {
+		notes = append(notes, fmt.Sprintf("older workers: %d", task.OlderWorkers))
+	}
+	return notes
+}
+
+func describeTaskLimit(limit *client.TaskRule) string {
+	var parts []string
+	if limit.Concurrency > 0 {
+		parts = append(parts, fmt.Sprintf("%d at a time", limit.Concurrency))
+	}
+	if limit.Rate > 0 {
+		parts = append(parts, strconv.FormatFloat(limit.Rate, 'f', -1, 64)+"/s")
+	}
+
+	text := "limit " + strings.Join(parts, " and ")
+	if limit.By != "" {
+		text += " per " + limit.By
+	}
+	return text
+}
