@@ -141,6 +141,15 @@ func (w *httpWalk) tasks() {
 	w.records("POST configure", `{"queue":"app.low"}`, "queue.create .*")
 	w.once("POST tasks/declare", `{"app":"app"}`, `(?s).*queue.configure app.low.*retryLimit.*`)
 
+	const worker = `{"app":"app","worker":"w","tasks":[{"name":"t","limit":{"concurrency":%d}},{"name":"free"}]}`
+	inEachQueue := func(format string) string {
+		return fmt.Sprintf("(?s)"+format+"."+format+"."+format, "app.high", "app.normal", "app.low")
+	}
+	w.once("POST tasks/register", fmt.Sprintf(worker, 2), inEachQueue("task.limit %s/t concurrency: 0 -> 2"))
+	w.once("POST tasks/register", fmt.Sprintf(worker, 3), inEachQueue("task.limit %s/t concurrency: 2 -> 3"))
+	w.once("POST tasks/pause", `{"app":"app","task":"t","paused":true}`, inEachQueue("task.pause %s/t ?"))
+	w.once("POST tasks/pause", `{"app":"app","task":"t","paused":false}`, inEachQueue("task.resume %s/t ?"))
+
 	const job = `"queue":"app.low","headers":{"waggle-task":"t"}`
 	var submitted struct{ Job string }
 	require.NoError(w.t, json.Unmarshal([]byte(w.send("POST tasks/submit", `{"unique":"u",`+job+`}`).Body), &submitted))

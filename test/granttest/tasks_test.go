@@ -16,6 +16,11 @@ const (
 	listJobs    = "GET flows/f/jobs"
 	readInputs  = "GET flows/f/inputs?position=0&leaseId={lease}"
 	findJobs    = "GET tasks/jobs?app=app"
+	register    = `POST tasks/register {"app":"app","worker":"w","tasks":[{"name":"t"}]}`
+	pauseTask   = `POST tasks/pause {"app":"app","task":"idle","paused":true}`
+	listTasks   = "GET tasks?app=app"
+	showTask    = "GET tasks/activity?app=app"
+	findJobs    = "GET tasks/jobs?app=app"
 	otherGrants = "manage:other.* kv:* "
 )
 

@@ -53,8 +53,7 @@ func New(metrics process.Metrics) *Counters {
 	c := &Counters{tasks: map[taskKey]*series{}, byTenant: map[uuid.UUID]int{}}
 	c.attempts = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "waggle_task_attempts_total",
-		Help: "Attempts of a task that ended on this broker. Tasks beyond 500, or 250 of a tenant, count as the task " +
-			"other of no app.",
+		Help: "Attempts of a task that ended on this broker, by outcome.",
 	}, []string{"tenant", "app", "task", "outcome"})
 	c.durations = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "waggle_task_duration_seconds",

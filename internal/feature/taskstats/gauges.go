@@ -24,9 +24,8 @@ const (
 )
 
 var (
-	queuedGauge = newGauge("waggle_task_queued_jobs", "Jobs of a task that are due and do not run. It is a minimum "+
-		"while shared partitions have many unread jobs. Beyond the 1,000 tasks with the most, they count for the "+
-		"task other of no app.")
+	queuedGauge = newGauge("waggle_task_queued_jobs",
+		"Jobs of a task that are due and do not run. It is a minimum while shared partitions have many unread jobs.")
 	runningGauge  = newGauge("waggle_task_running_jobs", "Leased jobs of a task.")
 	retryingGauge = newGauge("waggle_task_retrying_jobs", "Jobs of a task that wait for a retry or have snoozed.")
 	waitGauge     = newGauge("waggle_task_oldest_queued_seconds", "Time that a task's oldest queued job has waited, or 0.")
@@ -40,6 +39,9 @@ func newGauge(name, help string) *prometheus.Desc {
 }
 
 type gaugeLabels struct{ tenant, app, task string }
+
+// otherTasks stands for the tasks beyond the cap. It is always exported.
+var otherTasks = gaugeLabels{task: "other"}
 
 // gaugeValues describe a task over its app's queues.
 type gaugeValues struct {
@@ -100,7 +102,8 @@ func (g *Gauges) Collect(metrics chan<- prometheus.Metric) {
 		}
 	}
 	g.mu.Lock()
-	values := g.values
+	values := map[gaugeLabels]gaugeValues{otherTasks: {}}
+	maps.Copy(values, g.values)
 	g.mu.Unlock()
 
 	for l, v := range values {
@@ -111,10 +114,8 @@ func (g *Gauges) Collect(metrics chan<- prometheus.Metric) {
 		send(runningGauge, float64(v.running))
 		send(retryingGauge, float64(v.retrying))
 		send(waitGauge, v.waited.Seconds())
-		if l.app != "" {
-			send(workersGauge, float64(v.workers))
-			send(pausedGauge, float64(v.paused))
-		}
+		send(workersGauge, float64(v.workers))
+		send(pausedGauge, float64(v.paused))
 	}
 }
 
@@ -172,9 +173,8 @@ func (s *Service) measure(ctx context.Context, limit int) (map[gaugeLabels]gauge
 		return cmp.Or(cmp.Compare(values[b].queued, values[a].queued),
 			cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.app, b.app), cmp.Compare(a.task, b.task))
 	})
-	other := gaugeLabels{task: "other"}
 	for _, labels := range ranked[min(len(ranked), limit):] {
-		values[other] = values[other].plus(values[labels])
+		values[otherTasks] = values[otherTasks].plus(values[labels])
 		delete(values, labels)
 	}
 	return values, nil

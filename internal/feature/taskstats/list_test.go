@@ -184,5 +184,5 @@ func TestGaugesSumTheTasksBeyondTheirCap(t *testing.T) {
 	mail := values[gaugeLabels{tenant.String(), "shop", "mail"}]
 	require.Equal(t, gaugeValues{queued: 3, waited: mail.waited, workers: 1, paused: 1}, mail)
 	require.Positive(t, mail.waited)
-	require.EqualValues(t, 2, values[gaugeLabels{task: "other"}].queued)
+	require.EqualValues(t, 2, values[otherTasks].queued)
 }
