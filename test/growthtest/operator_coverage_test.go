@@ -25,9 +25,9 @@ var unmeasured = map[string][]string{
 		"POST /internal/api/notify", "POST /api/v1/ephemeral/ack",
 	},
 	"is measured by TestTasksAndFlows": {
-		"POST /api/v1/tasks/declare", "POST /api/v1/tasks/submit", "POST /api/v1/tasks/cancel", "POST /api/v1/flows",
+		"POST /api/v1/tasks/submit", "POST /api/v1/tasks/cancel", "POST /api/v1/flows",
 		"GET /api/v1/flows", "GET /api/v1/flows/:id", "GET /api/v1/flows/:id/jobs", "GET /api/v1/flows/:id/inputs",
-		"POST /api/v1/flows/:id/cancel", "GET /api/v1/tasks/jobs",
+		"POST /api/v1/flows/:id/cancel",
 	},
 	"runs brokers or load": {"waggle serve", "waggle dev", "waggle bench"},
 	"is a message path": {
@@ -42,7 +42,7 @@ var unmeasured = map[string][]string{
 	"runs the statements of `waggle api-key`": {
 		"POST /api/v1/api-keys", "POST /api/v1/api-keys/:name/rotate", "DELETE /api/v1/api-keys/:name",
 	},
-	"sends the requests of TestTasksAndFlows": {"waggle job list", "waggle flow show", "waggle flow cancel", "GET /ui/flow"},
+	"sends the requests of TestTasksAndFlows": {"waggle flow show", "waggle flow cancel", "GET /ui/flow"},
 	"needs an object store": {
 		"waggle objects adopt", "waggle objects accept-store",
 	},

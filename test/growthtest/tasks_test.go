@@ -1,6 +1,7 @@
 package growthtest_test
 
 import (
+	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -72,6 +73,24 @@ func (s *site) useTasks(t *testing.T) {
 		require.NoError(t, err)
 		must(c.CancelTask(ctx, job))
 	}
+	s.useRegistry(t)
+}
+
+// useRegistry has an app of its own, because a list of tasks counts each open job of its app.
+func (s *site) useRegistry(t *testing.T) {
+	ctx, c := t.Context(), s.clients[0]
+	must := func(_ any, err error) { require.NoError(t, err) }
+	must(c.DeclareApp(ctx, "small"))
+
+	const renewal = `{"app":"small","worker":"w","tasks":[{"name":"t","limit":{"rate":1}}],"renew":true}`
+	for range 20 {
+		response := testkit.Call(t, http.MethodPost, s.brokers[0].URL+"/api/v1/tasks/register", renewal)
+		require.Equal(t, http.StatusOK, response.Status, response.Body)
+		must(c.Tasks(ctx, client.TaskQuery{App: "small"}))
+		must(c.TaskActivity(ctx, client.TaskActivityQuery{App: "small", Task: "t"}))
+	}
+	must(c.PauseTask(ctx, "small", "t"))
+	must(c.ResumeTask(ctx, "small", "t"))
 }
 
 func TestTasksAndFlows(t *testing.T) {
