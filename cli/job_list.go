@@ -37,7 +37,8 @@ type jobListCmd struct {
 
 // Help implements kong.HelpProvider.
 func (c *jobListCmd) Help() string {
-	return `Delayed jobs come first, by due time. The others follow, newest first, while their message or dead letter is kept.
+	return `Delayed jobs come first, by due time. The others follow, newest first, while their message
+or dead letter is kept.
 
     waggle job list --app shop --tag order=1234
     waggle job list --app shop --task resize --state failed --since 2h --handles

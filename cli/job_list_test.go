@@ -33,7 +33,8 @@ func TestJobListContinuesAndPrintsUserTextAsText(t *testing.T) {
 		"a": `{"rows":[{"job":"wj1.x","task":"mail","priority":"low","state":"unread","argumentsOmitted":true,
 			"createdAt":"2031-04-05T06:00:00Z"}],"truncated":true,"nextAfter":"b"}`,
 		"b": `{"rows":[{"job":"wj1.y","task":"a\u001b[2J","priority":"high","state":"dead_lettered","arguments":{"n":1},
-			"tags":{"o":"1,2"},"lastError":"x\ty","createdAt":"2031-04-05T05:00:00Z"}],"truncated":true,"nextAfter":"c"}`,
+			"tags":{"o":"1,2"},"lastError":"x\ty","createdAt":"2031-04-05T05:00:00Z"}],
+			"truncated":true,"nextAfter":"c"}`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("tag") == "o=1,2" {

@@ -24,7 +24,8 @@ type app struct {
 func startApp(t *testing.T) app {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Finalized())
-	brokers := testkit.StartSQSCluster(t, database.URL, 1, "WAGGLE_ENCRYPTION_KEY="+strings.Repeat("0123456789abcdef", 4))
+	key := "WAGGLE_ENCRYPTION_KEY=" + strings.Repeat("0123456789abcdef", 4)
+	brokers := testkit.StartSQSCluster(t, database.URL, 1, key)
 	brokers.AwaitLeader(t, brokers[0], 0)
 
 	url := brokers[0].URL
@@ -106,11 +107,13 @@ func TestBadTagsAndFiltersAreRefusedByName(t *testing.T) {
 	const headers = `"headers":{"waggle-task":"t","waggle-tags":"{\"order\":1}"}`
 	const message = `"queue":"shop.normal",` + headers
 	const good = `{"queue":"shop.normal","payload":1}`
+	const items = `"items":[` + good + `,{"payload":1,` + message + `}]`
+	const timer = `"op":"schedule","timerKey":"k","delayMs":60000,"txn":"t","payload":"e30="`
 	for _, row := range [][3]string{
-		{"POST", "push", `{"items":[` + good + `,{"payload":1,` + message + `}]}`},
+		{"POST", "push", `{` + items + `}`},
 		{"POST", "push", `{"items":[{"payload":1,"delayMs":60000,` + message + `}]}`},
-		{"POST", "transaction", `{"operations":[{"type":"push","items":[` + good + `,{"payload":1,` + message + `}]}]}`},
-		{"POST", "timers", `[{"op":"schedule","timerKey":"k","delayMs":60000,"txn":"t","payload":"e30=",` + message + `}]`},
+		{"POST", "transaction", `{"operations":[{"type":"push",` + items + `}]}`},
+		{"POST", "timers", `[{` + timer + `,` + message + `}]`},
 		{"PUT", "schedules/s", `{"cron":"* * * * *","payload":1,` + message + `}`},
 		{"POST", "tasks/submit", `{"unique":"u",` + message + `}`},
 		{"POST", "flows", `{"stages":[{"jobs":[` + good + `]},{"jobs":[{` + message + `}]}]}`},
@@ -133,7 +136,8 @@ func TestBadTagsAndFiltersAreRefusedByName(t *testing.T) {
 		union all select from waggle.unique_job)`)
 
 	for _, filter := range []string{
-		"task=a+b", "state=done", "tag=order", "tag==1", "since=2h", "limit=0", "limit=x", "after=1", "tags=a=1", "app=b",
+		"task=a+b", "state=done", "tag=order", "tag==1", "since=2h", "limit=0", "limit=x",
+		"after=1", "tags=a=1", "app=b",
 	} {
 		got := testkit.Call(t, http.MethodGet, a.url+"/api/v1/tasks/jobs?app=shop&"+filter, "")
 		require.Equal(t, http.StatusBadRequest, got.Status, filter)

@@ -86,7 +86,8 @@ func (f *fixture) appendDeferred(item broker.PushItem) Name {
 	name := f.name(item.TransactionID)
 	name.MessageID = uuid.Must(uuid.NewV7())
 	messages := []broker.Accepted{{PushItem: item, Tenant: f.tenant, ID: name.MessageID}}
-	require.NoError(f.t, f.env.Broker.Append(f.t.Context(), broker.AppendRequest{Messages: messages, RecordPlaces: true}))
+	request := broker.AppendRequest{Messages: messages, RecordPlaces: true}
+	require.NoError(f.t, f.env.Broker.Append(f.t.Context(), request))
 	return name
 }
 
