@@ -2,6 +2,8 @@
 
 PYTHON_TOOLS := $(CURDIR)/bin/clients/current/bin
 WITH_BROKERS := $(CURDIR)/deploy/test/with-brokers.sh
+# The example in both languages, as a path from either client's folder.
+EXAMPLE      := ../../examples/polyglot
 
 .PHONY: client-tools check-clients fuzz-clients bench-clients
 
@@ -16,6 +18,9 @@ client-tools:
 check-clients: client-tools ### Check the TypeScript client with tsc and Biome, and the Python client with mypy and Ruff.
 	cd clients/typescript && npm run --silent check
 	cd clients/python && $(PYTHON_TOOLS)/ruff format --check && $(PYTHON_TOOLS)/ruff check && $(PYTHON_TOOLS)/mypy
+	cd clients/typescript && npx tsc --project $(EXAMPLE) && npx biome ci --error-on-warnings --config-path . $(EXAMPLE)/*.mts
+	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(EXAMPLE) && $(PYTHON_TOOLS)/ruff check $(EXAMPLE) && \
+		MYPYPATH=src $(PYTHON_TOOLS)/mypy $(EXAMPLE)
 
 FUZZSECONDS ?= 30
 

@@ -37,6 +37,7 @@ func documents(t *testing.T) []document {
 	t.Helper()
 	paths := []string{
 		"README.md", "CHANGELOG.md", "clients/typescript/README.md", "clients/python/README.md",
+		"examples/polyglot/README.md",
 	}
 	err := fs.WalkDir(os.DirFS("."), "docs", func(name string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(name, ".md") {
@@ -139,7 +140,7 @@ func withoutRedirections(words []string) []string {
 
 // plainCommands are those of the documents that this test only lets pass; a new one is added here with open eyes.
 var plainCommands = []string{
-	".", "awk", "aws", "celery", "curl", "docker", "echo", "export", "kcat", "printf", "sed", "wc",
+	".", "awk", "aws", "cd", "celery", "curl", "docker", "echo", "export", "kcat", "printf", "sed", "wc",
 	"node", "npm", "pip", "python",
 	"java", "deploy/dev/ensure-kafka-java.sh", "bin/connect-mirror-maker.sh", "bin/kafka-consumer-groups.sh",
 }
