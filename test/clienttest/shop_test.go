@@ -40,12 +40,13 @@ func TestTheShopRunsWithWorkersInTwoLanguages(t *testing.T) {
 	output, err := exec.CommandContext(t.Context(), tsc, "--project", testkit.Path(t, shopFolder)).CombinedOutput()
 	require.NoError(t, err, "%s", output)
 
-	// Each worker has a broker of its own.
+	// Each worker has a broker of its own, which counts its deliveries.
 	brokers := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2)
 	first, second := brokers[0].URL, brokers[1].URL
 	s := shop{Shell: testkit.Shell{T: t, URL: first, Dir: t.TempDir()}, client: testkit.NewClient(t, first)}
 	interpreter := testkit.Path(t, "bin/clients/current/bin/python")
-	pythonWorker := s.start(first, interpreter, "-m", "waggle.tasks", "shop:app")
+	// With a slot for every charge, a slow machine makes the worker hand back none that it has fetched ahead.
+	pythonWorker := s.start(first, interpreter, "-m", "waggle.tasks", "shop:app", "--processes=0", "--concurrency=50")
 	nodeWorker := s.start(second, "node", testkit.Path(t, shopFolder+"/dist/worker.mjs"))
 
 	sender := s.start(first, interpreter, "-m", "place_orders")
@@ -62,10 +63,7 @@ func TestTheShopRunsWithWorkersInTwoLanguages(t *testing.T) {
 	require.Equal(t, client.JobCompleted, s.wait(printed[1]).State)
 	pythonWorker.Log.Await(t, "order 1234: already paid")
 
-	// A job that went to the wrong worker, or was handed back because of the limit, would have a second delivery.
-	for _, task := range []string{"sync_crm", "send_receipt"} {
-		require.Equal(t, shopOrders, s.deliveriesOf(task), task)
-	}
+	s.requireCompleted("send_receipt")
 	require.Equal(t, map[string]client.JobState{
 		"charge": client.JobCompleted, "sync_crm": client.JobCompleted, "send_receipt": client.JobCompleted,
 	}, s.statesOfOrder(1234))
@@ -74,6 +72,11 @@ func TestTheShopRunsWithWorkersInTwoLanguages(t *testing.T) {
 		worker.Signal(syscall.SIGTERM)
 		require.Zero(t, worker.ExitCode(t, testkit.Timeout))
 	}
+
+	// A job that went to the wrong worker, or was handed back because of the limit, would have a second delivery.
+	const deliveries = "waggle_broker_pop_messages_total"
+	require.EqualValues(t, shopOrders+1, brokers[0].Metric(t, deliveries), "the charges and one replay")
+	require.EqualValues(t, 2*shopOrders, brokers[1].Metric(t, deliveries), "the limited jobs and the receipts")
 	require.Equal(t, shopOrders, strings.Count(pythonWorker.Log.String(), "took 2500 cents"))
 	require.Equal(t, shopOrders, strings.Count(nodeWorker.Log.String(), "calling the CRM"))
 	require.Equal(t, map[string]int{"acme": 2, "globex": 2}, mostCRMCalls(nodeWorker.Log.String()))
@@ -131,18 +134,15 @@ func (s shop) statesOfOrder(order int) map[string]client.JobState {
 	return states
 }
 
-// deliveriesOf waits until a task has completed a job for each order, and counts the attempts of those jobs.
-func (s shop) deliveriesOf(task string) (deliveries int) {
+// requireCompleted waits until a task has completed a job for each order.
+func (s shop) requireCompleted(task string) {
 	s.Helper()
 	jobs := s.list("--task " + task)
 	require.Len(s, jobs, shopOrders)
 
 	for _, job := range jobs {
-		status := s.wait(job.Job)
-		require.Equal(s, client.JobCompleted, status.State)
-		deliveries += len(status.Attempts)
+		require.Equal(s, client.JobCompleted, s.wait(job.Job).State)
 	}
-	return deliveries
 }
 
 // mostCRMCalls returns the most calls that ran at once for each customer, given the TypeScript worker's output.
