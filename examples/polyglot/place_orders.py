@@ -1,6 +1,6 @@
 """Places 40 orders for two customers, and waits for their jobs."""
 
-from waggle.errors import JobFailedError
+from waggle.tasks import JobFailedError
 
 from shop import charge, sync_crm
 

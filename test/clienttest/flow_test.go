@@ -36,7 +36,7 @@ app.task("join", async ({ word }, job) => (await job.outcomes(shout)).results().
 await app.worker().run();
 `
 
-// The workers start one after another, as in a deploy, so each task first meets a worker that does not know it.
+// The workers start one after another, as in a deploy, so each stage first waits beside a worker that does not know it.
 func TestAFlowRunsInThreeLanguages(t *testing.T) {
 	scenario(t)
 	subjects[1].prepare(t)
@@ -67,18 +67,23 @@ func TestAFlowRunsInThreeLanguages(t *testing.T) {
 	require.NoError(t, err)
 
 	environ := []string{"WAGGLE_URL=" + url, "PYTHONPATH=" + testkit.Path(t, "clients/python/src")}
-	runUntilReturned := func(stage int, program string, arguments ...string) {
+	runUntilStage := func(stage int, program string, arguments ...string) {
 		worker := testkit.StartProgram(t, program, environ, nil, arguments...)
-		testkit.EventuallyEvery(t, 100*time.Millisecond, "the worker to return the next stage's job", func() bool {
+		testkit.EventuallyEvery(t, 100*time.Millisecond, "the next stage to start", func() bool {
 			status, err := flow.Status(ctx)
 			require.NoError(t, err)
-			return status.Stage == stage && status.WaitingFor != nil && status.WaitingFor.State == "retry_wait"
+			return status.Stage == stage
 		})
 		worker.Signal(syscall.SIGTERM)
 		worker.ExitCode(t, testkit.Timeout)
+
+		status, err := flow.Status(ctx)
+		require.NoError(t, err)
+		require.NotNil(t, status.WaitingFor)
+		require.Contains(t, []string{"unread", "ready"}, string(status.WaitingFor.State), "the worker took the job")
 	}
-	runUntilReturned(1, testkit.Path(t, "bin/clients/current/bin/python"), "-c", pythonStage)
-	runUntilReturned(2, "node", "--input-type=module", "--eval", typeScriptStage,
+	runUntilStage(1, testkit.Path(t, "bin/clients/current/bin/python"), "-c", pythonStage)
+	runUntilStage(2, "node", "--input-type=module", "--eval", typeScriptStage,
 		testkit.Path(t, "clients/typescript/dist/tasks.js"))
 	working.Go(func() { assert.NoError(t, app.Run(ctx)) })
 
