@@ -10,10 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
@@ -98,25 +96,33 @@ func TestFortyJobsUnderALimitTakeFortyDeliveries(t *testing.T) {
 	c := clientThrough(watch, name)
 
 	var calls atomic.Int32
-	var running [2]atomic.Int32
-	handler := func(_ context.Context, o order) (task.None, error) {
+	release := make(chan struct{})
+	handler := func(context.Context, order) (task.None, error) {
 		calls.Add(1)
-		assert.LessOrEqual(t, running[o.Customer].Add(1), int32(2))
-		defer running[o.Customer].Add(-1)
-		<-time.After(20 * time.Millisecond) // lets a job over the limit overlap
+		select {
+		case <-release:
+		case <-t.Context().Done():
+		}
 		return task.None{}, nil
 	}
 
 	var handles []*task.Handle[task.None]
+	var unlimited *task.Task[number, int]
 	for range 2 {
 		app := newApp(name, c)
-		sync := task.Define(app, "sync", handler, task.Limited(task.Limit{Concurrency: 2, By: "customer"}))
+		unlimited = task.Define(app, "double", double)
+		limited := task.Define(app, "sync", handler, task.Limited(task.Limit{Concurrency: 2, By: "customer"}))
 		for i := range 20 {
-			handles = append(handles, must(sync.Submit(t.Context(), order{Customer: i % 2})))
+			handles = append(handles, must(limited.Submit(t.Context(), order{Customer: i % 2})))
 		}
 		work(t, app)
 	}
 
+	testkit.Eventually(t, "both customers are at their limit", func() bool { return calls.Load() >= 4 })
+	require.Equal(t, 2, resultOf(t, must(unlimited.Submit(t.Context(), number{1}))))
+	require.EqualValues(t, 4, calls.Load())
+
+	close(release)
 	for _, handle := range handles {
 		resultOf(t, handle)
 	}
