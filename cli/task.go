@@ -15,9 +15,10 @@ import (
 
 // taskCmd groups the commands about tasks.
 type taskCmd struct {
-	List   taskListCmd   `cmd:"" help:"List tasks with their backlogs, outcomes, durations and workers."`
-	Pause  taskPauseCmd  `cmd:"" help:"Stop delivering the jobs of one task. Running jobs continue."`
-	Resume taskResumeCmd `cmd:"" help:"Deliver the jobs of a paused task again."`
+	List    taskListCmd    `cmd:"" help:"List tasks with their backlogs, outcomes, durations and workers."`
+	Pause   taskPauseCmd   `cmd:"" help:"Stop delivering the jobs of one task. Running jobs continue."`
+	Resume  taskResumeCmd  `cmd:"" help:"Deliver the jobs of a paused task again."`
+	Unlimit taskUnlimitCmd `cmd:"" help:"Remove the limit that a worker has stated for a task."`
 }
 
 type taskListCmd struct {

@@ -43,12 +43,9 @@ type taskPauseResult struct {
 }
 
 func (c *taskTarget) setPaused(ctx context.Context, s *Session, paused bool) error {
-	candidates := c.splits()
-	if len(candidates) == 0 && c.App != "" {
-		return usageError("%q must be %q, a dot and a task", c.Name, c.App)
-	}
-	if len(candidates) == 0 {
-		return usageError("%q must be APP.TASK, such as shop.resize; `waggle task list` has the names", c.Name)
+	candidates, err := c.candidates()
+	if err != nil {
+		return err
 	}
 
 	send := func(cl *client.Client) (taskPauseResult, error) {
@@ -73,6 +70,19 @@ func (c *taskTarget) setPaused(ctx context.Context, s *Session, paused bool) err
 		}
 		printf(w, "resumed task %s of app %s\n", got.Task, got.App)
 	})
+}
+
+// candidates is splits, with a usage error if there is none.
+func (c *taskTarget) candidates() ([]taskName, error) {
+	names := c.splits()
+	switch {
+	case len(names) > 0:
+		return names, nil
+	case c.App != "":
+		return nil, usageError("%q must be %q, a dot and a task", c.Name, c.App)
+	default:
+		return nil, usageError("%q must be APP.TASK, such as shop.resize; `waggle task list` has the names", c.Name)
+	}
 }
 
 // splits returns the valid readings of the name. Both of its parts can have dots.

@@ -45,3 +45,19 @@ func TestOperatorsListAndPauseTasks(t *testing.T) {
 	require.Regexp(t, `(?s)"app": ?"shop.mail".*"task": ?"new".*no worker of app`,
 		a.run(0, "task pause shop.mail.new --app shop.mail --json"))
 }
+
+func TestAnOperatorRemovesALimit(t *testing.T) {
+	t.Parallel()
+	url := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1)[0].URL
+	a := taskApp{Shell: testkit.Shell{T: t, URL: url}, client: testkit.NewClient(t, url)}
+	_, err := a.client.DeclareApp(t.Context(), "shop")
+	require.NoError(t, err)
+	limit := &client.TaskRule{Concurrency: 2}
+	tasks := []client.RegisteredTask{{Name: "kept", Limit: limit}, {Name: "render", Limit: limit}}
+	_, err = a.client.RegisterTasks(t.Context(), client.TaskRegistration{App: "shop", Worker: "w", Tasks: tasks})
+	require.NoError(t, err)
+
+	require.Contains(t, a.run(0, "task unlimit shop.render"), "removed the limit 2 at a time")
+	require.Contains(t, a.run(0, "task unlimit shop.render"), "has no limit")
+	require.Regexp(t, `shop.kept .* 1 +limit 2 at a time\nshop.render .* 1 +-\n`, a.run(0, "task list"))
+}

@@ -92,6 +92,9 @@ func TestLimitsOrderAndRoutingSurviveKills(t *testing.T) {
 		each.runOneAtATime()
 		each.auditLimits()
 		each.auditJournal()
+		for _, log := range each.logs {
+			require.NotContains(t, log.String(), "unknown task")
+		}
 	}
 }
 
@@ -102,10 +105,12 @@ type crm struct {
 	journal   string
 	oldWorker string
 	workers   []*testkit.Process
-	client    *client.Client
-	app       *task.App
-	tasks     map[string]*task.Task[call, task.None]
-	jobs      []*crmJob
+	// logs has the output of every worker that the app has had.
+	logs   []*testkit.Log
+	client *client.Client
+	app    *task.App
+	tasks  map[string]*task.Task[call, task.None]
+	jobs   []*crmJob
 }
 
 type crmJob struct {
@@ -155,6 +160,7 @@ func (c *crm) replaceWorker(i int) {
 	}
 	environ := slices.Concat(c.environ, []string{tasksVariable + "=" + workerTasks[i]})
 	c.workers[i] = testkit.StartProgram(c.t, program, environ, nil)
+	c.logs = append(c.logs, c.workers[i].Log)
 }
 
 func pick(choices ...string) string { return choices[rand.N(len(choices))] }
@@ -221,7 +227,6 @@ func (c *crm) auditLimits() {
 		attempts[at] = append(attempts[at], job.attempts...)
 
 		for _, attempt := range job.attempts {
-			require.NotEqual(c.t, "retry", attempt.Outcome, "%+v went to a worker that does not know it", job)
 			if attempt.Outcome == "expired" {
 				expired++
 			}
