@@ -65,7 +65,7 @@ var additions = []addition{
 	{migration.JobEndings, "consumer_group.flows", []string{
 		"deferred_job", "dropped_range", "idle_run", "idle_period", "unique_job", "flow", "flow_job",
 	}},
-	{migration.TaskRouting, "open_message.task", []string{"task", "task_rate"}},
+	{migration.TaskRouting, "", []string{"task", "task_rate"}},
 	{migration.TaskActivity, "", []string{"task_worker", "task_metric"}},
 	{migration.ReplayedJobs, "", []string{"replayed_job"}},
 }

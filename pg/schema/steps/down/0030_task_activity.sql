@@ -1,3 +1,3 @@
 drop table if exists waggle.task_metric, waggle.task_worker;
 
-alter table waggle.task drop column if exists registered_at;
+alter table if exists waggle.task drop column if exists registered_at;
