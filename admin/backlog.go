@@ -3,9 +3,13 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
+
+	"waggle/internal/domain/taskinfo"
+	duelag "waggle/internal/storage/duelag/store"
 )
 
 // maxBacklogPartitions is how many partitions, longest first, a backlog checks for delays. The others count as due.
@@ -28,8 +32,17 @@ type holdingOptions struct {
 	WindowBuffer      float64 `json:"windowBuffer"`
 }
 
+// taskPauses are a group's paused tasks, and the number of their open messages that count as ready.
+type taskPauses struct {
+	tasks []string
+	ready int64
+}
+
 // Backlog measures a group's work. A queue that does not exist has none, and a group that does not has all messages.
 func (r *Reader) Backlog(ctx context.Context, tenant uuid.UUID, queue, group string) (Backlog, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+
 	d, err := r.delivery(ctx, tenant, DeliveryQuestion{Queue: queue, Group: group}, true)
 	if err != nil || d == nil {
 		return Backlog{}, err
@@ -39,17 +52,23 @@ func (r *Reader) Backlog(ctx context.Context, tenant uuid.UUID, queue, group str
 	if err := json.Unmarshal(d.Options, &options); err != nil {
 		return Backlog{}, failed("read options", err)
 	}
-	return backlogOf(d, options), nil
+
+	var paused taskPauses
+	paused.tasks, paused.ready, err = duelag.Pauses(ctx, dueDatabase(r.db), tenant, queue, group)
+	if err != nil {
+		return Backlog{}, failed("read paused tasks", err)
+	}
+	return backlogOf(d, options, paused), nil
 }
 
-func backlogOf(d *Delivery, options holdingOptions) Backlog {
+func backlogOf(d *Delivery, options holdingOptions, paused taskPauses) Backlog {
 	running, waiting := d.Processing, d.Pending-d.Processing
 	if d.Open != nil {
-		running, waiting = d.Open.Counts.Leased, d.Open.Counts.Ready+d.Open.Unread
+		running, waiting = d.Open.Counts.Leased, max(d.Open.Counts.Ready-paused.ready, 0)+d.Open.Unread
 	}
 
 	for i := range d.Partitions {
-		waiting -= heldIn(d, &d.Partitions[i], options)
+		waiting -= heldIn(d, &d.Partitions[i], options, paused)
 	}
 	if options.Paused || d.Settings.Paused || d.PopsPaused {
 		waiting = 0
@@ -59,18 +78,19 @@ func backlogOf(d *Delivery, options holdingOptions) Backlog {
 	return Backlog{Due: due, Running: running, Held: max(d.Pending-due, 0)}
 }
 
-// heldIn counts the messages of a partition that wait for a time. With key or message delivery, it counts only unread
-// ones.
-func heldIn(d *Delivery, p *DeliveryPartition, options holdingOptions) int64 {
+// heldIn counts the messages of a partition that wait for a time, or for the end of their task's pause. With key or
+// message delivery, it counts only unread ones.
+func heldIn(d *Delivery, p *DeliveryPartition, options holdingOptions, paused taskPauses) int64 {
 	isWithin := func(since Moment, seconds float64) bool {
 		return seconds > 0 && time.Time(d.At).Sub(time.Time(since)).Seconds() < seconds
 	}
 	isDelayed := isWithin(p.UnreadAt, options.DelayedProcessing) || isWithin(p.NewestAt, options.WindowBuffer)
+	isPaused := slices.Contains(paused.tasks, taskinfo.OwnerOf(p.Partition))
 
 	switch {
 	case d.Open == nil && (isDelayed || p.RetryAt != nil):
 		return p.Pending - p.Processing
-	case d.Open != nil && (isDelayed || p.Stopped):
+	case d.Open != nil && (isDelayed || isPaused || p.Stopped):
 		return max(p.End-p.NextUnread-p.Cancelled, 0)
 	}
 	return 0

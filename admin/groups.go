@@ -41,6 +41,9 @@ type Group struct {
 	Conflation   bool
 	// Settings are those of the group in this queue.
 	Settings GroupSettings
+	// DueLag is how long the longest-waiting due message has waited. It leaves out messages in a retry delay, those of a
+	// paused task, and those behind the key of either. It is nil if it equals TimeLag.
+	DueLag *time.Duration
 }
 
 // GroupSettings are the settings of a group in one queue.
@@ -150,7 +153,10 @@ func (r *Reader) groupsOf(ctx context.Context, tenant uuid.UUID, queue *string) 
 	if err := r.subtractGroupCancelled(ctx, tenant, queue, groups); err != nil {
 		return nil, err
 	}
-	return groups, r.addGroupReplays(ctx, tenant, queue, groups)
+	if err := r.addGroupReplays(ctx, tenant, queue, groups); err != nil {
+		return nil, err
+	}
+	return groups, r.addDueLag(ctx, tenant, groups)
 }
 
 // startModes are the words for where a registered group began.

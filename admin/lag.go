@@ -34,6 +34,9 @@ var (
 		"Unconsumed records of a consumer group in a queue, including leased records.", lagLabels, nil)
 	lagSeconds = prometheus.NewDesc("waggle_admin_lag_seconds",
 		"Time since the group's oldest unconsumed record in a queue became deliverable, or 0 if there is none.", lagLabels, nil)
+	lagDueSeconds = prometheus.NewDesc("waggle_admin_lag_due_seconds",
+		"Longest wait of a group's records that are due. Leaves out retry delays, paused tasks and the records behind "+
+			"their keys.", lagLabels, nil)
 	lagAge = prometheus.NewDesc("waggle_admin_lag_age_seconds",
 		"Age of the cached lag measurements.", nil, nil)
 	lagTook = prometheus.NewDesc("waggle_admin_lag_pass_seconds",
@@ -48,6 +51,7 @@ var (
 // pass over the database; scrapes in between show what is there. Nothing happens while nobody scrapes.
 type LagCollector struct {
 	measure MeasureLag
+	db      *pg.DB // WithDueLag
 	logger  *zap.Logger
 	now     func() time.Time
 	passes  sync.WaitGroup
@@ -66,6 +70,7 @@ type lagFigures struct {
 	taken   time.Time
 	took    time.Duration
 	lags    []pg.GroupLag
+	due     []float64 // for each of lags, or nil
 	omitted int
 }
 
@@ -85,7 +90,9 @@ func (c *LagCollector) Close() {
 
 // Describe implements prometheus.Collector.
 func (c *LagCollector) Describe(descs chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{lagRecords, lagSeconds, lagAge, lagTook, lagOmitted, lagFailures} {
+	for _, desc := range []*prometheus.Desc{
+		lagRecords, lagSeconds, lagDueSeconds, lagAge, lagTook, lagOmitted, lagFailures,
+	} {
 		descs <- desc
 	}
 }
@@ -113,10 +120,13 @@ func (c *LagCollector) Collect(metrics chan<- prometheus.Metric) {
 	gauge(lagAge, c.now().Sub(figures.taken).Seconds())
 	gauge(lagTook, figures.took.Seconds())
 	gauge(lagOmitted, float64(figures.omitted))
-	for _, lag := range figures.lags {
+	for i, lag := range figures.lags {
 		tenant := lag.Tenant.String()
 		gauge(lagRecords, float64(lag.Records), tenant, lag.Queue, lag.Group)
 		gauge(lagSeconds, lag.Seconds, tenant, lag.Queue, lag.Group)
+		if figures.due != nil {
+			gauge(lagDueSeconds, figures.due[i], tenant, lag.Queue, lag.Group)
+		}
 	}
 }
 
@@ -141,12 +151,17 @@ func (c *LagCollector) refresh() <-chan struct{} {
 
 func (c *LagCollector) pass(ctx context.Context, begun time.Time) {
 	lags, groups, err := c.measure(ctx, lagSeries)
+	var due []float64
+	if err == nil {
+		due, err = c.measureDue(ctx, lags)
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running, c.took = nil, c.now().Sub(begun)
 	switch {
 	case err == nil:
-		c.figures = lagFigures{taken: begun, took: c.now().Sub(begun), lags: lags, omitted: groups - len(lags)}
+		c.figures = lagFigures{taken: begun, took: c.took, lags: lags, due: due, omitted: groups - len(lags)}
 	case !c.closed:
 		c.failures++
 		c.logger.Warn("could not measure consumer lag", zap.String("code", "WG0601"), zap.Error(err))

@@ -62,6 +62,9 @@ func appendGroupSummary(dst []byte, group *admin.Group) []byte {
 	dst = appendCount(dst, `,"partitionsWithLag":`, group.Behind)
 	dst = appendCount(dst, `,"totalLag":`, group.Lag)
 	dst = appendCount(dst, `,"maxTimeLag":`, wholeSeconds(group.TimeLag))
+	if group.DueLag != nil {
+		dst = appendCount(dst, `,"maxDueLag":`, wholeSeconds(*group.DueLag))
+	}
 	dst = appendField(dst, `,"state":`, string(group.State))
 	dst = appendOptional(dst, `,"storage":"segments","subscriptionMode":`, group.Mode)
 	dst = appendMoment(dst, `,"subscriptionTimestamp":`, group.StartAt)

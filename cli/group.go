@@ -53,10 +53,10 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 		}
 		for _, g := range shown {
 			paused := allPaused || g.Settings.Paused || slices.Contains(pausedQueues, g.Queue)
-			state := health.Lag{Messages: g.TotalLag, Seconds: g.MaxTimeLag}.State(paused)
+			state := health.Lag{Messages: g.TotalLag, Seconds: g.DueLag()}.State(paused)
 			rows = append(rows, []string{
 				g.Name, g.Queue, state, number(g.Members), number(g.PartitionsWithLag), number(g.TotalLag),
-				seconds(g.MaxTimeLag), show.OrDash(g.SubscriptionMode), show.OrDash(summarizeSettings(g.Settings)),
+				seconds(g.DueLag()), show.OrDash(g.SubscriptionMode), show.OrDash(summarizeSettings(g.Settings)),
 			})
 		}
 		table(w, rows)

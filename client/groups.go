@@ -28,6 +28,17 @@ type GroupSummary struct {
 	Conflation        bool       `json:"conflation"`
 	// Settings are zero from brokers up to 0.3.0.
 	Settings GroupSettings `json:"settings"`
+	// MaxDueLag is nil if it equals MaxTimeLag, and from brokers up to 0.6.0. See DueLag.
+	MaxDueLag *float64 `json:"maxDueLag,omitempty"`
+}
+
+// DueLag returns the longest wait of a message that is due, in seconds. Unlike MaxTimeLag, it leaves out messages in a
+// retry delay, those of a paused task, and those behind the key of either.
+func (g *GroupSummary) DueLag() float64 {
+	if g.MaxDueLag == nil {
+		return g.MaxTimeLag
+	}
+	return *g.MaxDueLag
 }
 
 // Groups lists the tenant's consumer groups, one entry a group and queue.

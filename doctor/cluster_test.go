@@ -265,6 +265,11 @@ func TestAGroupThatIsBehind(t *testing.T) {
 	require.False(t, examine(t, config).Has("group-behind"))
 	execute(t, db.URL, "update waggle.segment set created_at = created_at - interval '1 hour'")
 	require.Contains(t, requireFinding(t, examine(t, config), "group-behind").Text, "group ledger of queue bills has 2 messages to consume")
+
+	execute(t, db.URL, "update waggle.cursor set committed = 0, lease = '00000000-0000-0000-0000-000000000000', "+
+		"lease_expires_at = now() + interval '1 hour'")
+	report := examine(t, config)
+	require.False(t, report.Has("group-behind"), "its only message waits for a retry")
 }
 
 func TestAQueueWithoutConsumer(t *testing.T) {

@@ -132,6 +132,7 @@ type DatabaseFacts struct {
 	clockStep health.ClockStep
 	census    *connshare.Census
 	versions  versionFacts
+	dueLag    []float64 // seconds for each of Lag, or nil
 }
 
 // rules are all of them, what explains others first.

@@ -268,7 +268,7 @@ var table = []Kind{
 		"Start its consumers or stop the producers. Retention can delete unwanted messages.",
 	},
 	{
-		"group-behind", Warning, "A consumer group's lag exceeds `--lag`.",
+		"group-behind", Warning, "A message has been [due](dashboard.md#the-state-of-a-group) for longer than `--lag`.",
 		health.LagRemedy,
 	},
 	{

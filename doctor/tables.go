@@ -151,7 +151,8 @@ func queues(f *Facts) []Finding {
 		out = append(out, found("queue-without-consumer", "queue %s%s grew by %d messages recently and none was popped; %d pending",
 			q.Name, tenant(q.Tenant), q.Pushed, q.Pending))
 	}
-	lags := slices.SortedFunc(slices.Values(f.Database.Lag), func(a, b pg.GroupLag) int { return cmp.Compare(b.Seconds, a.Seconds) })
+	lags := f.Database.dueLags()
+	slices.SortFunc(lags, func(a, b pg.GroupLag) int { return cmp.Compare(b.Seconds, a.Seconds) })
 	for _, l := range lags[:min(shown, len(lags))] {
 		group := health.Group{Tenant: l.Tenant.String(), Queue: l.Queue, Name: l.Group}
 		finding := health.Lag{Group: group, Messages: l.Records, Seconds: l.Seconds}.Check(f.Lag)

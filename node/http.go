@@ -69,7 +69,7 @@ func (n *Node) listen() error {
 
 // serve begins to answer all requests.
 func (n *Node) serve(ctx context.Context) error {
-	lag := admin.NewLagCollector(n.db.MeasureLag, n.logger)
+	lag := admin.NewLagCollector(n.db.MeasureLag, n.logger).WithDueLag(n.db)
 	n.parts.undo("lag", func(context.Context) error { lag.Close(); return nil })
 	if err := n.registry.Register(lag); err != nil {
 		return err

@@ -86,10 +86,11 @@ groups:
 
   - name: waggle-consumers
     rules:
+      # Brokers up to 0.6.0 export only waggle_admin_lag_seconds, which also counts the jobs that are not due.
       - alert: WaggleGroupStandsStill
         expr: |
-          max by (job, tenant, queue, group) (waggle_admin_lag_seconds) > 300
-            and max by (job, tenant, queue, group) (deriv(waggle_admin_lag_seconds[10m])) > 0.9
+          max by (job, tenant, queue, group) (waggle_admin_lag_due_seconds or waggle_admin_lag_seconds) > 300
+            and max by (job, tenant, queue, group) (deriv(waggle_admin_lag_due_seconds[10m]) or deriv(waggle_admin_lag_seconds[10m])) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -98,8 +99,8 @@ groups:
           runbook: docs/operate/troubleshooting.md#messages-that-do-not-arrive
       - alert: WaggleGroupFallsBehind
         expr: |
-          max by (job, tenant, queue, group) (waggle_admin_lag_seconds) > 300
-            and max by (job, tenant, queue, group) (deriv(waggle_admin_lag_seconds[10m])) <= 0.9
+          max by (job, tenant, queue, group) (waggle_admin_lag_due_seconds or waggle_admin_lag_seconds) > 300
+            and max by (job, tenant, queue, group) (deriv(waggle_admin_lag_due_seconds[10m]) or deriv(waggle_admin_lag_seconds[10m])) <= 0.9
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -77,6 +77,11 @@ tests:
         values: '0x119 _x2 0x597'
       - series: 'waggle_admin_lag_seconds{job="waggle", instance="a", tenant="t", queue="orders", group="billing"}'
         values: '0x119 _x2 0+10x30 200x566'
+      # One job of this group snoozes all the time.
+      - series: 'waggle_admin_lag_seconds{job="waggle", instance="a", tenant="t", queue="shop.low", group="tasks"}'
+        values: '0+10x720'
+      - series: 'waggle_admin_lag_due_seconds{job="waggle", instance="a", tenant="t", queue="shop.low", group="tasks"}'
+        values: '0x720'
       - series: 'waggle_admin_lag_age_seconds{job="waggle", instance="a"}'
         values: '30x119 _x2 30x597'
       - series: 'waggle_broker_dead_letters_total{job="waggle", instance="a"}'
@@ -361,18 +366,22 @@ tests:
     input_series:
       - series: 'waggle_admin_lag_seconds{job="waggle", instance="a", tenant="t", queue="orders", group="billing"}'
         values: '0+10x120'
+      - series: 'waggle_admin_lag_due_seconds{job="waggle", instance="b", tenant="t", queue="shop.low", group="tasks"}'
+        values: '0+10x120'
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname="WaggleGroupStandsStill", alertstate="firing"})
         eval_time: 4m
         exp_samples: []
       - expr: count by (alertname) (ALERTS{alertname="WaggleGroupStandsStill", alertstate="firing"})
         eval_time: 15m
-        exp_samples: [{labels: '{alertname="WaggleGroupStandsStill"}', value: 1}]
+        exp_samples: [{labels: '{alertname="WaggleGroupStandsStill"}', value: 2}]
 
   - name: WaggleGroupFallsBehind
     interval: 10s
     input_series:
       - series: 'waggle_admin_lag_seconds{job="waggle", instance="a", tenant="t", queue="orders", group="billing"}'
+        values: '0+10x360'
+      - series: 'waggle_admin_lag_due_seconds{job="waggle", instance="a", tenant="t", queue="orders", group="billing"}'
         values: '0+5x360'
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname="WaggleGroupFallsBehind", alertstate="firing"})

@@ -38,7 +38,7 @@ func (g Group) String() string {
 // Lag is how far a group is behind.
 type Lag struct {
 	Group Group
-	// Messages counts the unfinished messages, and Seconds is how long the oldest has waited.
+	// Messages counts the unfinished messages, and Seconds is the longest wait of those that are due.
 	Messages int64
 	Seconds  float64
 }
@@ -46,7 +46,7 @@ type Lag struct {
 // Check returns a finding if a message has waited for the limit or longer, and otherwise nil.
 func (l Lag) Check(limit time.Duration) *Finding {
 	waited := time.Duration(l.Seconds * float64(time.Second)).Round(time.Second)
-	if l.Messages == 0 || waited < limit {
+	if l.Messages == 0 || l.Seconds < limit.Seconds() {
 		return nil
 	}
 	return finding("group-behind", asTenant(LagRemedy, l.Group.Tenant),

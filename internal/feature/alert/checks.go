@@ -43,21 +43,26 @@ func (j *Job) checkLag(ctx context.Context, settings Settings, _ *state) (map[st
 		return nil, err
 	}
 
+	due, err := store.DueLag(ctx, j.service.env.DB, lags, health.MaxWait)
+	if err != nil {
+		return nil, err
+	}
+
 	seen := newObservation()
 	var suspects []pg.QueueName
-	for _, l := range lags {
+	for i, l := range lags {
 		if l.Records > 0 {
 			suspects = append(suspects, pg.QueueName{Tenant: l.Tenant, Name: l.Queue})
 		}
 
 		group := health.Group{Tenant: l.Tenant.String(), Queue: l.Queue, Name: l.Group}
-		finding := health.Lag{Group: group, Messages: l.Records, Seconds: l.Seconds}.Check(health.MaxWait)
+		finding := health.Lag{Group: group, Messages: l.Records, Seconds: due[i]}.Check(health.MaxWait)
 		if !settings.carriesAlerts(l.Tenant, l.Queue) {
 			seen.add(tenantSubject(l.Tenant, l.Queue, l.Group), finding)
 		}
 
-		// The longest lag comes first, so the groups that were left out are healthy if the last one is.
-		seen.partial = finding != nil && groups > len(lags)
+		// The longest lag comes first, so the groups that were left out are healthy if the last one has little.
+		seen.partial = l.Records > 0 && l.Seconds >= health.MaxWait.Seconds() && groups > len(lags)
 	}
 	j.lagging.finish(suspects)
 	return map[string]*observation{kindLag: seen}, nil

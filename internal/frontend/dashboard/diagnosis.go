@@ -27,7 +27,7 @@ func groupState(d *client.Delivery, waited time.Duration) string {
 // stateBadge is groupState for a group in a list.
 func (v *visit) stateBadge(g *client.GroupSummary) cell {
 	paused := v.paused().all || v.paused().groupMark(g.Queue, g.Name) != ""
-	state := health.Lag{Messages: g.TotalLag, Seconds: g.MaxTimeLag}.State(paused)
+	state := health.Lag{Messages: g.TotalLag, Seconds: g.DueLag()}.State(paused)
 	return badge(state, stateTones[state])
 }
 
@@ -47,11 +47,17 @@ func (v *visit) longestWait(d *client.Delivery) time.Duration {
 	// Only the partitions with the largest backlog are listed, and the oldest message may be in another one.
 	listed := len(d.Partitions)
 	complete := int64(listed) >= d.PartitionCount || listed == 0 || d.Partitions[listed-1].Pending == 0
-	if longest > health.MaxWait || complete {
+	if longest < health.MaxWait && complete {
 		return longest
 	}
+
+	// Only the list of groups knows which of the old messages are due.
 	for _, g := range v.groupsByLag(d.Queue) {
-		if g.Queue == d.Queue && g.Name == d.Group {
+		switch {
+		case g.Queue != d.Queue || g.Name != d.Group:
+		case g.MaxDueLag != nil:
+			return time.Duration(*g.MaxDueLag) * time.Second
+		default:
 			return max(longest, time.Duration(g.MaxTimeLag)*time.Second)
 		}
 	}

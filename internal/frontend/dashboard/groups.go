@@ -24,7 +24,7 @@ func (v *visit) groupsByLag(queue string) []client.GroupSummary {
 	groups, err := getLag[[]client.GroupSummary](v, "consumer-groups", "queue", queue)
 	v.ok(err)
 	slices.SortStableFunc(groups, func(a, b client.GroupSummary) int {
-		return cmp.Or(cmp.Compare(b.MaxTimeLag, a.MaxTimeLag), cmp.Compare(b.TotalLag, a.TotalLag))
+		return cmp.Or(cmp.Compare(b.DueLag(), a.DueLag()), cmp.Compare(b.TotalLag, a.TotalLag))
 	})
 	return groups
 }
@@ -38,11 +38,11 @@ func (v *visit) groups() {
 }
 
 func (v *visit) groupTable(title string, groups []client.GroupSummary) {
-	s := v.section(title+v.lagNote, "Group", "Queue", "Delivery", "State", "#Pending", "#Oldest").
+	s := v.section(title+v.lagNote, "Group", "Queue", "Delivery", "State", "#Pending", "#Longest wait").
 		orElse("No groups found. A pop creates its group:", "waggle pop orders --group billing")
 	for _, g := range paged(v, s, groups) {
 		s.add(groupLink(g.Queue, g.Name), queueLink(g.Queue), text(string(g.Settings.Delivery)), v.stateBadge(&g),
-			number(g.TotalLag), seconds(g.MaxTimeLag))
+			number(g.TotalLag), seconds(g.DueLag()))
 	}
 }
 

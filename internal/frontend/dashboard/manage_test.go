@@ -118,6 +118,7 @@ func TestDashboardManagesQueuesAndGroups(t *testing.T) {
 		"seeks one partition": seeksOnePartition, "asks only a stuck group why": asksOnlyAStuckGroupWhy,
 		"shows SQS counts": showsSQSCounts, "shows Kafka members": showsKafkaMembers,
 		"shows one pending figure": showsOnePendingFigure, "searches dead letters": searchesDeadLetters,
+		"excuses a job that snoozes": excusesAJobThatSnoozes,
 	} {
 		t.Run(name, func(t *testing.T) { test(operator{t, m, testkit.NewClient(t, m.URL), database, shared.URL}) })
 	}
@@ -275,11 +276,11 @@ func asksOnlyAStuckGroupWhy(o operator) {
 		// The next pop reads on, and finds the other messages of the key.
 		_, err = o.client.Pop(o.Context(), client.PopRequest{Queue: queue, Group: "g", Delivery: mode, Batch: 1})
 		require.NoError(o, err)
-		if mode == client.PerMessage {
-			expect("Behind") // no message waits for the postponed one
-		} else {
-			expect("Behind, blocked")
-		}
+		expect(map[client.DeliveryMode]string{
+			client.PerPartition: "Behind, blocked",
+			client.PerKey:       "Keeping up", // the others are behind the key of a message that is not due
+			client.PerMessage:   "Behind",     // no message waits for the postponed one
+		}[mode])
 
 		o.submit(200, "seek&group=g&queue="+queue, "to", "end")
 		expect("Idle")

@@ -56,7 +56,7 @@ func addFinding(s *section, area cell, finding *health.Finding, target string) {
 // checkLag returns nil if the group keeps up.
 func checkLag(g client.GroupSummary) *health.Finding {
 	group := health.Group{Queue: g.Queue, Name: groupName(g.Name)}
-	return health.Lag{Group: group, Messages: g.TotalLag, Seconds: g.MaxTimeLag}.Check(health.MaxWait)
+	return health.Lag{Group: group, Messages: g.TotalLag, Seconds: g.DueLag()}.Check(health.MaxWait)
 }
 
 // checkSpool returns the problems of a broker's spool, which may be nil.

@@ -2,6 +2,7 @@ package dashboard_test
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -57,4 +58,25 @@ func showsOnePendingFigure(o operator) {
 	assert.Regexp(o, `maintained .* 3 +3 +1 `, o.command("queue", "list"))
 	assert.Regexp(o, `pending +3 for group g`, o.command("queue", "describe", "maintained"))
 	o.submit(200, "pop-maintenance&turn=off")
+}
+
+func excusesAJobThatSnoozes(o operator) {
+	o.fill("snoozing", "g", client.PerKey, "p")
+	ack := o.pop("snoozing", "g").Messages[0].Ack()
+	o.age("snoozing")
+	assert.Contains(o, o.read(""), "group g of queue snoozing has 3 messages")
+
+	ack.Status, ack.Delay = client.Retry, new(time.Hour)
+	o.ack("g", ack)
+	_, err := o.client.Pop(o.Context(), client.PopRequest{Queue: "snoozing", Group: "g", Delivery: client.PerKey})
+	require.NoError(o, err)
+
+	o.agree("snoozing", "Keeping up", 3, 0)
+	assert.NotContains(o, o.read(""), "group g of queue snoozing")
+	assert.Regexp(o, `snoozing +Keeping up +1 +1 +3 +0s `, o.command("group", "list"))
+
+	groups, err := o.client.QueueGroups(o.Context(), "snoozing")
+	require.NoError(o, err)
+	assert.GreaterOrEqual(o, groups[0].MaxTimeLag, 3600.0)
+	assert.Equal(o, "Stable", groups[0].State)
 }
