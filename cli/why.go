@@ -17,22 +17,27 @@ type Reason why.Reason
 type WhyCmd struct {
 	Connection
 	Output
-	Queue         string `arg:"" optional:"" help:"Queue name. Omit with --flow."`
+	Queue         string `arg:"" optional:"" help:"Queue name. Omit with --job or --flow."`
 	Group         string `default:"__QUEUE_MODE__" help:"Consumer group. The default is queue mode (pops without a group)."`
 	Partition     string `env:"-" help:"Check only this partition."`
 	TransactionID string `name:"transaction-id" env:"-" help:"Check only the message with this transaction ID or message ID. Requires --partition."`
 
 	// Flow replaces the queue and the group.
 	Flow string `env:"-" help:"Explain what the flow with this ID waits for, or what stopped it."`
+	// Job does too.
+	Job string `env:"-" help:"Explain what the job with this handle waits for."`
 }
 
 // Run implements the command. That there is no such queue is an answer like any other.
 func (c *WhyCmd) Run(ctx context.Context, s *Session) error {
+	if c.Job != "" {
+		return c.explainJob(ctx, s)
+	}
 	if c.Flow != "" {
 		return c.explainFlow(ctx, s)
 	}
 	if c.Queue == "" {
-		return usageError("give a queue name, or --flow with a flow ID")
+		return usageError("give a queue name, or --flow with a flow ID, or --job with a job handle")
 	}
 	if c.TransactionID != "" && c.Partition == "" {
 		return usageError("--transaction-id requires --partition: a transaction ID identifies a message only within a partition")
@@ -92,6 +97,30 @@ func (c *WhyCmd) explainFlow(ctx context.Context, s *Session) error {
 		}
 		writeReasons(w, found.Reasons)
 	})
+}
+
+func (c *WhyCmd) explainJob(ctx context.Context, s *Session) error {
+	if c.Queue != "" || c.Partition != "" || c.TransactionID != "" || c.Flow != "" {
+		return usageError("--job cannot be combined with a queue, --partition, --transaction-id or --flow")
+	}
+
+	type diagnosis struct {
+		Job     string            `json:"job"`
+		Reasons []why.Reason      `json:"reasons"`
+		Facts   *client.JobStatus `json:"facts"`
+	}
+	send := func(cl *client.Client) (diagnosis, error) {
+		handle, err := cl.Job(c.Job)
+		if err != nil {
+			return diagnosis{}, usageError("--job: " + err.Error())
+		}
+		facts, err := why.GatherJob(ctx, cl, handle.Ref(), c.words(cl))
+		if err != nil {
+			return diagnosis{}, err
+		}
+		return diagnosis{c.Job, why.ExplainJob(facts), facts.Status()}, nil
+	}
+	return request(c, s, send, func(w io.Writer, found diagnosis) { writeReasons(w, found.Reasons) })
 }
 
 func writeReasons(w io.Writer, reasons []why.Reason) {

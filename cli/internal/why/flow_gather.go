@@ -46,6 +46,7 @@ func GatherFlow(ctx context.Context, cl *client.Client, id string, connection []
 		if err != nil {
 			return nil, err
 		}
+		facts.group.onlyTask = job.Task
 	}
 	if job := flow.Failure; flow.State == client.FlowFailed && job != nil && job.State == client.JobDeadLettered {
 		return facts, facts.findLetters(ctx, cl, job)

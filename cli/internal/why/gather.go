@@ -67,6 +67,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 	facts.filters = facts.findWorkerFilters(ctx, cl)
 	facts.size = facts.findSize(ctx, cl)
 	facts.kafka = facts.findKafkaGroup(ctx, cl)
+	facts.findTasks(ctx, cl)
 	if facts.delivery.Subscription == nil {
 		groups, err := cl.QueueGroups(ctx, asked.Queue)
 		if err != nil {

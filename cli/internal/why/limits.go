@@ -46,7 +46,7 @@ func (h hold) place() string {
 // openLimit explains the partitions that maxOpen has stopped, if there are any.
 func (f *Facts) openLimit() []Reason {
 	h := f.holdWhere(func(p *client.DeliveryPartition) int64 {
-		if !f.isStopped(p) {
+		if !f.isStopped(p) || f.isSkipped(p) {
 			return 0
 		}
 		return unreadIn(p)
@@ -78,10 +78,14 @@ func (f *Facts) openLimit() []Reason {
 // causeOfStop names the state that most of the partition's open messages are in.
 func (f *Facts) causeOfStop(stop *client.DeliveryStop) (cause, remedy string) {
 	open, counts := f.delivery.Open, stop.Counts
+	heldCause, heldRemedy := f.causeAmongTasks(stop)
+	postponed := f.postponedRemedy(open.NextRetry)
 
 	switch most := max(counts.BehindKey, counts.RetryWait, counts.Leased, counts.Ready); {
 	case 2*open.InFlight > open.Total:
 		return health.Counted(open.InFlight, "leased message"), "Acknowledge them, or pop smaller batches."
+	case heldCause != "":
+		return heldCause, heldRemedy
 	case most == counts.BehindKey && stop.Blocker != nil:
 		cause = fmt.Sprintf("%s behind their key, %d of them behind %s",
 			show.Messages(most), stop.Blocker.Blocks, keyOf(stop.Blocker))
@@ -89,6 +93,8 @@ func (f *Facts) causeOfStop(stop *client.DeliveryStop) (cause, remedy string) {
 			f.messageCommand("dead-letter", stop.Blocker) + "`, or spread the messages over more keys."
 	case most == counts.Leased:
 		return "messages that wait in other partitions", "`" + f.groupCommand("messages", "") + "` lists them."
+	case most == counts.RetryWait && postponed != "":
+		return fmt.Sprintf("%d jobs that were postponed", most), "The next is at " + nameOf(open.NextRetry) + ". " + postponed
 	case most == counts.RetryWait:
 		return fmt.Sprintf("%d messages that wait for a retry", most),
 			"Fix the consumer's errors, or shorten the delays: they come from retryBackoffMs or the ack's delayMs. " +

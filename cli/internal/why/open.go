@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,8 +17,9 @@ func (f *Facts) heldOpen() []Reason {
 		return f.heldMessage(m)
 	}
 
-	reasons := f.heldUnread()
-	if ready := open.Counts.Ready - f.readyInFullPartitions(); ready > 0 && !f.paused() {
+	reasons := append(f.heldByTasks(), f.heldUnread()...)
+	heldJobs, _ := f.heldOpenJobs()
+	if ready := open.Counts.Ready - f.readyInFullPartitions() - heldJobs; ready > 0 && !f.paused() {
 		reasons = f.addReady(reasons, ready)
 	}
 	if open.Blocker != nil {
@@ -36,13 +38,19 @@ func (f *Facts) heldOpen() []Reason {
 func (f *Facts) heldMessage(m *client.DeliveryMessage) []Reason {
 	switch {
 	case m.Open == nil:
-		return f.heldUnread()
+		return append(f.heldByTasks(), f.heldUnread()...)
 	case m.Open.State == client.OpenLeased:
 		return []Reason{f.inFlight(1, m.Open)}
 	case m.Open.State == client.OpenRetryWait:
 		return []Reason{f.retryWait(1, m.Open)}
 	case m.Blocker != nil:
-		return []Reason{f.behindKey(1, m.Blocker)}
+		reasons := []Reason{f.behindKey(1, m.Blocker)}
+		if t := f.heldTask(m.Blocker.Task); t != nil && m.Blocker.State == client.OpenReady {
+			reasons = append(reasons, f.taskReason(t))
+		}
+		return reasons
+	case f.heldTask(m.Open.Task) != nil:
+		return f.heldByTasks()
 	case f.paused():
 		return nil
 	case f.isFull(&f.delivery.Partitions[0]):
@@ -61,6 +69,9 @@ func (f *Facts) heldUnread() []Reason {
 	}
 	unread = slices.DeleteFunc(unread, func(p client.DeliveryPartition) bool {
 		name, _ := f.holdOf(&p)
+		if (name == "ready" || name == "no_consumer") && f.waitsForTask(&p) {
+			return true
+		}
 		return name == "ready" && (f.isStopped(&p) || f.isFull(&p))
 	})
 	return slices.Concat(f.openLimit(), f.partitionLimit(), f.holdsOf(unread))
@@ -100,11 +111,12 @@ func (f *Facts) behindKey(count int64, blocker *client.OpenMessage) Reason {
 }
 
 func (f *Facts) retryWait(count int64, next *client.OpenMessage) Reason {
+	cause := cmp.Or(f.postponedRemedy(next), "The delay comes from retryBackoffMs or the ack's delayMs.")
 	return Reason{
 		Name: "retry_wait", Messages: count, Partition: next.Partition, Until: next.RetryAt,
 		Text: fmt.Sprintf("%s waiting for a retry. %s %s.", messagesAre(count), firstOf(count, next), f.stateOf(next)),
-		Remedy: "The delay comes from retryBackoffMs or the ack's delayMs. `" + f.messageCommand("retry", next) +
-			"` ends it, and `" + f.groupCommand("messages", "--state retry_wait") + "` lists these messages.",
+		Remedy: cause + " `" + f.messageCommand("retry", next) +
+			"` ends the delay, and `" + f.groupCommand("messages", "--state retry_wait") + "` lists these messages.",
 	}
 }
 
@@ -136,7 +148,11 @@ func (f *Facts) stateOf(m *client.OpenMessage) string {
 		text = fmt.Sprintf("is leased for attempt %d until %s", m.Attempt, until)
 	case client.OpenRetryWait:
 		text = fmt.Sprintf("is due for attempt %d at %s", m.Attempt+1, until)
-	case client.OpenBehindKey, client.OpenReady, client.OpenCancelled:
+	case client.OpenReady:
+		if t := f.heldTask(m.Task); t != nil {
+			text = fmt.Sprintf("belongs to task %s, which %s", t.Task, t.cause())
+		}
+	case client.OpenBehindKey, client.OpenCancelled:
 	}
 	if m.Cancelling {
 		text += ", but has been cancelled"

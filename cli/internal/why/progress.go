@@ -26,7 +26,7 @@ func (f *Facts) leaseLength(lease *client.DeliveryLease) string {
 func IsRoutine(r Reason) bool {
 	return slices.Contains([]string{
 		"consumed", "ready", "leased", "in_flight", "behind_key", "idle_consumers", "uncommitted", "archiving",
-		"cancelled",
+		"cancelled", "task_concurrency", "task_rate",
 	}, r.Name)
 }
 
@@ -35,7 +35,7 @@ func (f *Facts) Blocks(r Reason) bool {
 	switch r.Name {
 	case "pops_paused", "queue_paused", "group_paused", "no_key", "no_consumer",
 		fault.ObjectDamaged, fault.ObjectStoreUnavailable,
-		"retried", "retry_backoff", "open_limit":
+		"retried", "retry_backoff", "open_limit", "task_paused", "task_no_worker":
 		return true
 	case "archiving":
 		return f.archive.LastError != ""

@@ -54,6 +54,9 @@ type Facts struct {
 	kafka *client.KafkaMembership
 	// filters is set if the group has a filter.
 	filters client.WorkerFilters
+	// tasks is set for the group of an app, and onlyTask if all messages that were asked for belong to one task.
+	tasks    []task
+	onlyTask string
 }
 
 // Delivery returns the group's state. It is nil if the queue or partition does not exist, or no broker is ready.

@@ -66,7 +66,7 @@ func excusesAJobThatSnoozes(o operator) {
 	o.age("snoozing")
 	assert.Contains(o, o.read(""), "group g of queue snoozing has 3 messages")
 
-	ack.Status, ack.Delay = client.Retry, new(time.Hour)
+	ack.Status, ack.DelayMs = client.Retry, new(time.Hour.Milliseconds())
 	o.ack("g", ack)
 	_, err := o.client.Pop(o.Context(), client.PopRequest{Queue: "snoozing", Group: "g", Delivery: client.PerKey})
 	require.NoError(o, err)

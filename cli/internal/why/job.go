@@ -1,0 +1,64 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"waggle/cli/internal/show"
+	"waggle/client"
+)
+
+// JobFacts is all that the reasons of one job are made from.
+type JobFacts struct {
+	status *client.JobStatus
+	// group is nil for a job that is not in the log, or has ended.
+	group *Facts
+}
+
+// GatherJob is Gather for the job that a handle names.
+func GatherJob(ctx context.Context, cl *client.Client, job client.JobRef, connection []string) (*JobFacts, error) {
+	status, err := cl.JobStatus(ctx, job)
+	if err != nil {
+		return nil, fmt.Errorf("read job: %w", err)
+	}
+	if status.Offset == nil || status.State.Final() {
+		return &JobFacts{status: status}, nil
+	}
+
+	asked := client.DeliveryQuery{
+		Queue: job.Queue, Group: job.Group, Partition: status.Partition, TransactionID: cmp.Or(job.ID, job.TransactionID),
+	}
+	group, err := Gather(ctx, cl, asked, connection)
+	return &JobFacts{status: status, group: group}, err
+}
+
+// Status returns the job's status.
+func (f *JobFacts) Status() *client.JobStatus { return f.status }
+
+// ExplainJob says what a job waits for. There is always one reason.
+func ExplainJob(f *JobFacts) []Reason {
+	if f.group != nil {
+		return Explain(f.group)
+	}
+
+	status := f.status
+	r := Reason{
+		Name: "job_ended", Text: "the job has ended as " + string(status.State) + ", and is not delivered again.",
+		Remedy: "`waggle job status` shows its attempts and result.",
+	}
+	if !status.State.Final() {
+		r = Reason{
+			Name: "job_not_in_queue", Text: "the job is " + string(status.State) + ", and has not reached its queue.",
+			Remedy: "Brokers append a delayed job when it is due, and a spooled one when they reach the database.",
+		}
+	}
+	if !status.DueAt.IsZero() {
+		r.Text += " It is due at " + show.Time(status.DueAt) + "."
+		r.Until = &status.DueAt
+	}
+	if status.LastError != "" {
+		r.Text += fmt.Sprintf(" Its last error was %q.", show.ShortError(status.LastError))
+	}
+	return []Reason{r}
+}
