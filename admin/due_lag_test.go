@@ -120,17 +120,17 @@ func TestAReplayThatSnoozesIsNotDue(t *testing.T) {
 		t.Run(fmt.Sprint(delivery), func(t *testing.T) {
 			j := setupJobs(t, nil)
 			j.pushOld("p", "a0")
-			j.ack("g", j.pop("g", delivery)["a0"])
+			letter := j.pop("g", delivery)["a0"]
+			letter.Status = broker.AckDLQ
+			j.ack("g", letter)
 			j.pushOld("other", "b0")
 			j.snooze("g", j.pop("g", delivery)["b0"])
 
-			j.exec(`insert into waggle.replay (queue_id, partition_id, group_name, record_offset, message_id,
-					transaction_id, payload, sealed, pushed_at, error, retry_count, key_hash, due_at, replayed_at)
-				select queue_id, id, 'g', 0, gen_random_uuid(), 'a0', '1', false, now(), '', 0, 0, now(),
-					now() - interval '30 minutes' from waggle.partition where name = 'p'`)
+			_, err := j.broker.ReplayMany(t.Context(), broker.ReplayManyRequest{Tenant: j.tenant, Queue: "q"})
+			require.NoError(t, err)
+			j.exec(`update waggle.replay set replayed_at = now() - interval '30 minutes'`)
 			j.requireDueLag("g", 30*time.Minute)
 
-			j.exec(`update waggle.consumer_group set generation = generation + 1`)
 			acks := j.pop("g", delivery)
 			require.Contains(t, acks, "a0")
 			j.requireDueLag("g", 30*time.Minute)

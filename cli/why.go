@@ -112,7 +112,7 @@ func (c *WhyCmd) explainJob(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) (diagnosis, error) {
 		handle, err := cl.Job(c.Job)
 		if err != nil {
-			return diagnosis{}, usageError("--job: " + err.Error())
+			return diagnosis{}, usageError("--job: %w", err)
 		}
 		facts, err := why.GatherJob(ctx, cl, handle.Ref(), c.words(cl))
 		if err != nil {

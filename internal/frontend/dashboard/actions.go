@@ -73,6 +73,8 @@ var actions = map[string]action{
 		fields: (*visit).newScheduleFields, run: (*visit).createSchedule,
 		result: func(v *visit) string { return href("schedule", "name", v.param("name")) },
 	},
+	"pause-task":     pauseTaskAction,
+	"resume-task":    resumeTaskAction,
 	"create-api-key": createAPIKeyAction,
 	"rotate-api-key": rotateAPIKeyAction,
 	"revoke-api-key": revokeAPIKeyAction,
@@ -89,7 +91,7 @@ var actions = map[string]action{
 		label: "Cancel job", done: "The job will not be delivered again.", destructive: true,
 		note: "This group will not receive the job again. A running handler is told at its next lease renewal, " +
 			"and may still complete it.",
-		run: func(v *visit) error { return v.actOnMessage(v.cancelJob) },
+		run: (*visit).cancelJob,
 	},
 	"cancel-flow": {
 		label: "Cancel flow", done: "The flow was cancelled.", destructive: true, run: (*visit).cancelFlow,
@@ -164,7 +166,7 @@ func (v *visit) target() string {
 	var parts []string
 	names := []string{
 		"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time", "tenant",
-		"task", "flow",
+		"app", "task", "flow",
 	}
 	for _, name := range names {
 		if value := v.param(name); value != "" {

@@ -17,6 +17,7 @@ type activity struct {
 
 	Completed, Failed, Retried, Workers float64
 	AvgDurationMs, MaxDurationMs        float64
+	MedianMs, P95Ms                     float64
 }
 
 type chart struct {

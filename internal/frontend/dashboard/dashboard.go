@@ -61,6 +61,9 @@ type route struct {
 
 var routes = []route{
 	{"", "Overview", "", (*visit).overview},
+	{"tasks", "Tasks", "", (*visit).tasks},
+	{"task", "Task", "tasks", (*visit).task},
+	{"jobs", "Jobs", "tasks", (*visit).jobList},
 	{"queues", "Queues", "", (*visit).queues},
 	{"queue", "Queue", "queues", (*visit).queue},
 	{"latest", "Latest value of a key", "queues", (*visit).latest},

@@ -136,8 +136,9 @@ func (v *visit) deadLetter() {
 	if l.Headers[taskinfo.TaskHeader] != "" {
 		s.add(text("Task"), taskLink(&l))
 	}
+	s.addTagHeader(l.Queue, l.Headers)
 	if flow, _, found := strings.Cut(l.Headers[taskinfo.FlowHeader], "/"); found {
-		s.add(text("Flow"), link(visible(flow), href("flow", "flow", flow)))
+		s.addFlow(flow)
 	}
 	fields := []stat{
 		{"Failed", moment(&l.FailedAt).Text},

@@ -1,14 +1,10 @@
 package dashboard
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"time"
-
-	"waggle/client"
-	"waggle/fault"
 )
 
 // groupReport is the response of GET /api/v1/analytics/group-activity.
@@ -28,7 +24,7 @@ func (v *visit) groupActivity(queue, group string) {
 	span, ranges := v.chartRange()
 	report, err := get[groupReport](v, "analytics/group-activity",
 		"queue", queue, "group", group, "minutes", strconv.Itoa(int(span.Minutes())))
-	if refused, found := errors.AsType[*client.Error](err); found && refused.Code == fault.MigrationRequired {
+	if needsFinalize(err) {
 		v.section("Jobs").orElse("Jobs and workers are recorded once the upgrade is finalized:",
 			"waggle migrate finalize")
 		return

@@ -20,7 +20,7 @@ var jobStates = map[client.JobState]string{
 	client.JobUnread: "Not read yet", client.JobReady: "Ready", client.JobBehindKey: "Behind its key",
 	client.JobRetryWait: "Waits for retry", client.JobLeased: "Running", client.JobCompleted: "Completed",
 	client.JobDeadLettered: "Dead-lettered", client.JobDropped: "Dropped", client.JobCancelled: "Cancelled",
-	client.JobSettled: "Settled",
+	client.JobSettled: "Settled", client.JobDelayed: "Delayed",
 }
 
 var outcomeTones = map[string]string{"completed": "good", "failed": "bad", "dlq": "bad", "expired": "warn"}
@@ -33,6 +33,11 @@ func jobLink(target []string, partitionID, id, transactionID string) cell {
 }
 
 func (v *visit) job() {
+	if v.param("job") != "" {
+		v.jobByHandle()
+		return
+	}
+
 	offset, err := v.jobOffset()
 	if !v.ok(err) {
 		return
@@ -40,25 +45,32 @@ func (v *visit) job() {
 	job := client.JobRef{
 		Queue: v.param("queue"), Group: v.param("group"), Partition: v.param("partition"), Offset: &offset,
 	}
-	status, err := v.client.JobStatus(v.ctx, job)
-	if !v.ok(err) {
-		return
+	status, err := v.client.DescribeJob(v.ctx, job)
+	if v.ok(err) {
+		v.showJob(job, status)
 	}
+}
+
+// showJob takes the job's partition and offset, which are empty if it has not reached the log.
+func (v *visit) showJob(job client.JobRef, status *client.JobStatus) {
 	settings, err := v.groupSettings()
 	if !v.ok(err) {
 		return
 	}
 
-	if status.State == client.JobSettled || status.State == client.JobDeadLettered {
+	if job.Offset != nil && (status.State == client.JobSettled || status.State == client.JobDeadLettered) {
 		v.showJobLetter(status)
 	}
+	v.showJobDetails(job.Queue, status.Details)
 	v.showJobState(job, status)
 	v.showJobHistory(job, status, settings.HistorySeconds > 0)
 
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("Queue"), queueLink(job.Queue))
 	s.add(text("Group"), groupLink(job.Queue, job.Group))
-	s.addFields(nil, []stat{{"Partition", job.Partition}, {"Offset", number(offset).Text}})
+	if job.Offset != nil {
+		s.addFields(nil, []stat{{"Partition", job.Partition}, {"Offset", number(*job.Offset).Text}})
+	}
 	if id := v.param("transactionId"); id != "" {
 		s.add(text("Message"), link(id, href("message",
 			"partitionId", v.param("partitionId"), "id", cmp.Or(v.param("id"), id), "transactionId", id)))
@@ -144,8 +156,7 @@ func (v *visit) showJobState(job client.JobRef, status *client.JobStatus) {
 		v.section("Last error").Code = visible(status.LastError)
 	}
 
-	offset := strconv.FormatInt(*job.Offset, 10)
-	target := []string{"queue", job.Queue, "group", job.Group, "partition", job.Partition, "offset", offset}
+	target := v.jobTarget(job)
 	if status.State == client.JobRetryWait {
 		v.Buttons = append(v.Buttons, v.button("retry-message", target...))
 	}
@@ -177,8 +188,25 @@ func (v *visit) showJobHistory(job client.JobRef, status *client.JobStatus, reco
 	}
 }
 
-func (v *visit) cancelJob(ctx context.Context, m client.OpenMessageRef) error {
-	job := client.JobRef{Queue: m.Queue, Group: m.Group, Partition: m.Partition, Offset: &m.Offset}
+func (v *visit) cancelJob() error {
+	if v.param("job") == "" {
+		return v.actOnMessage(func(ctx context.Context, m client.OpenMessageRef) error {
+			return v.cancel(ctx, client.JobRef{Queue: m.Queue, Group: m.Group, Partition: m.Partition, Offset: &m.Offset})
+		})
+	}
+
+	handle, err := v.client.Job(v.param("job"))
+	if err != nil {
+		return err
+	}
+
+	// The form shows the queue and the group, so the handle must not name others.
+	job := handle.Ref()
+	job.Queue, job.Group = v.param("queue"), v.param("group")
+	return v.cancel(v.ctx, job)
+}
+
+func (v *visit) cancel(ctx context.Context, job client.JobRef) error {
 	state, err := v.client.CancelJob(ctx, job)
 	if state == client.JobSettled {
 		return refuse(http.StatusConflict, "Nothing was cancelled: the job has already ended.")

@@ -99,6 +99,7 @@ func (v *visit) message() {
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("Queue"), queueLink(m.Queue))
 	s.add(text("Status"), m.badge())
+	s.addTaskHeaders(m.Queue, m.Headers)
 	fields := []stat{
 		{"Error", m.ErrorMessage},
 		{"Pushed", moment(&m.CreatedAt).Text},

@@ -36,6 +36,7 @@ func (v *visit) overview() {
 	timers, _ := v.client.TimerQueues(v.ctx, "", 1) // fails where the feature is unavailable
 	dead := health.DeadTimers{Count: timers.Dead, MaxCount: timers.MaxCount}
 	addFinding(s, badge("Timers", "bad"), dead.Check(), href("timers"))
+	v.taskFindings(s)
 	groups := v.groupsByLag("")
 	for _, g := range groups[:min(len(groups), 5)] {
 		addFinding(s, v.stateBadge(&g), checkLag(g), groupLink(g.Queue, g.Name).Href)

@@ -1,0 +1,177 @@
+package dashboard
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"waggle/client"
+	"waggle/internal/domain/taskinfo"
+)
+
+// shownTagRunes bounds the text of a tag's link.
+const shownTagRunes = 40
+
+// listedStates are the choices of the field "state".
+var listedStates = []string{
+	anyState, "queued", "running", "completed", "failed",
+	"delayed", "retry_wait", "behind_key", "ready", "unread", "cancelled", "dropped", "settled",
+}
+
+var jobTones = map[client.JobState]string{
+	client.JobLeased: "blue", client.JobCompleted: "good", client.JobRetryWait: "warn",
+	client.JobDeadLettered: "bad", client.JobDropped: "bad",
+}
+
+// jobList lists the jobs of an app's tasks.
+func (v *visit) jobList() {
+	v.addJobFilters()
+	v.final = true // each request is a scan
+	query, err := v.jobQuery()
+	if !v.ok(err) {
+		return
+	}
+	if query.App == "" {
+		v.section("No app").orElse("Enter an app, or select one on the Tasks page.", "")
+		return
+	}
+
+	v.Subtitle = "Jobs of app " + visible(query.App) + ". The list is not refreshed: press Search to repeat it"
+	page, err := v.client.ListJobs(v.ctx, query)
+	if !v.ok(err) {
+		return
+	}
+	v.jobTable(query.App, &page)
+}
+
+// addJobFilters adds a field for each tag that is set, and one for another.
+func (v *visit) addJobFilters() {
+	v.filter("app", "App")
+	v.filter("task", "Task")
+
+	states := listedStates
+	if state := v.param("state"); state != "" && !slices.Contains(states, state) {
+		states = append(slices.Clone(states), state)
+	}
+	v.Filters = append(v.Filters, field{Name: "state", Label: "State", Choices: states, Value: v.param("state")})
+
+	tags := v.searchedTags()
+	for _, tag := range append(tags[:min(len(tags), taskinfo.MaxTags)], "") {
+		v.Filters = append(v.Filters, field{Name: "tag", Label: "Tag: name=value", Value: tag})
+	}
+	v.filter("contains", "Arguments contain")
+	v.Filters = append(v.Filters,
+		field{Name: "since", Label: "Created from (UTC)", Type: "datetime-local", Value: v.param("since")})
+}
+
+func (v *visit) searchedTags() []string {
+	return slices.DeleteFunc(slices.Clone(v.r.Form["tag"]), func(tag string) bool { return tag == "" })
+}
+
+func (v *visit) jobQuery() (client.JobQuery, error) {
+	query := client.JobQuery{
+		App: v.param("app"), Task: v.param("task"), State: client.JobState(v.searchedState()),
+		Tags: map[string]string{}, Contains: v.param("contains"), After: v.param("after"), Limit: pageSize,
+	}
+
+	for _, tag := range v.searchedTags() {
+		name, value, found := strings.Cut(tag, "=")
+		if _, repeated := query.Tags[name]; !found || repeated {
+			return query, refuse(http.StatusBadRequest, "Enter each tag once, as name=value, such as order=1234.")
+		}
+		query.Tags[name] = value
+	}
+
+	if since := v.param("since"); since != "" {
+		var err error
+		query.Since, err = time.Parse("2006-01-02T15:04", since)
+		if err != nil {
+			return query, refuse(http.StatusBadRequest, "Enter the time as in 2030-01-31T09:00, or leave it empty.")
+		}
+	}
+	return query, nil
+}
+
+func (v *visit) jobTable(app string, page *client.Page[client.ListedJob]) {
+	s := v.section("Delayed jobs, then newest first", "Created", "Task", "State", "Arguments", "Tags", "Flow", "Note")
+	stoppedEarly := page.Truncated && len(page.Rows) < pageSize
+
+	if v.param("after") != "" {
+		s.Links = append(s.Links, link("Newest", v.here("after", "")))
+	}
+	if page.Truncated {
+		next := v.here("after", page.NextAfter)
+		s.Links = append(s.Links, link(choose(stoppedEarly, "Continue the search", "Next"), next))
+	}
+
+	switch {
+	case stoppedEarly:
+		s.Title = "Search not finished: older jobs have not been scanned"
+		s.Empty = "Nothing was found in this part of the search."
+	case v.param("after") != "":
+		s.Empty = "No further job matches."
+	default:
+		s.Empty = "No job matches. A job is listed while its message or its dead letter is kept."
+	}
+
+	for i := range page.Rows {
+		job := &page.Rows[i]
+		created := moment(&job.CreatedAt)
+		created.Href = href("job", "job", job.Job)
+		state := badge(cmp.Or(jobStates[job.State], string(job.State)), jobTones[job.State])
+		s.add(created, link(visible(job.Task), taskHref(app, job.Task)), state, argumentsPreview(&job.JobDetails),
+			tagLinks(app, job.Tags), flowLink(job.Flow, "Flow"), text(jobNote(job)))
+	}
+	for _, column := range []string{"Tags", "Flow", "Note"} {
+		s.omitIfEmpty(column)
+	}
+}
+
+func argumentsPreview(details *client.JobDetails) cell {
+	if details.ArgumentsOmitted {
+		return text("(too large for the list, or unreadable)")
+	}
+	return preview([]byte(visible(string(details.Arguments))))
+}
+
+// jobNote has what only some jobs have.
+func jobNote(job *client.ListedJob) string {
+	var parts []string
+	if job.Priority != "normal" {
+		parts = append(parts, job.Priority+" priority")
+	}
+	if !job.DueAt.IsZero() && job.State != client.JobLeased {
+		parts = append(parts, "due "+moment(&job.DueAt).Text)
+	}
+	if job.Attempt > 1 {
+		parts = append(parts, "attempt "+number(job.Attempt).Text)
+	}
+	if job.LastError != "" {
+		parts = append(parts, errorLine(job.LastError))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// tagLinks lead to the app's jobs with each tag.
+func tagLinks(app string, tags map[string]string) cell {
+	if len(tags) == 0 {
+		return text("")
+	}
+
+	var all cell
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
+		tag := name + "=" + tags[name]
+		all.Cells = append(all.Cells, link(visible(shorten(tag, shownTagRunes)), href("jobs", "app", app, "tag", tag)))
+	}
+	return all
+}
+
+func flowLink(id, label string) cell {
+	if id == "" {
+		return text("")
+	}
+	return link(visible(label), href("flow", "flow", id))
+}
