@@ -252,7 +252,7 @@ func proxied(t *testing.T, broker string, change func(*http.Response) error) str
 
 func TestAGroupThatIsBehind(t *testing.T) {
 	t.Parallel()
-	db := pgtest.New(t)
+	db := pgtest.New(t, pgtest.Finalized())
 	urls := startBrokers(t, db.URL, asIs)
 	cl, err := client.New(client.Config{URLs: urls})
 	require.NoError(t, err)

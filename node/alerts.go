@@ -34,6 +34,8 @@ func (n *Node) startAlerts() {
 		Local:    n.localHealth,
 		Mesh:     n.meshLiveness,
 		BusyKey:  n.busyKey,
+
+		TasksWithoutWorker: n.features.Load().tasks.Stats.WithoutWorker,
 	})
 
 	reports := n.parts.start("alert reports", n.alerts.Report)

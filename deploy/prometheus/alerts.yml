@@ -107,6 +107,17 @@ groups:
           summary: Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.queue }}.
           description: The group is consuming but cannot keep up; `waggle why QUEUE --group GROUP` shows the backlog. Add consumers, up to the partition count, or increase the batch size. Adjust the 300 s threshold to the lag you can tolerate.
           runbook: docs/operate/troubleshooting.md#a-group-falls-behind
+      - alert: WaggleTaskWithoutWorker
+        expr: |
+          max by (job, tenant, app, task) (waggle_task_queued_jobs) > 0
+            and max by (job, tenant, app, task) (waggle_task_workers) == 0
+            and max by (job, tenant, app, task) (waggle_task_paused) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Task {{ $labels.task }} of app {{ $labels.app }} has {{ $value | humanize }} queued jobs and no worker.
+          description: No connected worker knows the task, so its jobs wait, and can be dead-lettered after a day. Start a worker that has it, or correct the name that its senders use. `waggle task list` shows the workers of each task.
+          runbook: docs/operate/troubleshooting.md#messages-that-do-not-arrive
       - alert: WaggleLagUnknown
         expr: max by (job) (waggle_admin_lag_age_seconds) > 300 or sum by (job) (increase(waggle_admin_lag_failures_total[10m])) > 2
         for: 5m

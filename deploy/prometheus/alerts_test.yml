@@ -77,6 +77,25 @@ tests:
         values: '0x119 _x2 0x597'
       - series: 'waggle_admin_lag_seconds{job="waggle", instance="a", tenant="t", queue="orders", group="billing"}'
         values: '0x119 _x2 0+10x30 200x566'
+      # The worker of one task restarts, one task is paused, and one has neither a worker nor jobs.
+      - series: 'waggle_task_queued_jobs{job="waggle", instance="a", tenant="t", app="shop", task="mail"}'
+        values: '9x720'
+      - series: 'waggle_task_workers{job="waggle", instance="a", tenant="t", app="shop", task="mail"}'
+        values: '1x119 0x12 1x588'
+      - series: 'waggle_task_paused{job="waggle", instance="a", tenant="t", app="shop", task="mail"}'
+        values: '0x720'
+      - series: 'waggle_task_queued_jobs{job="waggle", instance="a", tenant="t", app="shop", task="paused"}'
+        values: '9x720'
+      - series: 'waggle_task_workers{job="waggle", instance="a", tenant="t", app="shop", task="paused"}'
+        values: '0x720'
+      - series: 'waggle_task_paused{job="waggle", instance="a", tenant="t", app="shop", task="paused"}'
+        values: '1x720'
+      - series: 'waggle_task_queued_jobs{job="waggle", instance="a", tenant="t", app="shop", task="unused"}'
+        values: '0x720'
+      - series: 'waggle_task_workers{job="waggle", instance="a", tenant="t", app="shop", task="unused"}'
+        values: '0x720'
+      - series: 'waggle_task_paused{job="waggle", instance="a", tenant="t", app="shop", task="unused"}'
+        values: '0x720'
       # One job of this group snoozes all the time.
       - series: 'waggle_admin_lag_seconds{job="waggle", instance="a", tenant="t", queue="shop.low", group="tasks"}'
         values: '0+10x720'
@@ -390,6 +409,23 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="WaggleGroupFallsBehind", alertstate="firing"})
         eval_time: 40m
         exp_samples: [{labels: '{alertname="WaggleGroupFallsBehind"}', value: 1}]
+
+  - name: WaggleTaskWithoutWorker
+    interval: 10s
+    input_series:
+      - series: 'waggle_task_queued_jobs{job="waggle", instance="a", tenant="t", app="shop", task="mail"}'
+        values: '9x60'
+      - series: 'waggle_task_workers{job="waggle", instance="a", tenant="t", app="shop", task="mail"}'
+        values: '0x60'
+      - series: 'waggle_task_paused{job="waggle", instance="a", tenant="t", app="shop", task="mail"}'
+        values: '0x60'
+    promql_expr_test:
+      - expr: count by (alertname, app, task) (ALERTS{alertname="WaggleTaskWithoutWorker", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, app, task) (ALERTS{alertname="WaggleTaskWithoutWorker", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="WaggleTaskWithoutWorker", app="shop", task="mail"}', value: 1}]
 
   - name: WaggleLagUnknown
     interval: 10s

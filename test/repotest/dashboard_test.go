@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/testkit/longtest"
 )
 
@@ -164,6 +165,34 @@ func workOnJobs(ctx context.Context, t require.TestingT, calls *client.Client) {
 	require.NoError(t, err)
 }
 
+// startTasks registers a worker of the task mail, and leaves a job that no worker knows.
+func startTasks(t *testing.T, calls *client.Client) {
+	_, err := calls.DeclareApp(t.Context(), "shop")
+	require.NoError(t, err)
+	worker := client.TaskRegistration{App: "shop", Worker: "w", Tasks: []client.RegisteredTask{{Name: "mail"}}}
+	_, err = calls.RegisterTasks(t.Context(), worker)
+	require.NoError(t, err)
+
+	unknown := client.Item{Queue: "shop.low", Headers: map[string]string{taskinfo.TaskHeader: "unknown"}}
+	_, err = calls.Push(t.Context(), []client.Item{unknown})
+	require.NoError(t, err)
+	workOnTasks(t.Context(), t, calls)
+}
+
+// workOnTasks completes one job of the task mail, and leaves another leased.
+func workOnTasks(ctx context.Context, t require.TestingT, calls *client.Client) {
+	job := client.Item{Queue: "shop.normal", Headers: map[string]string{taskinfo.TaskHeader: "mail"}}
+	_, err := calls.Push(ctx, []client.Item{job, job})
+	require.NoError(t, err)
+
+	request := client.PopRequest{Queue: job.Queue, Group: taskinfo.Group, Delivery: client.PerKey, Batch: 2, Wait: true}
+	taken, err := calls.Pop(ctx, request)
+	require.NoError(t, err)
+	require.NotNil(t, taken)
+	_, err = calls.AckBatch(ctx, taskinfo.Group, taken.Completed()[:1])
+	require.NoError(t, err)
+}
+
 // quiet are the panels that show zeros in this test, or nothing where they leave zeros out.
 var quiet = map[string]string{
 	"Brokers down":                   "none is",
@@ -220,6 +249,7 @@ func TestEachPanelHasSomethingToShow(t *testing.T) {
 	_, err = calls.Configure(ctx, client.Configuration{Queue: "unread", Options: limit})
 	require.NoError(t, err)
 	startJobs(t, calls)
+	startTasks(t, calls)
 	// Brokers measure lag at the first scrape, and not again for half a minute.
 	c.work(ctx, t, calls)
 	server := c.startPrometheus(t, program)
@@ -232,6 +262,7 @@ func TestEachPanelHasSomethingToShow(t *testing.T) {
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		c.work(ctx, t, calls)
 		workOnJobs(ctx, t, calls)
+		workOnTasks(ctx, t, calls)
 		for _, q := range queries {
 			assert.Empty(t, q.complaint(server.ask(t, q)), "%s: %s", q.shownAs, q.Expr)
 		}

@@ -40,11 +40,12 @@ const (
 	kindQueueSize   = "queue-size"
 	kindQueueGrowth = "queue-growth"
 	kindObjects     = "object-storage"
+	kindNoWorker    = "task-without-worker"
 )
 
 var kinds = []string{
 	kindDeadLetters, kindLag, kindConnector, kindOutbox, kindSpool, kindDeadTimers, kindBrokerLost, kindClockStep,
-	kindOpenLimit, kindQueueSize, kindQueueGrowth, kindObjects,
+	kindOpenLimit, kindQueueSize, kindQueueGrowth, kindObjects, kindNoWorker,
 }
 
 const (
@@ -80,6 +81,8 @@ type Config struct {
 	Mesh func() map[uuid.UUID]bool
 	// BusyKey returns the key that holds up the most messages of a group in a partition, or zero.
 	BusyKey func(ctx context.Context, tenant uuid.UUID, queue, group, partition string) (health.BusyKey, error)
+	// TasksWithoutWorker returns up to limit tasks whose jobs wait for a worker, and whether there are more.
+	TasksWithoutWorker func(ctx context.Context, limit int) (_ []health.TaskWithoutWorker, more bool, _ error)
 }
 
 // Service is one broker's part in the alerts.

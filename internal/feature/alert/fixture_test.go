@@ -14,6 +14,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/seal"
+	"waggle/internal/feature/taskstats"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
@@ -52,6 +53,8 @@ func (f *fixture) service(settings Settings, local *Local) *Service {
 		StartID:  uuid.New(),
 		Local:    func(context.Context) Local { return *local },
 		Mesh:     func() map[uuid.UUID]bool { return f.mesh },
+
+		TasksWithoutWorker: taskstats.New(env, nil).WithoutWorker,
 	})
 }
 

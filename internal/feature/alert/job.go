@@ -66,6 +66,7 @@ func (s *Service) Job(fenced *pg.Fenced) *Job {
 		{kinds: []string{kindOpenLimit}, run: j.checkOpenLimit},
 		{kinds: []string{kindQueueSize, kindQueueGrowth}, run: j.checkSizes},
 		{kinds: []string{kindObjects}, run: j.checkObjects},
+		{kinds: []string{kindNoWorker}, run: j.checkTaskWorkers},
 	}
 
 	j.trackers = map[string]*tracker{}

@@ -129,6 +129,14 @@ func (o operator) equipTeam(name string) {
 	require.NoError(o, err)
 	require.NoError(o, o.client.Ephemeral(name).Push(ctx, "", payload))
 
+	// The task's job is delayed, so that it is not pending.
+	_, err = o.client.DeclareApp(ctx, name)
+	require.NoError(o, err)
+	o.register(name, client.RegisteredTask{Name: name + "-task"})
+	job := taskJob(name, name+"-task", name, "team", name)
+	job.Delay = time.Hour
+	o.push(job)
+
 	// The flow's job is cancelled, so that it is not pending.
 	queue := name + "-flow"
 	o.fill(queue, "g", client.PerKey)
@@ -159,7 +167,9 @@ func (m member) walk() map[string]string {
 			continue
 		}
 		seen[kind] = true
-		found[name] = cmp.Or(found[name], todo[0])
+		if !strings.Contains(todo[0], "wj1.") { // a handle hides the names that other checks replace
+			found[name] = cmp.Or(found[name], todo[0])
+		}
 
 		got := m.send(http.MethodGet, todo[0], "")
 		assert.NotContains(m, got.Body, theirs, todo[0])
@@ -179,7 +189,7 @@ func (m member) walk() map[string]string {
 // seesNothingOf opens the other team's form of each page.
 func (m member) seesNothingOf(found map[string]string) {
 	pages := []string{"dead-letter?id=5", "dead-letters?search=r&queue=" + theirs}
-	for _, name := range []string{"queue", "group", "job", "timer", "schedule", "key", "flow"} {
+	for _, name := range []string{"queue", "group", "job", "timer", "schedule", "key", "flow", "task", "jobs"} {
 		pages = append(pages, strings.ReplaceAll(found[name], ours, theirs))
 	}
 	for _, page := range pages {
@@ -200,7 +210,7 @@ func (m member) submit(name string, found map[string]string) testkit.Response {
 		"create-api-key":  "role=admin",
 		"rotate-api-key":  "minutes=60",
 	}
-	page := cmp.Or(found[name], "do?queue=ours&group=g&name=ours&namespace=ours&key=k&flow=ours&action="+name)
+	page := cmp.Or(found[name], "do?queue=ours&group=g&name=ours&namespace=ours&key=k&flow=ours&app=ours&task=t&action="+name)
 	if letter := map[string]string{"replay": "1", "retry-job": "2", "delete-letters": "3"}[name]; letter != "" {
 		page = "do?action=" + name + "&selected=" + letter
 	}

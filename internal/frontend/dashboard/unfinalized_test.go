@@ -42,6 +42,7 @@ func TestDashboardWorksBeforeTheDatabaseIsFinalized(t *testing.T) {
 	for page, want := range map[string]string{
 		"":                         "Groups furthest behind",
 		"flows":                    "once the upgrade is finalized",
+		"tasks":                    "once the upgrade is finalized",
 		"queues":                   "Dead letters",
 		"queue?queue=q":            "Consumer groups",
 		"groups":                   "holder q partition",

@@ -69,17 +69,20 @@ left join lateral (
                          order by s.base_offset desc limit 1) s),
     (select min(r.replayed_at) from due
      cross join lateral (select r.replayed_at from waggle.replay r
-                         where r.partition_id = due.partition_id and r.group_name = g.name and r.record_offset = due.record_offset
-                         limit 1) r
+                         where r.partition_id = due.partition_id and r.group_name = g.name
+                           and r.record_offset between due.record_offset and due.record_offset
+                         order by r.record_offset limit 1) r
      where due.replayed and due.since is null),
-    (select min(case when r.attempts > 0 then r.due_at else r.replayed_at end) from waggle.replay r
-     where r.queue_id = g.queue_id and r.group_name = g.name and r.due_at <= now())
+    (select min(case when r.attempts > (r.lease is not null)::int then r.due_at else r.replayed_at end)
+     from (select r.attempts, r.lease, r.due_at, r.replayed_at from waggle.replay r
+           where r.queue_id = g.queue_id and r.group_name = g.name and r.due_at <= now() order by r.due_at offset 0) r)
   ) as since
   where g.paused is not null or $5::boolean and case when g.id < 0 then
     (select true from waggle.open_message o
      where o.group_id = g.id and (o.rejected or not o.leased and o.due_at is not null) limit 1)
   else
-    (select true from waggle.replay r where r.queue_id = g.queue_id and r.group_name = g.name and r.due_at > now() limit 1)
+    (select true from waggle.replay r where r.queue_id = g.queue_id and r.group_name = g.name and r.due_at > now()
+     order by r.due_at limit 1)
     or (select true from (select p.id from waggle.partition p where p.queue_id = g.queue_id order by p.name offset 0) p
         cross join lateral (select * from waggle.cursor c where c.partition_id = p.id and c.group_id = g.id limit 1) c
         where c.lease = '00000000-0000-0000-0000-000000000000' limit 1)
