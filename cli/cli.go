@@ -41,7 +41,7 @@ type CLI struct {
 	Objects   objectsCmd   `cmd:"" help:"Inspect, verify and adopt the messages in the object store."`
 	Migrate   MigrateCmd   `cmd:"" help:"Inspect and migrate the database schema."`
 	Leader    LeaderCmd    `cmd:"" help:"Inspect and control the leader and its maintenance jobs."`
-	Why       WhyCmd       `cmd:"" help:"Diagnose why messages are not delivered, or what a flow waits for."`
+	Why       WhyCmd       `cmd:"" help:"Diagnose why messages are not delivered, or what a job or flow waits for."`
 	Audit     auditCmd     `cmd:"" help:"List administrative changes and who made them."`
 	Health    HealthCmd    `cmd:"" help:"Check broker health."`
 	Doctor    DoctorCmd    `cmd:"" help:"Check the brokers and database for problems and suggest fixes."`

@@ -54,7 +54,7 @@ func TestDashboardPausesATaskAndFindsItsJob(t *testing.T) {
 
 	b.click("Jobs")
 	b.click("order=1234")
-	check(`(?s)Not read yet.*order=1234.*high priority`)
+	check(`(?s)Queued.*order=1234.*high priority`)
 	b.fill("contains", "absent")
 	b.click("Search")
 	check("No job matches")

@@ -23,19 +23,36 @@ func (v *visit) jobByHandle() {
 	}
 
 	// The rest of the page reads these parameters, which other links to it have in their address.
-	form := v.r.Form
-	form.Set("queue", job.Queue)
-	form.Set("group", job.Group)
+	v.r.Form.Set("queue", job.Queue)
+	v.r.Form.Set("group", job.Group)
 	if status.Offset != nil {
-		d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: job.Queue, Partition: status.Partition})
-		if err == nil && len(d.Partitions) == 1 { // an ended job can outlast its partition
-			form.Set("partitionId", d.Partitions[0].PartitionID)
-			form.Set("id", cmp.Or(job.ID, job.MessageID))
-			form.Set("transactionId", cmp.Or(job.TransactionID, job.ID))
-		}
+		v.findMessageOf(job, status)
 	}
 
-	v.showJob(client.JobRef{Queue: job.Queue, Group: job.Group, Partition: status.Partition, Offset: status.Offset}, status)
+	place := client.JobRef{Queue: job.Queue, Group: job.Group, Partition: status.Partition, Offset: status.Offset}
+	v.showJob(place, status)
+}
+
+// findMessageOf sets the parameters that lead to a job's message and dead letter, if one of its IDs finds them. The ID
+// in a handle may name only the job's place, so a list also passes the message's own.
+func (v *visit) findMessageOf(job client.JobRef, status *client.JobStatus) {
+	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: job.Queue, Partition: status.Partition})
+	if err != nil || len(d.Partitions) != 1 { // an ended job can outlast its partition
+		return
+	}
+	v.r.Form.Set("partitionId", d.Partitions[0].PartitionID)
+
+	for _, id := range []string{v.param("id"), job.ID, job.TransactionID} {
+		if id == "" {
+			continue
+		}
+		offset, _, err := v.findInGroup(id)
+		if err == nil && offset == *status.Offset {
+			v.r.Form.Set("id", id)
+			v.r.Form.Set("transactionId", id)
+			return
+		}
+	}
 }
 
 // jobTarget returns the parameters by which an action finds the job.
@@ -54,6 +71,10 @@ func (v *visit) showJobDetails(queue string, details *client.JobDetails) {
 	}
 
 	v.Title = "Job of " + visible(details.Task)
+	for i := range v.Menu {
+		v.Menu[i].Current = v.Menu[i].Href == href("tasks")
+	}
+
 	s := v.section("Task", "Field", "Value")
 	s.addTask(queue, details.Task)
 	s.addTags(queue, details.Tags)

@@ -120,14 +120,21 @@ func (v *visit) jobTable(app string, page *client.Page[client.ListedJob]) {
 	for i := range page.Rows {
 		job := &page.Rows[i]
 		created := moment(&job.CreatedAt)
-		created.Href = href("job", "job", job.Job)
-		state := badge(cmp.Or(jobStates[job.State], string(job.State)), jobTones[job.State])
-		s.add(created, link(visible(job.Task), taskHref(app, job.Task)), state, argumentsPreview(&job.JobDetails),
-			tagLinks(app, job.Tags), flowLink(job.Flow, "Flow"), text(jobNote(job)))
+		created.Href = href("job", "job", job.Job, "id", job.ID)
+		s.add(created, link(visible(job.Task), taskHref(app, job.Task)), jobBadge(job.State),
+			argumentsPreview(&job.JobDetails), tagLinks(app, job.Tags), flowLink(job.Flow, "Flow"), text(jobNote(job)))
 	}
 	for _, column := range []string{"Tags", "Flow", "Note"} {
 		s.omitIfEmpty(column)
 	}
+}
+
+// jobBadge does not show whether the group has read a queued job, which makes no difference to its task.
+func jobBadge(state client.JobState) cell {
+	if state == client.JobUnread || state == client.JobReady {
+		return badge("Queued", "")
+	}
+	return badge(cmp.Or(jobStates[state], string(state)), jobTones[state])
 }
 
 func argumentsPreview(details *client.JobDetails) cell {
@@ -164,7 +171,9 @@ func tagLinks(app string, tags map[string]string) cell {
 	var all cell
 	for _, name := range slices.Sorted(maps.Keys(tags)) {
 		tag := name + "=" + tags[name]
-		all.Cells = append(all.Cells, link(visible(shorten(tag, shownTagRunes)), href("jobs", "app", app, "tag", tag)))
+		all.Cells = append(all.Cells, cell{
+			Text: visible(shorten(tag, shownTagRunes)), Href: href("jobs", "app", app, "tag", tag), Class: "tag",
+		})
 	}
 	return all
 }

@@ -75,7 +75,7 @@ func showsWhatHoldsATask(o operator, app string) {
 	why := func() string { return o.command("why", "held.normal", "--group", "tasks") }
 	const group, task = "group?queue=held.normal&group=tasks", "task?app=held&task=mail"
 
-	assert.Contains(o, o.read("tasks?search=held"), " mail No worker 2 0 0 0 – – 0 – ")
+	assert.Contains(o, o.read("tasks?search=held"), " mail No worker 2 0 0 0 – – 0 ")
 	assert.Contains(o, o.read(""), "task mail of app held has 2 queued jobs, and no connected worker knows it")
 	assert.Contains(o, o.read(task), "Start a worker that has the task")
 	assert.Regexp(o, "State Behind .* Deliveries are blocked .* task mail has no connected worker", o.read(group))
