@@ -27,7 +27,8 @@ func GatherJob(ctx context.Context, cl *client.Client, job client.JobRef, connec
 	}
 
 	asked := client.DeliveryQuery{
-		Queue: job.Queue, Group: job.Group, Partition: status.Partition, TransactionID: cmp.Or(job.ID, job.TransactionID),
+		Queue: job.Queue, Group: job.Group, Partition: status.Partition,
+		TransactionID: cmp.Or(job.ID, job.TransactionID),
 	}
 	group, err := Gather(ctx, cl, asked, connection)
 	return &JobFacts{status: status, group: group}, err

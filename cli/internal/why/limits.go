@@ -94,7 +94,8 @@ func (f *Facts) causeOfStop(stop *client.DeliveryStop) (cause, remedy string) {
 	case most == counts.Leased:
 		return "messages that wait in other partitions", "`" + f.groupCommand("messages", "") + "` lists them."
 	case most == counts.RetryWait && postponed != "":
-		return fmt.Sprintf("%d jobs that were postponed", most), "The next is at " + nameOf(open.NextRetry) + ". " + postponed
+		return fmt.Sprintf("%d jobs that were postponed", most),
+			"The next is at " + nameOf(open.NextRetry) + ". " + postponed
 	case most == counts.RetryWait:
 		return fmt.Sprintf("%d messages that wait for a retry", most),
 			"Fix the consumer's errors, or shorten the delays: they come from retryBackoffMs or the ack's delayMs. " +

@@ -100,7 +100,8 @@ func TestReasonsOfTasks(t *testing.T) {
 		},
 
 		"one open job": {
-			openFacts(counts{Ready: 5}, 0, message(2), paused(4), jobOf("mail", client.OpenReady)), "task_paused", "mail",
+			openFacts(counts{Ready: 5}, 0, message(2), paused(4), jobOf("mail", client.OpenReady)),
+			"task_paused", "mail",
 		},
 		"one job of another task": {
 			openFacts(counts{Ready: 5}, 0, message(2), paused(4), jobOf("bill", client.OpenReady)), "ready", "1 message",

@@ -191,7 +191,8 @@ func (v *visit) showJobHistory(job client.JobRef, status *client.JobStatus, reco
 func (v *visit) cancelJob() error {
 	if v.param("job") == "" {
 		return v.actOnMessage(func(ctx context.Context, m client.OpenMessageRef) error {
-			return v.cancel(ctx, client.JobRef{Queue: m.Queue, Group: m.Group, Partition: m.Partition, Offset: &m.Offset})
+			job := client.JobRef{Queue: m.Queue, Group: m.Group, Partition: m.Partition, Offset: &m.Offset}
+			return v.cancel(ctx, job)
 		})
 	}
 

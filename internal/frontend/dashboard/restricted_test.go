@@ -210,7 +210,8 @@ func (m member) submit(name string, found map[string]string) testkit.Response {
 		"create-api-key":  "role=admin",
 		"rotate-api-key":  "minutes=60",
 	}
-	page := cmp.Or(found[name], "do?queue=ours&group=g&name=ours&namespace=ours&key=k&flow=ours&app=ours&task=t&action="+name)
+	const targets = "queue=ours&group=g&name=ours&namespace=ours&key=k&flow=ours&app=ours&task=t"
+	page := cmp.Or(found[name], "do?"+targets+"&action="+name)
 	if letter := map[string]string{"replay": "1", "retry-job": "2", "delete-letters": "3"}[name]; letter != "" {
 		page = "do?action=" + name + "&selected=" + letter
 	}

@@ -89,7 +89,8 @@ func (v *visit) taskTables(tasks []client.TaskStatus) {
 		s.add(link(visible(t.Task), taskHref(t.App, t.Task)), taskBadge(t),
 			jobs(queued(&t.TaskBacklog), client.JobsQueued), jobs(number(t.Running), client.JobsRunning),
 			jobs(number(t.Completed), client.JobCompleted), jobs(number(t.Failed), client.JobsFailed),
-			taskDuration(t.MedianMs, t.Timed), taskDuration(t.P95Ms, t.Timed), workerCount(t), cell{Text: limitText(t.Limit)})
+			taskDuration(t.MedianMs, t.Timed), taskDuration(t.P95Ms, t.Timed), workerCount(t),
+			cell{Text: limitText(t.Limit)})
 	}
 
 	first := v.Sections[0]

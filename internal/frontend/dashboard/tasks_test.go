@@ -138,7 +138,8 @@ func searchesJobs(o operator, app string) {
 	assert.Equal(o, 4, rows(o.link("jobs?app=search", "order=3")))
 
 	for filter, want := range map[string]string{
-		"tag=order": "name=value", "tag=a=1&tag=a=2": "each tag once", "since=soon": "Enter the time", "state=x": "state",
+		"tag=order": "name=value", "tag=a=1&tag=a=2": "each tag once",
+		"since=soon": "Enter the time", "state=x": "state",
 	} {
 		got := testkit.Call(o, http.MethodGet, o.broker.URL+"/ui/jobs?app=search&"+filter, "")
 		assert.Equal(o, http.StatusBadRequest, got.Status, filter)

@@ -32,6 +32,9 @@ left join lateral (
       from waggle.open_message o
       left join lateral (select * from waggle.log_start f where f.partition_id = o.partition_id limit 1) f on true
       where o.group_id = g.id
+        -- A delayed message without a key holds up no other.
+        and (not o.leased and o.due_at > now()
+             and (not g.keyed or length(o.hashes) = 16 and substr(o.hashes, 1, 8) = int8send(0))) is not true
       offset 0
     ) o
     cross join generate_series(strpos(o.bits, '1') - 1, length(rtrim(o.bits, '0')) - 1) as member (n)
