@@ -67,7 +67,8 @@ def test_a_change_restarts_the_worker_after_its_jobs(app, version_file, tmp_path
     version = app.external_task(name="version")(lambda: None)
     hold = app.external_task(name="hold")(lambda port: None)
     command = ["-m", "waggle.tasks", "program:app", "--reload", "--processes", processes]
-    with python(*command, cwd=tmp_path, APP=app.name) as supervisor, socket.create_server(("127.0.0.1", 0)) as listener:
+    variables = {"APP": app.name, "PYTHONDONTWRITEBYTECODE": ""}
+    with python(*command, cwd=tmp_path, **variables) as supervisor, socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(WAIT)
         held = hold.submit(listener.getsockname()[1])
         with listener.accept()[0]:

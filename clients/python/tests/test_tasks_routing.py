@@ -34,6 +34,13 @@ def respond_to_registrations(rig, respond):
     rig.intercept = lambda request: respond(json.loads(request.body)) if request.path == REGISTER else None
 
 
+def run_until_first_pop(app, rig):
+    worker = app.worker()
+    respond = rig.intercept
+    rig.intercept = lambda request: worker.stop() if request.pop else respond(request)
+    worker.run()
+
+
 @pytest.fixture
 def app(rig, name, monkeypatch):
     monkeypatch.setattr(registration, "_MIN_INTERVAL", 0.01)
@@ -221,17 +228,15 @@ def test_only_a_limit_needs_brokers_that_route(app, rig, caplog, status, code):
     assert caplog.text == ""
 
     app.task(sync, limit=Limit(rate=1))
-    rig.requests.clear()
     with pytest.raises(UnsupportedError, match=r"'sync' has a limit.*upgrade every broker.*migrate finalize"):
-        app.worker().run()
-    assert rig.pops() == []
+        run_until_first_pop(app, rig)
 
 
 def test_a_worker_that_may_not_store_its_limit_does_not_start(app, rig):
     respond_to_registrations(rig, lambda _: reply(403, {"error": "needs manage", "code": "missing_grant"}))
     app.task(sync, limit=Limit(rate=1))
     with pytest.raises(ForbiddenError, match="needs manage"):
-        app.worker().run()
+        run_until_first_pop(app, rig)
 
 
 async def test_a_silent_broker_does_not_hold_up_a_stop(app, rig, monkeypatch):
