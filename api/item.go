@@ -28,5 +28,10 @@ func CheckPop(r *broker.PopRequest) error {
 	if err := checkDelivery(r, r.PerKey != 0); err != nil {
 		return err
 	}
+	if r.Tasks != "" {
+		if err := readTasks(r, nil, new(r.Tasks)); err != nil {
+			return err
+		}
+	}
 	return cmp.Or(checkName("queue", r.Queue), checkName("partition", r.Partition), checkGroup(r.Group))
 }

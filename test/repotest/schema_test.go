@@ -86,6 +86,9 @@ func TestGoCodeNamesNoTableOfTheDefaultSchema(t *testing.T) {
 			continue
 		}
 		for _, literal := range stringLiterals(text) {
+			if name == "client/task/tracing.go" && literal == `"waggle.task"` {
+				continue // the attribute of a span
+			}
 			assert.NotRegexp(t, namesTable, literal, "%s: build the name from DB.Schema()", name)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 func TestAFlowLocksOutReleasesWithoutFlows(t *testing.T) {
 	f := newFixture(t)
+	f.LowerFloor(t)
 	f.submit(planOf("a 1"))
 
 	require.ErrorContains(t, f.AdmitRelease(t, "0.5.0"), schema.CodeDatabaseNewer)
@@ -18,6 +19,7 @@ func TestAFlowLocksOutReleasesWithoutFlows(t *testing.T) {
 
 func TestAFlowIsRefusedBesideAReleaseWithoutFlows(t *testing.T) {
 	f := newFixture(t)
+	f.LowerFloor(t)
 	require.NoError(t, f.AdmitRelease(t, "0.5.0"))
 
 	_, err := f.Submit(t.Context(), tenant, "ana", planOf("a 1"))

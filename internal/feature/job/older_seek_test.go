@@ -12,6 +12,7 @@ import (
 
 // seekBackAsOlderRelease moves the group to the beginning, and leaves its dropped ranges as they are.
 func (f *fixture) seekBackAsOlderRelease() {
+	f.plane.LowerFloor(f.t)
 	require.NoError(f.t, f.plane.AdmitRelease(f.t, "0.5.0"))
 	f.exec("create table waggle.saved as table waggle.dropped_range")
 	f.seekTo(0)

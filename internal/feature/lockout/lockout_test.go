@@ -17,6 +17,7 @@ func TestAFirstUseWaitsForOlderBrokersAndThenLocksThemOut(t *testing.T) {
 	t.Parallel()
 	url := pgtest.New(t, pgtest.Finalized()).URL
 	plane := featuretest.Open(t, url, nil)
+	plane.LowerFloor(t)
 	flows := compat.Named("flows")
 	require.NoError(t, plane.AdmitRelease(t, "0.5.0"))
 

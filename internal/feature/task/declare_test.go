@@ -82,6 +82,7 @@ func TestAnAcksRetryLimitReplacesTheQueues(t *testing.T) {
 
 func TestTasksNeedEveryBrokerUpgraded(t *testing.T) {
 	f := newFixture(t)
+	f.LowerFloor(t)
 	f.exec(`insert into waggle.broker
 		(start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
 		values (gen_random_uuid(), 'old', '0.5.0', '', '', 1, 26, 5, 1, 1, now() + interval '1 hour')`)

@@ -9,14 +9,13 @@ import (
 	"waggle/pg/schema"
 )
 
-// lowerFloor leaves the database as release 0.6.0 does.
-func (f *fixture) lowerFloor() { f.exec("update waggle.gate set system_floor = 26") }
-
 func TestTasksLockOutReleasesWithoutTasks(t *testing.T) {
-	f := newFixture(t).declared()
+	f := newFixture(t)
+	f.LowerFloor(t)
+	f.declared()
 	require.ErrorContains(t, f.AdmitRelease(t, "0.5.0"), schema.CodeDatabaseNewer)
 
-	f.lowerFloor()
+	f.LowerFloor(t)
 	f.submit(unique("1"), false)
 	require.ErrorContains(t, f.AdmitRelease(t, "0.5.0"), schema.CodeDatabaseNewer)
 	require.NoError(t, f.AdmitRelease(t, "0.6.0"))
@@ -47,7 +46,7 @@ func TestTasksThatAnEarlierReleaseBeganAreProtected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			row.use(f)
-			f.lowerFloor()
+			f.LowerFloor(t)
 			require.NoError(t, f.AdmitRelease(t, "0.5.0"))
 
 			waits, err := lockout.Protect(t.Context(), f.Env)

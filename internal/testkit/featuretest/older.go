@@ -23,3 +23,10 @@ func (p *Plane) AdmitRelease(t testing.TB, version string) error {
 	require.FailNow(t, "there is no release "+version)
 	return nil
 }
+
+// LowerFloor admits release 0.5.0 again, as a database does that release 0.6.0 has finalized.
+func (p *Plane) LowerFloor(t testing.TB) {
+	t.Helper()
+	_, err := p.Env.DB.Pool().Exec(t.Context(), "update waggle.gate set system_floor = 26")
+	require.NoError(t, err)
+}

@@ -240,6 +240,7 @@ func TestTheFirstMemberLocksOutReleasesWithoutTheProtocol(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	floor := func() int64 { return f.number("select system_floor from waggle.gate") }
+	f.exec("update waggle.gate set system_floor = 26")
 	f.stable(1)[0].leave()
 	require.EqualValues(t, 26, floor(), "a classic member locks nobody out")
 
