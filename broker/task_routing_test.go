@@ -217,7 +217,10 @@ func TestTheEndOfALeaseWakesAWorkerOnAnyBroker(t *testing.T) {
 					a.complete(1, running)
 				case "wake":
 					a.complete(0, running)
-					a.testBundle.await("a wake", func() bool { a.relay(1); return len(worker) > 0 })
+					a.testBundle.await("a wake", func() bool {
+						a.relay(1)
+						return len(worker) > 0
+					})
 				case "poll":
 					a.complete(0, running)
 					a.poll()
@@ -289,4 +292,21 @@ func TestOtherGroupsOfAnAppsQueueAreNotRouted(t *testing.T) {
 	request.Group, request.SubscriptionMode = "audit", "all"
 	a.takeWith(0, request, 0)
 	require.Zero(t, a.number("select count(task) from waggle.open_message"))
+}
+
+func TestAReservedJobThatItsRateHoldsWakesThePeers(t *testing.T) {
+	a := newApp(t)
+	a.setRule("python", "rate_per_second = 1")
+	a.submit(0, "shared", "python")
+	a.complete(1, a.takeWith(1, a.popOf("python"), 0))
+	a.idle(0, "node")
+	python := a.idle(1, "python")
+	a.wakes.take()
+
+	a.submit(0, "shared", "python")
+	a.testBundle.await("a wake", func() bool {
+		a.relay(1)
+		return len(python) > 0
+	})
+	a.receives(python, 1)
 }

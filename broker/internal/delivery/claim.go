@@ -110,7 +110,7 @@ type Claimed struct {
 	AwaitsFeed bool
 	// Drained says that the round has left nothing for this claim's tasks: in the feed, or as an open message.
 	Drained bool
-	// LeavesLimited says that the feed has partitions which only the limit of their task keeps from being read.
+	// LeavesLimited says that the round has left new messages of a limited task, unread or opened.
 	LeavesLimited bool
 	// Skipping says that the round has moved past filtered or removed messages.
 	Skipping bool
@@ -165,12 +165,16 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 
 	// Without alternating, a message that is retried for ever would starve the others, or be starved by them.
 	r.claims++
-	steps := []func() error{c.takeSuspect, c.openNextPartition, c.takeOrdinary, c.takeUnread, c.takeRepeated}
+	steps := []func() error{
+		c.takeSuspect, c.takeOwedTurns, c.openNextPartition, c.takeOrdinary, c.takeUnread, c.takeRepeated,
+	}
 	if r.claims%2 == 0 {
-		steps = []func() error{c.takeSuspect, c.takeRepeated, c.openNextPartition, c.takeOrdinary, c.takeUnread}
+		steps = []func() error{
+			c.takeSuspect, c.takeOwedTurns, c.takeRepeated, c.openNextPartition, c.takeOrdinary, c.takeUnread,
+		}
 	}
 	if r.jobs.Fair && claim.Partition == 0 {
-		steps = []func() error{c.takeSuspect, c.takeFairly}
+		steps = []func() error{c.takeSuspect, c.takeOwedTurns, c.takeFairly}
 	}
 
 	claim.Feed.fair = r.jobs.Fair
@@ -488,6 +492,7 @@ func (c *claimer) takeKey(m *message) error {
 
 		c.update(m, c.leasedStatus(m.status))
 		c.deliver(m, record)
+		c.noteTurn(m, true)
 
 		if m.chain == nil || !c.extendsKey(m, held) || c.done() {
 			return nil

@@ -72,9 +72,10 @@ func (c *claimer) nextTurns(spent map[int64]bool, limit int) []want {
 	var turns []want
 	element := c.claim.Feed.order.Front()
 	for ; element != nil && len(turns) < limit; element = element.Next() {
-		id := element.Value.(*unreadPartition).id
-		if !spent[id] && c.accepts(id) {
-			turns = append(turns, want{partition: id})
+		p := element.Value.(*unreadPartition)
+		hasReady := func(class class) bool { return c.hasReadyIn(c.claim, p.id, class) }
+		if !spent[p.id] && c.accepts(p.id) && (c.reads(p.owner) || slices.ContainsFunc(c.sharedClasses(), hasReady)) {
+			turns = append(turns, want{partition: p.id})
 		}
 	}
 

@@ -136,7 +136,9 @@ func (c *claimer) read(partitionID int64, at *position) error {
 			}
 			continue // that has read on
 		default:
-			c.deliver(c.admit(record, c.leasedStatus(status{})), record)
+			m := c.admit(record, c.leasedStatus(status{}))
+			c.deliver(m, record)
+			c.noteTurn(m, false)
 		}
 		at.next = record.Offset + 1
 	}

@@ -48,7 +48,7 @@
 // # Files
 //
 //	message.go state.go heap.go   open messages and their indexes
-//	ready.go                      those that can be delivered, by task and value
+//	ready.go parked.go            those that wait for a claim, by task and value
 //	routing.go task_rate.go       the rules of tasks, and the balances of their rates
 //	rows.go                       conversion between a state and stored rows
 //	rules.go                      the delivery rules, which do no I/O except through a messageLog:

@@ -49,7 +49,6 @@ func (t *Tx) event(written []int64) *Event {
 	limited := t.wasLimited || before.limited || r.reachesLimit(0)
 	var ready []int64
 	if r.routed {
-		r.closedLines = nil // leases may have ended since
 		ready = r.takeReadied(maxReadyListed)
 		reopened := r.takeReopened()
 		limited = limited || reopened

@@ -3,6 +3,7 @@ package delivery
 import (
 	"container/list"
 	"slices"
+	"time"
 )
 
 // A message that waits for nothing but a claim is ready. The ready messages of one partition and class are in a line
@@ -13,10 +14,11 @@ import (
 type taskLine struct {
 	task  string
 	lanes map[route]*lane
-	// turns lists the lanes in the order of their turns.
+	// turns lists the lanes that are not parked, in the order of their turns.
 	turns list.List
-	// added counts the lanes that the line has ever had.
-	added int
+	// waiting has the parked lanes that wait for a token, and parkedAt is when the last was added.
+	waiting  laneHeap
+	parkedAt time.Time
 }
 
 // lane has the ready messages of one gate. It is never empty.
@@ -24,7 +26,11 @@ type lane struct {
 	messageHeap
 	gate route
 	line *taskLine
+	// turn is nil while the lane is parked.
 	turn *list.Element
+	// tokenAt is zero unless the lane is at the index inWaiting of its line's waiting ones.
+	tokenAt   time.Time
+	inWaiting int
 }
 
 // makeReady adds a message that is in no heap to its lane.
@@ -59,9 +65,8 @@ func (s *state) addLane(line *taskLine, gate route, class class) *lane {
 	l.before = class.order()
 	l.turn = line.turns.PushBack(l)
 	line.lanes[gate] = l
-	line.added++
 	if gate.By != 0 {
-		s.lanesAt[gate]++
+		s.lanesAt[gate] = append(s.lanesAt[gate], l)
 	}
 	return l
 }
@@ -75,10 +80,10 @@ func (s *state) leaveLane(m *message) {
 	}
 
 	line := l.line
-	line.turns.Remove(l.turn)
+	l.leaveLine()
 	delete(line.lanes, l.gate)
-	if s.lanesAt[l.gate] > 1 {
-		s.lanesAt[l.gate]--
+	if others := slices.DeleteFunc(s.lanesAt[l.gate], func(other *lane) bool { return other == l }); len(others) > 0 {
+		s.lanesAt[l.gate] = others
 	} else {
 		delete(s.lanesAt, l.gate)
 	}
@@ -92,27 +97,6 @@ func (s *state) leaveLane(m *message) {
 		s.ready[class].Remove(p.turn[class])
 		p.turn[class] = nil
 	}
-}
-
-// nextLane returns the first lane whose gate is open, or nil. Those before it lose their turn.
-func (r *rules) nextLane(line *taskLine) *lane {
-	if r.closedLines[line] == line.added {
-		return nil
-	}
-
-	for range line.turns.Len() {
-		l := line.turns.Front().Value.(*lane)
-		if r.isOpen(l.gate) {
-			return l
-		}
-		line.turns.MoveToBack(l.turn)
-	}
-
-	if r.closedLines == nil {
-		r.closedLines = map[*taskLine]int{}
-	}
-	r.closedLines[line] = line.added
-	return nil
 }
 
 // linesFor returns the partition's lines from which the claim can take a message.
@@ -153,16 +137,6 @@ func (r *rules) leadingIn(lines []*taskLine, limit int) (messages []*message) {
 		slices.SortFunc(messages, compareBy(before))
 	}
 	return messages[:min(len(messages), limit)]
-}
-
-// openLanes returns the first of the line's lanes whose gates are open, up to limit.
-func (r *rules) openLanes(line *taskLine, limit int) (lanes []*lane) {
-	for turn := line.turns.Front(); turn != nil && len(lanes) < limit; turn = turn.Next() {
-		if l := turn.Value.(*lane); r.isOpen(l.gate) {
-			lanes = append(lanes, l)
-		}
-	}
-	return lanes
 }
 
 // hasReadyIn reports whether the claim can take an open message of one partition and class. A nil claim stands for any.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/internal/domain/jobinfo"
 )
 
 // A replayed dead letter is an open message at its original offset. Its body is in waggle.replay, so retention and
@@ -54,7 +55,7 @@ func (t *Tx) openReplays() error {
 	from := t.lock.Locked.ReplayBound
 	t.group.lastReplaySearch.Store(&replaySearch{from: from, expires: t.replays.expires})
 
-	room := min(maxOpenReplays-t.rules.replays, replaysPerRound)
+	room := min(t.rules.roomForReplays(), replaysPerRound)
 	t.reader.newReplays = t.lock.Locked.NewReplays
 	if !t.lock.Locked.NewReplays || room <= 0 {
 		return nil
@@ -70,6 +71,15 @@ func (t *Tx) openReplays() error {
 		t.rules.openReplay(replay)
 	}
 	return nil
+}
+
+// roomForReplays lets a routed group open more, since those of a held task must not block the others.
+func (r *rules) roomForReplays() int {
+	room := maxOpenReplays - r.replays
+	if r.routed {
+		room = max(room, jobinfo.NearLimit(r.jobs.MaxOpen)-r.open)
+	}
+	return room
 }
 
 func (r *rules) openReplay(replay store.NewReplay) {

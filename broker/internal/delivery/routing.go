@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"slices"
 	"time"
 
 	"waggle/broker/internal/delivery/argument"
@@ -47,24 +48,28 @@ type routing struct {
 	fullGates int
 	// unclassifiedLeases counts the leased messages that any limit might have to count.
 	unclassifiedLeases int
-	// lanesAt counts the lanes of the gates with a value.
-	lanesAt map[route]int
+	// lanesAt has the lanes of the gates with a value.
+	lanesAt map[route][]*lane
+	// unreadGoesFirst has the tasks without a value that a claim has brought to their limit. It is true if the last job
+	// was an open one.
+	unreadGoesFirst map[string]bool
 	taskRates
 
-	// What has changed since the last event: the gates that were full when a lease ended, and the partitions in which a
-	// message became ready.
-	reopened map[route]struct{}
-	readied  map[int64]struct{}
+	// What has changed since the last event: the gates that were full when a lease ended, the partitions in which a
+	// message became ready, and whether the lease of a suspect has ended.
+	reopened     map[route]struct{}
+	readied      map[int64]struct{}
+	suspectEnded bool
 }
 
 // routeBy makes an empty state that of a routed group.
 func (s *state) routeBy(stored []store.TaskRule) {
 	s.routing = routing{
 		routed: true, taskRules: map[string]*taskRule{}, digests: map[string]string{},
-		leasedAt: map[route]int{}, lanesAt: map[route]int{},
+		leasedAt: map[route]int{}, lanesAt: map[route][]*lane{}, unreadGoesFirst: map[string]bool{},
 		reopened: map[route]struct{}{}, readied: map[int64]struct{}{},
 	}
-	s.balances = map[route]store.Balance{}
+	s.taskRates = taskRates{balances: map[route]store.Balance{}, balancesOf: map[string]int{}}
 
 	for _, row := range stored {
 		rule := &taskRule{TaskRule: row}
@@ -150,6 +155,7 @@ func (s *routing) countAtGate(m *message, sign int) {
 	}
 	if before >= limit && after < limit {
 		s.fullGates--
+		s.unparkGate(gate)
 		s.reopened[gate] = struct{}{}
 	}
 }
@@ -186,21 +192,34 @@ func (s *routing) digestOf(task string) string {
 	return digest
 }
 
-// isOpen reports whether the gate's limit allows another lease. If only its rate does not, it notes the wait.
-func (r *rules) isOpen(gate route) bool {
+// awaitsClassification reports whether the task's concurrency may have to count leases that have no route yet.
+func (s *routing) awaitsClassification(task string) bool {
+	return s.unclassifiedLeases > 0 && s.ruleOf(task).Concurrency > 0
+}
+
+// checkGate reports whether the gate's limit allows another lease. If only its rate does not, it returns the wait.
+func (r *rules) checkGate(gate route) (isOpen bool, wait time.Duration) {
 	rule := r.ruleOf(gate.Task)
 	switch {
-	case !rule.isLimited():
-		return true
-	case rule.Concurrency > 0 && (r.unclassifiedLeases > 0 || r.leasedAt[gate] >= rule.Concurrency):
-		return false
+	case rule.Concurrency > 0 && r.leasedAt[gate] >= rule.Concurrency:
+		return false, 0
 	case rule.Rate == 0:
-		return true
+		return true, 0
 	}
 
-	wait := r.untilToken(gate, rule.Rate)
+	wait = r.untilToken(gate, rule.Rate)
+	return wait == 0, wait
+}
+
+// isOpen is checkGate, and notes the wait for the round's event.
+func (r *rules) isOpen(gate route) bool {
+	if r.awaitsClassification(gate.Task) {
+		return false
+	}
+
+	isOpen, wait := r.checkGate(gate)
 	r.rateWait = sooner(r.rateWait, wait)
-	return wait == 0
+	return isOpen
 }
 
 // sooner returns the shorter of two waits, of which 0 stands for none.
@@ -250,7 +269,13 @@ func (r *rules) describeRest(request *request) {
 }
 
 func (r *rules) leavesLimited(feed *Feed) bool {
-	return r.hasLimits && feed.has(func(owner string) bool { return r.ruleOf(owner).isLimited() })
+	if !r.hasLimits {
+		return false
+	}
+
+	waitsForLimit := func(m *message) bool { return m.lane != nil && r.ruleOf(m.route.Task).isLimited() }
+	isOfLimited := func(owner string) bool { return r.ruleOf(owner).isLimited() }
+	return slices.ContainsFunc(r.edits.opened, waitsForLimit) || feed.has(isOfLimited)
 }
 
 // takeReopened reports whether a job may wait at a gate that has had room since the last call, and still has.
@@ -259,7 +284,7 @@ func (r *rules) takeReopened() (reopened bool) {
 		switch {
 		case gate == route{}:
 			reopened = reopened || r.unclassifiedLeases == 0
-		case gate.By == 0 || r.lanesAt[gate] > 0:
+		case gate.By == 0 || len(r.lanesAt[gate]) > 0:
 			reopened = reopened || r.leasedAt[gate] < r.ruleOf(gate.Task).Concurrency
 		}
 	}
@@ -270,9 +295,10 @@ func (r *rules) takeReopened() (reopened bool) {
 // takeReadied returns up to limit partitions in which a message has become ready since the last call, and can be
 // delivered. Jobs without a worker therefore wake the waiting pops only once.
 func (r *rules) takeReadied(limit int) (ids []int64) {
-	for turn := r.ready[suspect].Front(); turn != nil && r.leasedSuspects == 0; turn = turn.Next() {
+	for turn := r.ready[suspect].Front(); turn != nil && r.suspectEnded && r.leasedSuspects == 0; turn = turn.Next() {
 		r.readied[turn.Value.(*partition).id] = struct{}{} // it may have waited for the lease of another
 	}
+	r.suspectEnded = false
 
 	for id := range r.readied {
 		for class := range classes {

@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"fmt"
-	"maps"
 	"testing"
 	"time"
 
@@ -44,7 +43,7 @@ func (s *sim) route(rules ...store.TaskRule) {
 func (s *sim) catchUpBalances(b *simBroker) {
 	for _, row := range s.balances {
 		if row.Version > b.state.balancesVersion {
-			maps.Copy(b.state.balances, row.Of)
+			b.state.addBalances([]store.Balances{row})
 		}
 	}
 	b.state.balancesVersion = int64(len(s.changes))
@@ -345,4 +344,115 @@ func TestAFeedForgetsTheOwnersOfEmptyPartitions(t *testing.T) {
 	feed.Offer(7)
 	feed.collect()
 	require.Equal(t, map[int64]string{7: "task"}, feed.owners)
+}
+
+func TestASuspectJobWithoutAWorkerWakesPopsOnlyOnce(t *testing.T) {
+	t.Parallel()
+	s := newRoutedSim(t, 1)
+	s.policy.DeliveryLimit = 5
+	s.submit(1, 2, simJob{task: "python"})
+	for range suspectAfter {
+		s.claim(2)
+		s.now = s.now.Add(time.Hour)
+	}
+	require.Equal(t, []int64{1}, s.eventOf(func(*rules) {}).Ready)
+	require.Empty(t, s.eventOf(func(*rules) {}).Ready)
+
+	lease, alone := s.claim(2)
+	require.Equal(t, []int64{1}, s.eventOf(completes(t, lease, alone[0])).Ready, "the other has waited for that lease")
+}
+
+func TestAFairClaimDoesNotVisitThePartitionsOfAHeldTask(t *testing.T) {
+	t.Parallel()
+	s := newRoutedSim(t, 1, store.TaskRule{Name: "paused", Paused: true})
+	s.jobs.Fair = true
+	s.dedicate(1, "paused")
+	s.submit(1, 1, simJob{task: "paused"})
+
+	s.round(0, func(r *rules) bool {
+		_, err := r.claim(s.newClaim(0, 10))
+		require.NoError(t, err)
+		require.Empty(t, r.log.(*simLog).positions)
+		return true
+	})
+}
+
+func TestTheValuesOfOneTaskDoNotStopTheRatesOfOthers(t *testing.T) {
+	t.Parallel()
+	s := newRoutedSim(t, 1,
+		limited("digest", taskinfo.Limit{Rate: taskinfo.MinRate, By: "customer"}),
+		limited("sms", taskinfo.Limit{Rate: 10}), limited("sync", taskinfo.Limit{Rate: 10, By: "customer"}))
+	s.jobs.MaxOpen = 100
+	for customer := range 100 {
+		s.submit(1, 1, simJob{task: "digest", customer: fmt.Sprint(customer)})
+	}
+	for lease, taken := s.claim(10); len(taken) > 0; lease, taken = s.claim(10) {
+		s.ack(lease, Completed, taken...)
+	}
+
+	for _, task := range []string{"digest", "sms", "sync"} {
+		s.submit(1, 1, simJob{task: task, customer: "new"})
+	}
+	_, taken := s.claim(10)
+	require.Equal(t, []int64{101, 102}, offsetsOf(taken))
+}
+
+func TestOpenAndUnreadJobsTakeTurnsAtTheirLimit(t *testing.T) {
+	t.Parallel()
+	for _, limit := range []taskinfo.Limit{{Concurrency: 1}, {Rate: 1}} {
+		for _, fair := range []bool{false, true} {
+			s := newRoutedSim(t, 1, limited("render", limit))
+			s.jobs.Fair = fair
+			s.dedicate(2, "render")
+			s.submit(2, 30, simJob{task: "render"})
+			for key := range 30 {
+				s.submit(1, 1, simJob{task: "render", key: fmt.Sprint(key)})
+			}
+
+			byPartition := map[int64]int{}
+			for range 20 {
+				lease, taken := s.claim(10)
+				require.Len(t, taken, 1)
+				s.claim(10)
+				byPartition[taken[0].Partition]++
+				s.ack(lease, Completed, taken...)
+				s.now = s.now.Add(time.Second)
+			}
+			require.InDelta(t, 10, byPartition[2], 1, "%+v, fair: %t", limit, fair)
+		}
+	}
+}
+
+func TestValuesAtTheirLimitAreNotPassedAgain(t *testing.T) {
+	t.Parallel()
+	s := newRoutedSim(t, 1, limited("sync", taskinfo.Limit{Rate: 0.1, By: "customer"}))
+	for customer := range 100 {
+		s.submit(1, 3, simJob{task: "sync", customer: fmt.Sprint(customer)})
+	}
+	requireBatch := func() {
+		lease, taken := s.claim(1000)
+		require.Len(t, taken, 100)
+		s.ack(lease, Completed, taken...)
+	}
+
+	requireBatch()
+	s.claim(1000)
+	line := s.brokers[0].state.partitions[1].lines[ordinary]["sync"]
+	require.Zero(t, line.turns.Len())
+	require.Equal(t, 10*time.Second, s.eventOf(func(r *rules) { r.hasReady(nil) }).Wake)
+
+	s.now = s.now.Add(-time.Hour)
+	s.claim(1000)
+	s.now = s.now.Add(10 * time.Second)
+	requireBatch()
+}
+
+func TestARoutedGroupOpensReplaysUntilItIsNearMaxOpen(t *testing.T) {
+	t.Parallel()
+	r := &rules{state: newState(true), jobs: store.JobSettings{MaxOpen: MaxOpen}}
+	r.open, r.replays = maxOpenReplays, maxOpenReplays
+	require.Zero(t, r.roomForReplays())
+
+	r.routeBy(nil)
+	require.Equal(t, MaxReadAhead-maxOpenReplays, r.roomForReplays())
 }

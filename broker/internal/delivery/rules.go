@@ -79,8 +79,6 @@ type rules struct {
 	spent map[route]store.Balance
 	// rateWait, if not 0, is the time until a task's rate allows a job that it has held.
 	rateWait time.Duration
-	// closedLines are those in which no gate was open, with the number of lanes that had been added by then.
-	closedLines map[*taskLine]int
 }
 
 // Counts are events for metrics.

@@ -206,6 +206,7 @@ func (s *state) countLease(m *message, sign int) {
 	}
 	if m.class() == suspect {
 		s.leasedSuspects += sign
+		s.suspectEnded = s.suspectEnded || sign < 0
 	}
 
 	held := s.leases[m.lease]

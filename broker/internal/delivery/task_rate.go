@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"maps"
 	"time"
 
 	"waggle/broker/internal/delivery/store"
@@ -19,15 +18,36 @@ const (
 // appends their balances to a table, from which each later round reads what its broker has not seen.
 type taskRates struct {
 	balances map[route]store.Balance
+	// balancesOf counts them by task.
+	balancesOf map[string]int
 	// balancesVersion is the last change whose balances have been read.
 	balancesVersion int64
-	prunedAt        time.Time
+	// prunedAt is when refilled balances were last evicted, and kept is how many were left.
+	prunedAt time.Time
+	kept     int
+}
+
+func (s *taskRates) setBalance(gate route, balance store.Balance) {
+	if _, exists := s.balances[gate]; !exists {
+		s.balancesOf[gate.Task]++
+	}
+	s.balances[gate] = balance
+}
+
+func (s *taskRates) evictBalance(gate route) {
+	delete(s.balances, gate)
+	s.balancesOf[gate.Task]--
+	if s.balancesOf[gate.Task] == 0 {
+		delete(s.balancesOf, gate.Task)
+	}
 }
 
 // addBalances applies stored balances, oldest first.
 func (s *taskRates) addBalances(rows []store.Balances) {
 	for _, row := range rows {
-		maps.Copy(s.balances, row.Of)
+		for gate, balance := range row.Of {
+			s.setBalance(gate, balance)
+		}
 	}
 }
 
@@ -46,44 +66,53 @@ func (t *Tx) catchUpBalances() bool {
 	return true
 }
 
-// bucketAt returns the gate's bucket as of now.
+// bucketAt returns the gate's bucket as of now. After the clock was set back, it refills from the first time that a
+// round uses it. Without the group's lock the time is an estimate, so the bucket then counts as full, which leads to a
+// round.
 func (r *rules) bucketAt(gate route, rate float64) bucket {
 	balance, isUsed := r.balances[gate]
-	if !isUsed {
+	elapsed := r.now.Sub(time.UnixMicro(balance.At))
+	isSetBack := elapsed < -clockSlack
+	if !isUsed || isSetBack && r.log == nil {
 		return bucket{rate: rate, tokens: burstOf(rate)}
 	}
 
-	elapsed := r.now.Sub(time.UnixMicro(balance.At))
-	if elapsed < -clockSlack {
+	if isSetBack {
 		balance.At = r.now.UnixMicro()
 		r.balances[gate] = balance
 	}
 	return refilled(rate, balance.Tokens, elapsed)
 }
 
-// untilToken returns the time until the gate's rate allows a delivery, or 0 if it does now. A group has at most maxOpen
-// balances, so further values wait until others have refilled.
+// untilToken returns the time until the gate's rate allows a delivery, or 0 if it does now.
 func (r *rules) untilToken(gate route, rate float64) time.Duration {
-	if _, isUsed := r.balances[gate]; !isUsed && len(r.balances) >= r.jobs.MaxOpen {
+	if _, isUsed := r.balances[gate]; !isUsed && gate.By != 0 && r.hasAllBalances(gate.Task) {
 		return pruneInterval
 	}
 	b := r.bucketAt(gate, rate)
 	return b.wait()
 }
 
-// pruneBalances evicts those that have refilled.
+// hasAllBalances reports whether the group has maxOpen balances, and the task at least an equal share of them. Its
+// further values then wait until others have refilled.
+func (r *rules) hasAllBalances(task string) bool {
+	return len(r.balances) >= r.jobs.MaxOpen && r.balancesOf[task]*len(r.balancesOf) >= r.jobs.MaxOpen
+}
+
+// pruneBalances evicts those that have refilled, once their number has doubled or has reached its limit.
 func (r *rules) pruneBalances() {
-	if !r.hasRates || r.now.Sub(r.prunedAt).Abs() < pruneInterval {
+	hasGrown := len(r.balances) > 2*r.kept || len(r.balances) >= r.jobs.MaxOpen
+	if !r.hasRates || !hasGrown || r.now.Sub(r.prunedAt).Abs() < pruneInterval {
 		return
 	}
 
-	r.prunedAt = r.now
 	for gate := range r.balances {
 		rate := r.ruleOf(gate.Task).Rate
 		if rate == 0 || r.bucketAt(gate, rate).tokens >= burstOf(rate) {
-			delete(r.balances, gate)
+			r.evictBalance(gate)
 		}
 	}
+	r.prunedAt, r.kept = r.now, len(r.balances)
 }
 
 // spendToken charges a delivery to the rate of the message's task, if it has one.
@@ -101,11 +130,16 @@ func (r *rules) spendToken(m *message) {
 	if _, isSpent := r.spent[gate]; !isSpent {
 		r.spent[gate] = before
 	}
-	r.balances[gate] = store.Balance{Tokens: before.Tokens - 1, At: before.At}
+	r.setBalance(gate, store.Balance{Tokens: before.Tokens - 1, At: before.At})
 }
 
 // refundTokens follows a transaction that has not committed. If it has after all, the next round reads its balances.
-func (r *rules) refundTokens() { maps.Copy(r.balances, r.spent) }
+func (r *rules) refundTokens() {
+	for gate, before := range r.spent {
+		r.setBalance(gate, before)
+		r.unparkGate(gate)
+	}
+}
 
 // spentBalances returns what the transaction must store, and when all of it has refilled.
 func (r *rules) spentBalances() (balances map[route]store.Balance, fullAt time.Time) {
