@@ -143,12 +143,12 @@ func (w *httpWalk) tasks() {
 
 	const worker = `{"app":"app","worker":"w","tasks":[{"name":"t","limit":{"concurrency":%d}},{"name":"free"}]}`
 	inEachQueue := func(format string) string {
-		return fmt.Sprintf("(?s)"+format+"."+format+"."+format, "app.high", "app.normal", "app.low")
+		return "(" + fmt.Sprintf(format, "app.(high|normal|low)") + "(; )?){3}"
 	}
 	w.once("POST tasks/register", fmt.Sprintf(worker, 2), inEachQueue("task.limit %s/t concurrency: 0 -> 2"))
 	w.once("POST tasks/register", fmt.Sprintf(worker, 3), inEachQueue("task.limit %s/t concurrency: 2 -> 3"))
-	w.once("POST tasks/pause", `{"app":"app","task":"t","paused":true}`, inEachQueue("task.pause %s/t ?"))
-	w.once("POST tasks/pause", `{"app":"app","task":"t","paused":false}`, inEachQueue("task.resume %s/t ?"))
+	w.once("POST tasks/pause", `{"app":"app","task":"t","paused":true}`, inEachQueue("task.pause %s/t"))
+	w.once("POST tasks/pause", `{"app":"app","task":"t","paused":false}`, inEachQueue("task.resume %s/t"))
 
 	const job = `"queue":"app.low","headers":{"waggle-task":"t"}`
 	var submitted struct{ Job string }

@@ -16,9 +16,6 @@ import (
 	"waggle/pg"
 )
 
-// maxListedPauses bounds the rows that Pauses reads.
-const maxListedPauses = 100_000
-
 // SetPaused pauses or resumes a task in the app's queues that the request may manage. The names must be valid. The
 // warnings, which are not nil, name the other queues, and a task that no worker has registered. Its errors include
 // NoApp and pg.ErrNotFinalized.
@@ -82,33 +79,4 @@ func pauseWarnings(app, task string, managed []string, known map[string]bool) []
 		found.add("no worker of app %s has registered the task %s; %s", app, task, remedy)
 	}
 	return found.list()
-}
-
-// Pauses returns the sorted names of each app's tasks that are paused in a queue which the request may inspect. It
-// returns none until the database is finalized.
-func (s *Service) Pauses(ctx context.Context, tenant uuid.UUID) (map[string][]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-
-	pauses := map[string][]string{}
-	if !s.env.DB.HasStep(migration.TaskActivity) {
-		return pauses, nil
-	}
-	rows, err := store.ListPaused(ctx, s.env.DB, tenant, grant.Inspectable(ctx), maxListedPauses+1)
-	if err != nil {
-		return nil, err
-	}
-	if len(rows) > maxListedPauses {
-		return nil, fmt.Errorf("the tenant has more than %d pauses of tasks; resume some", maxListedPauses)
-	}
-
-	for _, row := range rows {
-		app, _ := taskinfo.AppOf(row.Queue)
-		pauses[app] = append(pauses[app], row.Task)
-	}
-	for app, tasks := range pauses {
-		slices.Sort(tasks)
-		pauses[app] = slices.Compact(tasks)
-	}
-	return pauses, nil
 }

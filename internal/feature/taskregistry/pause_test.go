@@ -60,14 +60,4 @@ func TestPausesStayInTheirQueuesAndTenant(t *testing.T) {
 	require.Len(t, warnings, 1)
 	require.Contains(t, warnings[0], "unchanged in queue shop.normal")
 	require.Equal(t, 2, f.count("task where paused"))
-
-	pauses, err := f.Pauses(t.Context(), tenant)
-	require.NoError(t, err)
-	require.Equal(t, map[string][]string{"shop": {"render"}}, pauses)
-	pauses, err = f.Pauses(featuretest.Granted(t, "inspect:shop.normal"), tenant)
-	require.NoError(t, err)
-	require.Empty(t, pauses)
-	pauses, err = f.Pauses(t.Context(), stranger)
-	require.NoError(t, err)
-	require.Empty(t, pauses)
 }

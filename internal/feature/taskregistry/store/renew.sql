@@ -10,7 +10,7 @@ with queues as materialized (
   returning w.queue_id, w.tasks
 )
 select count(*) > 0 and count(*) = (select count(*) from queues) and bool_and(cardinality(r.tasks) = (
-  select count(*) from waggle.task t
-  where t.queue_id = r.queue_id and t.name = any (r.tasks) and not t.orphaned
-    and t.registered_at between now() - make_interval(secs => $4::float8) and clock_timestamp()))
+  select count(*) from unnest(r.tasks) as n (name)
+  cross join lateral (select * from waggle.task t where t.queue_id = r.queue_id and t.name = n.name limit 1) t
+  where not t.orphaned and t.registered_at between now() - make_interval(secs => $4::float8) and clock_timestamp()))
 from renewed r

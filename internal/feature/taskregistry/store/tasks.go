@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/taskinfo"
@@ -109,15 +108,4 @@ func WriteTasks(ctx context.Context, tx pg.Tx, queue int64, changes []Change) er
 	}
 	batch.Queue(sql("write_tasks"), queue, names, concurrencies, rates, arguments, paused, orphaned, registers)
 	return tx.SendBatch(ctx, batch).Close()
-}
-
-// PausedTask is a pause in one queue.
-type PausedTask struct {
-	// Queue and Task are names.
-	Queue, Task string
-}
-
-// ListPaused returns up to limit of a tenant's pauses. patterns are from grant.Inspectable.
-func ListPaused(ctx context.Context, db *pg.DB, tenant uuid.UUID, patterns []string, limit int) ([]PausedTask, error) {
-	return pg.Read(ctx, db, pgx.RowToStructByPos[PausedTask], sql("list_paused"), tenant, patterns, limit)
 }

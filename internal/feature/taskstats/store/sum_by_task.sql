@@ -5,7 +5,7 @@ cross join lateral (
   with found as materialized (
     select task, completed, failed, failed_attempts, durations from waggle.task_metric
     -- The row comparison rules out task_metric_age, which has the rows of all queues.
-    where queue_id = i.queue_id and (minutes, bucket) between ($2::int, $3::timestamptz) and ($2, now())
+    where queue_id = i.queue_id and (queue_id, minutes, bucket) between (i.queue_id, $2::int, $3::timestamptz) and (i.queue_id, $2, now())
   ), parts as (
     select task, 0 as position, sum(completed) as completed, sum(failed) as failed, sum(failed_attempts) as failed_attempts, 0 as n
     from found group by task

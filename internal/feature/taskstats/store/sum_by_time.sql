@@ -6,7 +6,8 @@ with found as materialized (
   cross join lateral (
     select * from waggle.task_metric
     -- The row comparison rules out task_metric_age, which has the rows of all queues.
-    where queue_id = i.queue_id and (minutes, bucket) between ($2::int, $3) and ($2, now()) and $5::text in ('', task) offset 0
+    where queue_id = i.queue_id and (queue_id, minutes, bucket) between (i.queue_id, $2::int, $3) and (i.queue_id, $2, now())
+      and $5::text in ('', task) offset 0
   ) m
 ), parts as (
   select at, 0 as position, sum(completed) as completed, sum(failed) as failed, sum(failed_attempts) as failed_attempts, 0 as n
