@@ -139,11 +139,12 @@ func (d *declaration) declareUnmanaged(ctx context.Context, queue string, found 
 	return nil
 }
 
+// configureGroup always names the start, because the group may have been deleted since it was found.
 func (d *declaration) configureGroup(ctx context.Context, queue string, found queueState) error {
 	request := broker.ConfigureGroupRequest{Tenant: d.Tenant, Queue: queue, Group: taskinfo.Group}
+	request.SubscriptionMode = "all"
 	if found.needsGroup {
 		request.Delivery = new(broker.PerKey)
-		request.SubscriptionMode = "all"
 	}
 	if !found.hasHistory {
 		request.HistorySeconds = new(daySeconds)

@@ -92,3 +92,19 @@ func TestTasksNeedEveryBrokerUpgraded(t *testing.T) {
 	_, err = f.Submit(t.Context(), ana, unique("1"))
 	require.ErrorContains(t, err, "upgrade old, which runs 0.5.0")
 }
+
+func TestAGroupThatIsDeletedDuringADeclarationStartsAtTheOldestJob(t *testing.T) {
+	f := newFixture(t).declared()
+	f.submit(unique("1"), false)
+	f.must(f.Env.Broker.DeleteGroup(t.Context(), ana.Tenant, "tasks", nil, true))
+
+	d := &declaration{Service: f.Service, Caller: ana}
+	require.NoError(t, d.configureGroup(t.Context(), "shop.normal", queueState{version: 1}))
+	f.declared()
+
+	request := broker.PopRequest{Tenant: ana.Tenant, Queue: "shop.normal", Group: "tasks", Delivery: broker.PerKey}
+	answer, err := f.Env.Broker.Pop(t.Context(), request)
+	require.NoError(t, err)
+	require.NotNil(t, answer)
+	answer.Release()
+}
