@@ -109,7 +109,7 @@ groups:
           runbook: docs/operate/troubleshooting.md#a-group-falls-behind
       - alert: WaggleTaskWithoutWorker
         expr: |
-          max by (job, tenant, app, task) (waggle_task_queued_jobs) > 0
+          max by (job, tenant, app, task) (waggle_task_queued_jobs{app!=""}) > 0
             and max by (job, tenant, app, task) (waggle_task_workers) == 0
             and max by (job, tenant, app, task) (waggle_task_paused) == 0
         for: 5m

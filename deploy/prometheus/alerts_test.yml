@@ -96,6 +96,13 @@ tests:
         values: '0x720'
       - series: 'waggle_task_paused{job="waggle", instance="a", tenant="t", app="shop", task="unused"}'
         values: '0x720'
+      # The sum of the tasks beyond the limit on series has no app.
+      - series: 'waggle_task_queued_jobs{job="waggle", instance="a", task="other"}'
+        values: '9x720'
+      - series: 'waggle_task_workers{job="waggle", instance="a", task="other"}'
+        values: '0x720'
+      - series: 'waggle_task_paused{job="waggle", instance="a", task="other"}'
+        values: '0x720'
       # One job of this group snoozes all the time.
       - series: 'waggle_admin_lag_seconds{job="waggle", instance="a", tenant="t", queue="shop.low", group="tasks"}'
         values: '0+10x720'
