@@ -152,7 +152,7 @@ func TestJobsOfAPausedTaskAreNotDue(t *testing.T) {
 	j.requireBacklog(taskinfo.Group, Backlog{Due: 4, Held: 1})
 
 	other := j
-	other.bundle = &bundle{T: t, db: j.db, tenant: uuid.New(), reader: j.reader}
+	other.bundle = &bundle{T: t, db: j.db, tenant: uuid.UUID{15: 2}, reader: j.reader} // sorts before the first
 	other.push("p", "x0")
 	other.pop(taskinfo.Group, broker.PerKey)
 	other.pauseTask("mail")
