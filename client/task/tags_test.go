@@ -77,8 +77,12 @@ func TestABadTagSendsNothing(t *testing.T) {
 	tasks := waggletest.NewTasks(t, app)
 
 	for _, options := range [][]task.SendOption{
-		{task.WithTag("", "a")}, {task.WithTag("a=b", "c")}, {task.WithTag("a", "\n")}, {task.WithTag("a", "\xff")},
-		{task.WithTag("a", strings.Repeat("x", 1020))}, numberedTags(17),
+		{task.WithTag("", "a")},
+		{task.WithTag("a=b", "c")},
+		{task.WithTag("a", "\n")},
+		{task.WithTag("a", "\xff")},
+		{task.WithTag("a", strings.Repeat("x", 1020))},
+		numberedTags(17),
 	} {
 		_, err := child.Submit(t.Context(), task.None{}, options...)
 		require.ErrorIs(t, err, client.ErrInvalid)
