@@ -22,7 +22,9 @@ func (r *Reader) addDueLag(ctx context.Context, tenant uuid.UUID, groups []Group
 	lags := make([]duelag.Lag, len(groups))
 	for i := range groups {
 		g := &groups[i]
-		lags[i] = duelag.Lag{Tenant: tenant, Queue: g.Queue, Group: g.Name, Records: g.Lag, Seconds: g.TimeLag.Seconds()}
+		lags[i] = duelag.Lag{
+			Tenant: tenant, Queue: g.Queue, Group: g.Name, Records: g.Lag, Seconds: g.TimeLag.Seconds(),
+		}
 	}
 	due, err := duelag.Measure(ctx, dueDatabase(r.db), lags, 0)
 	if err != nil {

@@ -41,8 +41,8 @@ type Group struct {
 	Conflation   bool
 	// Settings are those of the group in this queue.
 	Settings GroupSettings
-	// DueLag is how long the longest-waiting due message has waited. It leaves out messages in a retry delay, those of a
-	// paused task, and those behind the key of either. It is nil if it equals TimeLag.
+	// DueLag is how long the longest-waiting due message has waited. It leaves out messages in a retry delay, those of
+	// a paused task, and those behind the key of either. It is nil if it equals TimeLag.
 	DueLag *time.Duration
 }
 

@@ -29,9 +29,9 @@ type taskListCmd struct {
 
 // Help implements kong.HelpProvider.
 func (c *taskListCmd) Help() string {
-	return `QUEUED counts the jobs that are due and do not run. A + marks a minimum: shared partitions have more unread ` +
-		`jobs. FAILED counts dead-lettered and dropped jobs. MEDIAN and P95 are estimates. Brokers store outcomes and ` +
-		`durations once a minute (--metrics-flush).`
+	return `QUEUED counts the jobs that are due and do not run. A + marks a minimum: shared partitions have more ` +
+		`unread jobs. FAILED counts dead-lettered and dropped jobs. MEDIAN and P95 are estimates. Brokers store ` +
+		`outcomes and durations once a minute (--metrics-flush).`
 }
 
 // Run implements the command.

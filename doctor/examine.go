@@ -356,7 +356,9 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		}
 		return err
 	})
-	look("which messages are due", func(ctx context.Context) error { return d.readDueLag(ctx, config.DirectURL, f.Lag) })
+	look("which messages are due", func(ctx context.Context) error {
+		return d.readDueLag(ctx, config.DirectURL, f.Lag)
+	})
 	look("open messages", func(ctx context.Context) (err error) {
 		d.Crowded, err = e.CrowdedGroups(ctx, manyOpen(client.DefaultMaxOpen), shown)
 		return err

@@ -23,7 +23,7 @@ func TestJobsAreFoundByTheirFilters(t *testing.T) {
 		order := task.WithTag("order", 1234)
 		start()
 		resultOf(t, must(doubler.Submit(ctx, number{21}, order, task.WithTag("shop", "a"))))
-		failureOf(t, must(doubler.Submit(ctx, number{unlucky}, order)))
+		require.Error(t, failureOf(t, must(doubler.Submit(ctx, number{unlucky}, order))))
 		resultOf(t, must(other.Submit(ctx, number{7}, task.WithTag("order", 1))))
 		late := must(other.Submit(ctx, number{9}, order, task.WithDelay(time.Hour)))
 
@@ -92,7 +92,8 @@ func TestAListFetchesPagesAsTheLoopNeedsThem(t *testing.T) {
 	}
 
 	requests = 0
-	for range jobs {
+	for _, err := range jobs {
+		require.NoError(t, err)
 		break
 	}
 	require.Equal(t, 1, requests)
@@ -100,7 +101,8 @@ func TestAListFetchesPagesAsTheLoopNeedsThem(t *testing.T) {
 
 func TestAReplayKeepsTheIdempotencyKeyAndTheHandle(t *testing.T) {
 	t.Parallel()
-	for name, options := range map[string][]task.SendOption{"plain": nil, "delayed": {task.WithDelay(time.Millisecond)}} {
+	kinds := map[string][]task.SendOption{"plain": nil, "delayed": {task.WithDelay(time.Millisecond)}}
+	for name, options := range kinds {
 		t.Run(name, func(t *testing.T) {
 			appName := uuid.NewString()
 			app := newApp(appName, broker.Client())

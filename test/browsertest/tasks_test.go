@@ -30,7 +30,8 @@ func TestDashboardPausesATaskAndFindsItsJob(t *testing.T) {
 	_, err := c.DeclareApp(ctx, name)
 	require.NoError(t, err)
 	limited := client.RegisteredTask{Name: strings.Repeat("long", 30), Limit: &client.TaskRule{Rate: 2, By: markup}}
-	_, err = c.RegisterTasks(ctx, client.TaskRegistration{App: name, Worker: "w", Tasks: []client.RegisteredTask{limited}})
+	registration := client.TaskRegistration{App: name, Worker: "w", Tasks: []client.RegisteredTask{limited}}
+	_, err = c.RegisterTasks(ctx, registration)
 	require.NoError(t, err)
 
 	payload, err := json.Marshal(markup)

@@ -116,7 +116,8 @@ func BenchmarkJobBesideHeldJobs(b *testing.B) {
 }
 
 // BenchmarkManyTasks takes turns at sending and running 1,000 jobs: of 20 tasks and of one on this build, and of one on
-// a broker of 0.6.0. The SDK is the current one in each.
+// a broker of 0.6.0. The SDK is the current one in each. In the app "limited", one of 20 tasks has a limit that it
+// never reaches.
 func BenchmarkManyTasks(b *testing.B) {
 	server := pgtest.On(testkit.DurableServer(b))
 	released := testkit.NewMember(b, "released", pgtest.New(b, server, pgtest.Empty()).URL)
@@ -125,19 +126,25 @@ func BenchmarkManyTasks(b *testing.B) {
 	url := testkit.StartCluster(b, pgtest.New(b, server, pgtest.Finalized()).URL, 1)[0].URL
 
 	var handled sync.WaitGroup
+	echo := func(_ context.Context, n number) (int, error) {
+		handled.Done()
+		return n.N, nil
+	}
 	start := func(url, name string, count int) (tasks []*task.Task[number, int]) {
 		app := task.NewApp(name, task.Config{Client: testkit.NewClient(b, url), Concurrency: handlers})
 		for i := range count {
-			tasks = append(tasks, task.Define(app, fmt.Sprint("task", i), func(_ context.Context, n number) (int, error) {
-				handled.Done()
-				return n.N, nil
-			}))
+			var options []task.Option
+			if name == "limited" && i == 0 {
+				options = append(options, task.Limited(task.Limit{Concurrency: 1000}))
+			}
+			tasks = append(tasks, task.Define(app, fmt.Sprint("task", i), echo, options...))
 		}
 		background(b, app.Run)
 		return tasks
 	}
 	apps := map[string][]*task.Task[number, int]{
 		"released": start(released.URL, "one", 1), "one": start(url, "one", 1), "twenty": start(url, "twenty", 20),
+		"limited": start(url, "limited", 20),
 	}
 
 	rates := map[string][]float64{}
@@ -156,6 +163,7 @@ func BenchmarkManyTasks(b *testing.B) {
 	b.ReportMetric(median(rates["released"]), "0.6.0-jobs/s")
 	b.ReportMetric(median(rates["one"])/median(rates["released"]), "one/0.6.0")
 	b.ReportMetric(median(rates["twenty"])/median(rates["released"]), "twenty/0.6.0")
+	b.ReportMetric(median(rates["limited"])/median(rates["released"]), "limited/0.6.0")
 }
 
 // BenchmarkDeliveriesUnderALimit counts the deliveries of 40 jobs of four customers.

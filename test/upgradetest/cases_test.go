@@ -291,7 +291,8 @@ var cases = map[string]featureCase{
 			s.call("POST", "tasks/declare", `{"app":"shop"}`)
 			s.call("POST", "push", `{"items":[{%s,"partition":"task:resize"}]}`, taskJob)
 			s.call("POST", "push", `{"items":[{%s}]}`, taskJob)
-			s.call("POST", "tasks/register", `{"app":"shop","worker":"w","tasks":[{"name":"resize","limit":{"rate":1}}]}`)
+			s.call("POST", "tasks/register",
+				`{"app":"shop","worker":"w","tasks":[{"name":"resize","limit":{"rate":1}}]}`)
 			s.run("task", "pause", "shop.resize")
 			require.Equal(s, http.StatusNoContent, s.request("GET", taskPop, "").Status)
 		},

@@ -36,8 +36,9 @@
 // # Routing
 //
 // The group of an app's queue is routed: a claim names its tasks, and a task can have a limit or a pause. Those rules
-// are cached with the generation. A claim opens a job that it may not take, unless that is in a partition of a task that
-// is held as a whole, which it does not read. Direct rounds lease only tasks without a limit. routing.go has the terms.
+// are cached with the generation. A claim opens a job that it may not take, unless that is in a partition of a task
+// that is held as a whole, which it does not read. Direct rounds lease only tasks without a limit. routing.go has
+// the terms.
 //
 // # Locking
 //

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -197,7 +198,9 @@ func (m *routingModel) endLease() {
 	if len(leased) == 0 {
 		return
 	}
-	slices.SortFunc(leased, func(a, b store.Place) int { return int(a.Partition-b.Partition)<<20 + int(a.Offset-b.Offset) })
+	slices.SortFunc(leased, func(a, b store.Place) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+	})
 
 	at, verdict := pick(m.random, leased...), pick(m.random, Completed, Completed, Retry)
 	m.ack(m.unfinished[at].id, verdict, Delivered{Record: &Record{Partition: at.Partition, Offset: at.Offset}})

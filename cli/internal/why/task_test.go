@@ -104,7 +104,8 @@ func TestReasonsOfTasks(t *testing.T) {
 			"task_paused", "mail",
 		},
 		"one job of another task": {
-			openFacts(counts{Ready: 5}, 0, message(2), paused(4), jobOf("bill", client.OpenReady)), "ready", "1 message",
+			openFacts(counts{Ready: 5}, 0, message(2), paused(4), jobOf("bill", client.OpenReady)),
+			"ready", "1 message",
 		},
 		"one unread job": {
 			openFacts(counts{}, 5, message(2), paused(4), unreadJobOf("mail")), "task_paused", "mail is paused",

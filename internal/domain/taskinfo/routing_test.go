@@ -53,7 +53,8 @@ func FuzzParseSet(f *testing.F) {
 func TestOnlyTheNamesThatSendersUseHaveAnOwner(t *testing.T) {
 	require.Equal(t, "a:1", OwnerOf(Partition("a:1")))
 	require.Equal(t, "a.b", OwnerOf(ValuePartition("a.b", ValuePartitions-1)))
-	for _, name := range []string{"Default", "task", "task:", "tasks:a", "task.64:a", "task.01:a", "task.:a", "task:a b"} {
+	shared := []string{"Default", "task", "task:", "tasks:a", "task.64:a", "task.01:a", "task.:a", "task:a b"}
+	for _, name := range shared {
 		require.Empty(t, OwnerOf(name), name)
 	}
 }

@@ -15,8 +15,10 @@ import (
 const (
 	// TagsHeader holds a job's tags as a JSON object of strings.
 	TagsHeader = "waggle-tags"
-	// MaxTags limits the tags of a job, and MaxTagBytes the value of its TagsHeader.
-	MaxTags, MaxTagBytes = 16, 1024
+	// MaxTags limits the tags of a job.
+	MaxTags = 16
+	// MaxTagBytes limits the value of its TagsHeader.
+	MaxTagBytes = 1024
 )
 
 var (

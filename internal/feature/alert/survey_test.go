@@ -39,7 +39,8 @@ func TestAMessageThatIsNotDueCausesNoLagAlert(t *testing.T) {
 	f := newFixture(t)
 	f.addLag(ours, "q", "g")
 	f.sql(`insert into waggle.cursor (partition_id, group_id, committed, lease, lease_expires_at)
-		select p.id, g.id, -1, $1, now() + interval '1 hour' from waggle.partition p, waggle.consumer_group g`, uuid.Nil)
+		select p.id, g.id, -1, $1, now() + interval '1 hour'
+		from waggle.partition p, waggle.consumer_group g`, uuid.Nil)
 	require.Empty(t, f.run())
 
 	f.sql(`update waggle.cursor set lease_expires_at = now() - interval '2 minutes' where lease = $1`, uuid.Nil)

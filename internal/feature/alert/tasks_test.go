@@ -35,7 +35,8 @@ func TestATaskWithoutAWorkerIsAnAlertUnlessItIsPaused(t *testing.T) {
 	ofOther := "task-without-worker:" + other.String() + "/shop/mail"
 	require.ElementsMatch(t, []string{"firing task-without-worker:shop/mail", "firing " + ofOther}, f.run())
 
-	f.sql(`insert into waggle.task (queue_id, name, paused) select id, 'mail', true from waggle.queue where tenant = $1`,
+	f.sql(`insert into waggle.task (queue_id, name, paused)
+		select id, 'mail', true from waggle.queue where tenant = $1`,
 		other)
 	require.Equal(t, []string{"resolved " + ofOther}, f.run())
 }

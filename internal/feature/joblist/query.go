@@ -13,8 +13,10 @@ import (
 )
 
 const (
-	// DefaultLimit and MaxLimit are values of Query.Limit.
-	DefaultLimit, MaxLimit = 100, 1000
+	// DefaultLimit is the usual Query.Limit.
+	DefaultLimit = 100
+	// MaxLimit is the highest.
+	MaxLimit = 1000
 	// maxContains bounds the text that is sought, in bytes.
 	maxContains = 4096
 )

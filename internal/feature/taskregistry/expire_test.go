@@ -35,7 +35,8 @@ func TestExpiryKeepsRulesAndWhatIsInUse(t *testing.T) {
 func TestTheRowsOfAQueueGoWithIt(t *testing.T) {
 	f := newFixture(t)
 	f.accept(first(limits{"render": two}))
-	f.exec(`insert into waggle.task_rate select id, 0, 1, now(), now() + interval '1 hour', '' from waggle.consumer_group;
+	f.exec(`insert into waggle.task_rate
+		select id, 0, 1, now(), now() + interval '1 hour', '' from waggle.consumer_group;
 		insert into waggle.task_metric select id, now(), 1, 0, 0, 1, 'render', '{}' from waggle.queue`)
 
 	f.must(f.env.Broker.DeleteQueue(t.Context(), tenant, "shop.low"))

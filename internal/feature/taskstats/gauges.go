@@ -28,8 +28,9 @@ var (
 		"Jobs of a task that are due and do not run. It is a minimum while shared partitions have many unread jobs.")
 	runningGauge  = newGauge("waggle_task_running_jobs", "Leased jobs of a task.")
 	retryingGauge = newGauge("waggle_task_retrying_jobs", "Jobs of a task that wait for a retry or have snoozed.")
-	waitGauge     = newGauge("waggle_task_oldest_queued_seconds", "Time that a task's oldest queued job has waited, or 0.")
-	workersGauge  = newGauge("waggle_task_workers",
+	waitGauge     = newGauge("waggle_task_oldest_queued_seconds",
+		"Time that a task's oldest queued job has waited, or 0.")
+	workersGauge = newGauge("waggle_task_workers",
 		"Connected workers that receive a task, including those of 0.6.0, which receive all.")
 	pausedGauge = newGauge("waggle_task_paused", "1 if a task is paused, otherwise 0.")
 )

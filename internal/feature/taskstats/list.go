@@ -195,7 +195,8 @@ func (q *queueState) addTo(status *client.TaskStatus, priority string) {
 		Queued: task.queued, QueuedIsMinimum: q.isPartial, Running: task.running, Retrying: task.retrying,
 		OldestQueuedAt: task.queuedAt, Held: task.hold(q.olderWorkers),
 	}
-	status.Queues = append(status.Queues, client.TaskQueueStatus{Queue: q.Name, Priority: priority, TaskBacklog: backlog})
+	inQueue := client.TaskQueueStatus{Queue: q.Name, Priority: priority, TaskBacklog: backlog}
+	status.Queues = append(status.Queues, inQueue)
 	status.Queued += backlog.Queued
 	status.Running += backlog.Running
 	status.Retrying += backlog.Retrying

@@ -31,7 +31,8 @@ func TestABacklogCountsUnreadAndOpenJobs(t *testing.T) {
 	f.push("shop.low", taskinfo.ValuePartition("render", 7), "render", "6", "7")
 	f.exec(`update waggle.segment set created_at = '2020-01-01T00:00:00Z' where count = 5;
 		insert into waggle.cancelled_message
-		select g.id, p.id, 1 from waggle.partition p join waggle.consumer_group g using (queue_id) where p.name <> 'shared'`)
+		select g.id, p.id, 1 from waggle.partition p join waggle.consumer_group g using (queue_id)
+		where p.name <> 'shared'`)
 
 	status := f.status("render")
 
@@ -77,7 +78,8 @@ func TestSharedPartitionsAreReadWithinBounds(t *testing.T) {
 	f.push(normal, shared, "mail", "1", "2", "3")
 	f.push(normal, "other", "mail", "4")
 	f.exec(`insert into waggle.cancelled_message
-		select g.id, p.id, 1 from waggle.partition p join waggle.consumer_group g using (queue_id) where p.name = 'shared'`)
+		select g.id, p.id, 1 from waggle.partition p join waggle.consumer_group g using (queue_id)
+		where p.name = 'shared'`)
 	requireQueued := func(want int64, isMinimum bool) {
 		t.Helper()
 		status := f.status("mail")
@@ -157,7 +159,10 @@ func TestAListShowsOnlyGrantedQueuesOfItsTenant(t *testing.T) {
 	_, err = f.Activity(low, tenant, client.TaskActivityQuery{App: "mall", Span: time.Hour})
 	require.Equal(t, &grant.MissingError{Grant: "inspect:mall.*"}, err)
 
-	for _, tighten := range []func(){func() { f.bounds.queues = 2 }, func() { f.bounds.queues, f.bounds.Tasks = 9, 1 }} {
+	for _, tighten := range []func(){
+		func() { f.bounds.queues = 2 },
+		func() { f.bounds.queues, f.bounds.Tasks = 9, 1 },
+	} {
 		tighten()
 		list, err := f.List(t.Context(), tenant, client.TaskQuery{})
 		require.NoError(t, err)

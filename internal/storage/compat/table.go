@@ -170,7 +170,7 @@ var Features = []*Feature{
 		Effect: Ignores, Older: "neither repairs them nor holds retention",
 	},
 	{
-		Name: "job-settings", Page: "guides/job-control.md",
+		Name: "job-settings", Page: "reference/job-routes.md",
 		Title:   "the group settings `maxOpen`, `fair`, `maxInFlightPerPartition` and `historySeconds`",
 		Release: "0.5.0", Step: migration.JobControl,
 		Effect: LockedOut, Older: "ignore these settings",
@@ -180,7 +180,7 @@ var Features = []*Feature{
 		commands: resetGroup,
 	},
 	{
-		Name: "cancellations", Title: "the cancellation of jobs", Page: "guides/job-control.md",
+		Name: "cancellations", Title: "the cancellation of jobs", Page: "reference/job-routes.md",
 		Release: "0.5.0", Step: migration.JobControl,
 		Effect: LockedOut, Older: "run cancelled jobs",
 		Stop: "Let the group's workers pass the cancelled jobs. Otherwise seek the group, which forgets " +
@@ -263,7 +263,7 @@ var Features = []*Feature{
 		probes: uniqueJobs(false), traces: uniqueJobs(true), commands: deleteQueue,
 	},
 	{
-		Name: "flows", Title: "flows", Page: "guides/flows.md",
+		Name: "flows", Title: "flows", Page: "guides/tasks.md#flows",
 		Release: "0.6.0", Step: migration.Tasks,
 		Effect: LockedOut, Older: "fail a flow for good", FirstUse: true, Urgent: true,
 		Stop: "Let each flow complete, or cancel it", Loses: "The states and results of flows",
