@@ -34,6 +34,14 @@ func aFilePausesAndResumesTasks(s tenantSite) {
 	require.Equal(s, []string{"render"}, s.pausedTasks())
 	require.Contains(s, s.apply(ExitDone, file).stdout, "no changes")
 
+	_, err = s.client.DeleteQueue(s.Context(), "shop.normal")
+	require.NoError(s, err)
+	_, err = s.client.DeclareApp(s.Context(), "shop")
+	require.NoError(s, err)
+	require.Contains(s, s.do("task list").stdout, "paused in some queues")
+	require.Contains(s, s.apply(ExitDone, file).stdout, "update task shop.render")
+	require.NotContains(s, s.do("task list").stdout, "in some queues")
+
 	exported, fresh := s.do("export").stdout, s.another()
 	fresh.apply(ExitDone, exported)
 	require.Equal(s, []string{"render"}, fresh.pausedTasks())

@@ -41,7 +41,7 @@ func (c *jobListCmd) Help() string {
 or dead letter is kept.
 
     waggle job list --app shop --tag order=1234
-    waggle job list --app shop --task resize --state failed --since 2h --handles
+    waggle job list --app shop --task resize --state failed --handles
 
 A filter reads the jobs one by one. --task, --state and --since make a search in many jobs faster.`
 }
@@ -126,7 +126,8 @@ func (c *jobListCmd) list(
 
 func (c *jobListCmd) write(w io.Writer, page client.Page[client.ListedJob]) {
 	if len(page.Rows) == 0 {
-		printf(w, "no job of app %s matches\n", show.EscapeValue(c.App))
+		printf(w, "no job of app %s matches; `waggle task list` has the names of apps and tasks\n",
+			show.EscapeValue(c.App))
 		return
 	}
 

@@ -102,7 +102,9 @@ func estimate(millis float64, samples int64) string {
 }
 
 func taskNotes(task *client.TaskStatus) (notes []string) {
-	if task.Paused {
+	if task.PartlyPaused {
+		notes = append(notes, "paused in some queues")
+	} else if task.Paused {
 		notes = append(notes, "paused")
 	}
 	if task.Held == client.TaskNoWorker {

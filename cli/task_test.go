@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/client/task"
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
@@ -60,4 +61,18 @@ func TestAnOperatorRemovesALimit(t *testing.T) {
 	require.Contains(t, a.run(0, "task unlimit shop.render"), "removed the limit 2 at a time")
 	require.Contains(t, a.run(0, "task unlimit shop.render"), "has no limit")
 	require.Regexp(t, `shop.kept .* 1 +limit 2 at a time\nshop.render .* 1 +-\n`, a.run(0, "task list"))
+}
+
+func TestWhyFollowsAJobThroughItsReplay(t *testing.T) {
+	t.Parallel()
+	url := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1)[0].URL
+	a := taskApp{Shell: testkit.Shell{T: t, URL: url}, client: testkit.NewClient(t, url), queue: "shop.normal"}
+	charge := task.Remote[task.None, task.None](task.NewApp("shop", task.Config{Client: a.client}), "charge")
+	handle, err := charge.Submit(t.Context(), task.None{})
+	require.NoError(t, err)
+
+	a.settle(client.DeadLetter)
+	a.run(0, "task pause shop.charge")
+	a.run(0, "dlq replay --queue QUEUE --scope queue")
+	require.Contains(t, a.Stdout("why --json --job "+handle.String()), `"task_paused"`)
 }

@@ -96,6 +96,8 @@ type TaskStatus struct {
 	OlderWorkers int `json:"olderWorkers"`
 	// Paused says that no job of the task is delivered.
 	Paused bool `json:"paused"`
+	// PartlyPaused says that it is paused, but not in all queues, as after one of them was deleted.
+	PartlyPaused bool `json:"partlyPaused,omitempty"`
 	// Limit is nil if the task has none.
 	Limit *TaskRule `json:"limit,omitempty"`
 	// Queues has the queues with unfinished jobs of the task, highest priority first.

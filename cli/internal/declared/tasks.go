@@ -89,7 +89,11 @@ func (f *File) planPauses(ctx context.Context, cl *client.Client) (changes []Cha
 		if app.isUsable && index < 0 && pause.paused && len(app.tasks) > 0 {
 			f.warn(pause.place, "the app has no such task yet; check the name")
 		}
-		if wasPaused := index >= 0 && app.tasks[index].Paused; app.isUsable && wasPaused != pause.paused {
+		var stored client.TaskStatus
+		if index >= 0 {
+			stored = app.tasks[index]
+		}
+		if app.isUsable && (stored.Paused != pause.paused || stored.PartlyPaused) {
 			changes = append(changes, pause.change())
 		}
 	}

@@ -81,7 +81,7 @@ func (r *Registration) hasLimit() bool {
 
 func (s *Service) register(ctx context.Context, r *Registration, names []string, found warnings) error {
 	if r.Renew && !r.Stopped {
-		done, err := store.Renew(ctx, s.env.DB, r.Tenant, names, r.Worker)
+		done, err := store.Renew(ctx, s.env.DB, r.Tenant, names, r.Worker, r.Tasks)
 		if err != nil || done {
 			return err
 		}
@@ -119,7 +119,10 @@ func (s *Service) planRegistration(
 		change.New.Orphaned = false
 
 		switch limit := r.Tasks[name]; {
-		case limit == task.Limit, r.Renew && task.IsRegistered:
+		case limit == task.Limit, r.Renew && task.IsRegistered && limit == taskinfo.Limit{}:
+		case r.Renew && task.IsRegistered:
+			found.add("the limit of task %s is not the one of this worker, because a worker that started later or an "+
+				"operator has changed it; restart this worker to state it again", name)
 		case lacksManage == nil:
 			change.New.Limit = limit
 		case task.Limit != taskinfo.Limit{}:

@@ -45,17 +45,21 @@ func TestARenewalStoresOnlyLimitsThatNoWorkerHasStated(t *testing.T) {
 
 	older := renewal(limits{"render": two, "paused": two, "new": two})
 	older.Worker = "w2"
-	f.accept(older)
+	for range 2 { // the second time, the worker has its rows
+		warnings := f.warningsOf(t.Context(), older)
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0], "the limit of task render is not the one of this worker")
+	}
 	require.Equal(t, []string{"new", "paused"}, f.names("concurrency = 2"))
 	require.Equal(t, []string{"paused"}, f.names("paused"))
 
 	f.must(f.env.Broker.DeleteQueue(t.Context(), tenant, "shop.normal"))
 	f.declare(tenant)
-	f.accept(older)
+	f.warningsOf(t.Context(), older)
 	require.Equal(t, []string{"new", "paused", "render"}, f.names("concurrency = 2"))
 
 	f.exec("delete from waggle.task where name = 'new'")
-	f.accept(older)
+	f.warningsOf(t.Context(), older)
 	require.Equal(t, 3, f.count("task where name = 'new' and concurrency = 2"))
 }
 

@@ -158,11 +158,15 @@ func (found survey) statuses(sums []store.TaskSum) []client.TaskStatus {
 		status := client.TaskStatus{
 			App: key.app, Task: key.task, TaskFigures: figuresOf(figures[key]), Queues: []client.TaskQueueStatus{},
 		}
+		runsSomewhere := false
 		for _, priority := range taskinfo.Priorities {
 			if queue := apps[key.app][taskinfo.Queue(key.app, priority)]; queue != nil {
 				queue.addTo(&status, priority)
+				task := queue.tasks[key.task]
+				runsSomewhere = runsSomewhere || task == nil || !task.rule.Paused
 			}
 		}
+		status.PartlyPaused = status.Paused && runsSomewhere
 		statuses = append(statuses, status)
 	}
 	return statuses

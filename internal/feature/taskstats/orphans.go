@@ -13,7 +13,8 @@ const orphanAge = 24 * time.Hour
 
 // MarkOrphans is a batch of a leader job. A task is orphaned while it is not paused, has had no registered worker for
 // taskregistry.AbsentAfter, and has an unfinished job that is a day old. Leased and delayed jobs count too, because a
-// worker hands such a job back several times before it dead-letters it.
+// worker hands such a job back several times before it dead-letters it. While an older worker is connected, no task is
+// orphaned: that worker may know it, and otherwise dead-letters the jobs itself.
 func (s *Service) MarkOrphans(ctx context.Context, fenced *pg.Fenced) (rows int64, _ error) {
 	ctx = pg.OneHistory(ctx)
 	err := s.surveyAll(ctx, orphanAge, func(q *queueState) error {
@@ -35,7 +36,7 @@ func (q *queueState) abandonedTasks() (abandoned map[string]bool, differs bool) 
 	abandoned = map[string]bool{}
 	for name, task := range q.tasks {
 		hasOldJob := !task.sentAt.IsZero() && q.Now.Sub(task.sentAt) >= orphanAge
-		if hasOldJob && !task.hadWorker && !task.rule.Paused {
+		if hasOldJob && !task.hadWorker && q.olderWorkers == 0 && !task.rule.Paused {
 			abandoned[name] = true
 		}
 		differs = differs || abandoned[name] != task.rule.Orphaned

@@ -70,3 +70,19 @@ func TestADeposedLeaderOrphansNothing(t *testing.T) {
 	require.Error(t, err)
 	require.Empty(t, f.orphans())
 }
+
+func TestNoTaskIsOrphanedBesideAnOlderWorker(t *testing.T) {
+	f := newFixture(t)
+	fenced, _ := f.Lead(t)
+	f.push(normal, taskinfo.Partition("slow"), "slow", "{}")
+	f.exec(`update waggle.segment set created_at = now() - interval '25 hours';
+		insert into waggle.group_worker
+		select id, 1, now(), now(), now() + interval '1 hour', 'tasks', 'older', '', 'sdk', '' from waggle.queue`)
+
+	f.must(f.MarkOrphans(t.Context(), fenced))
+	require.Empty(t, f.orphans())
+
+	f.exec("delete from waggle.group_worker")
+	f.must(f.MarkOrphans(t.Context(), fenced))
+	require.Equal(t, []string{"slow"}, f.orphans())
+}

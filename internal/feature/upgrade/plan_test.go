@@ -40,10 +40,11 @@ func TestTheStepsDependOnWhereTheClusterStands(t *testing.T) {
 		to, steps string
 		rollback  bool
 	}{
-		"an additive release":    {cluster(t, 27, 26, "0.6.0"), "0.7.0", "backup replace", false},
+		"an additive release":    {cluster(t, 26, 26, "0.5.0"), "0.6.0", "backup replace", false},
+		"the previous release":   {cluster(t, 27, 26, "0.6.0"), "0.7.0", "backup replace finalize", false},
 		"a skipped release":      {cluster(t, 20, 16, "0.4.0"), "0.6.0", "backup replace finalize", false},
 		"half way":               {cluster(t, 22, 16, "0.4.0", "0.7.0"), "0.7.0", "replace finalize", false},
-		"stopped brokers":        {cluster(t, 26, 26), "0.7.0", "backup start", false},
+		"stopped brokers":        {cluster(t, 26, 26), "0.7.0", "backup start finalize", false},
 		"no migration at start":  {cluster(t, 26, 26, "0.6.0"), "0.6.0", "up", false},
 		"a patch release":        {cluster(t, 27, 26, "0.6.0"), "0.6.1", "backup replace", false},
 		"a series":               {cluster(t, 27, 26, "0.6.1"), "0.6", "", false},
