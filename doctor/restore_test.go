@@ -66,6 +66,7 @@ func TestATableThatARestoreCouldNotReplaceIsFound(t *testing.T) {
 func TestFlowsThatAnOlderReleaseCouldFailAreFound(t *testing.T) {
 	t.Parallel()
 	url := pgtest.New(t, pgtest.Finalized()).URL
+	execute(t, url, "update waggle.gate set system_floor = 26")
 	require.False(t, examine(t, Config{DirectURL: url}).Has("feature-unprotected"))
 
 	execute(t, url, insertFlow)

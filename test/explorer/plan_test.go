@@ -54,7 +54,7 @@ func TestABadPlanNamesItsLineAndTheChoices(t *testing.T) {
 func TestConsecutiveSeedsPlanEveryPairAndFault(t *testing.T) {
 	t.Parallel()
 	c := newCoverage(func(*row) bool { return true })
-	for seed := range uint64(60) {
+	for seed := range uint64(80) {
 		p := generate(123456+seed, nil)
 		inCluster := map[string]bool{}
 		for _, r := range p.clusterWide() {

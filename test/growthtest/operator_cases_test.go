@@ -18,6 +18,7 @@ var tenantOperations = []operation{
 	{do: "waggle task list", shows: "shop.mail"},
 	{do: "waggle task list shop --since 7d", shows: "paused"},
 	{do: "waggle task resume shop.mail"},
+	{do: "waggle task unlimit shop.mail", shows: "removed"},
 	{do: "waggle job list --app shop", shows: "mail"},
 	{do: "GET tasks/activity?app=shop&task=mail"},
 	{do: "GET /ui/tasks", shows: "mail"},

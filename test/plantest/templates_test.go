@@ -29,6 +29,12 @@ var templates = []template{
 	{"broker/internal/delivery/store/", "/*skip*/", []string{"", "skip locked"}},
 	{"internal/feature/timer/store/", "/*except*/", []string{"", "<due_except.sql>"}},
 	{"internal/feature/job/store/", "/*flows*/", []string{"", "<expire_flows.sql>"}},
+	{"internal/feature/job/store/", "/*copied*/", []string{"", "<has_copy.sql>"}},
+	// The part is find_dropped.sql, which is also a statement of its own.
+	{"internal/feature/job/store/", "/*dropped*/", []string{"select $4::int::text"}},
+	{"internal/feature/joblist/store/", "/*picked*/", []string{
+		"<pick_few_timers.sql>", "<pick_tenant_timers.sql>", "<pick_dead_timers.sql>",
+	}},
 
 	{outboxStore + "age_by_time", `"due" d`, []string{"<due_by_time.sql> d"}},
 	{outboxStore + "few_are_due", `"due" d`, []string{"<due_by_time.sql> d"}},

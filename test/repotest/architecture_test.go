@@ -252,8 +252,8 @@ func TestImportsAreJudgedByPath(t *testing.T) {
 
 // components lists the broker's components from the bottom up. The other packages in broker/internal are below all.
 var components = []string{
-	"contract", "process", "catalog", "codec", "leasecache", "fixture", "rounds", "outcomes", "giveback", "commit",
-	"produce", "dispatch", "ack", "pop", "txn", "manage", "topic", "sqs",
+	"contract", "process", "catalog", "codec", "leasecache", "fixture", "rounds", "outcomes", "taskmetrics",
+	"giveback", "commit", "produce", "dispatch", "ack", "pop", "txn", "manage", "topic", "sqs",
 }
 
 func TestImportsOfBrokerComponentsPointDownwards(t *testing.T) {

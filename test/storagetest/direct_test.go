@@ -18,6 +18,7 @@ var toDirect = options{"storage": "direct"}
 func TestADirectQueueLocksEarlierReleasesOut(t *testing.T) {
 	const before = migration.DirectWrites - 1
 	f := newFixture(t)
+	f.LowerFloor(t)
 	m, db := f.migration(), f.Env.DB
 	old := pg.Registration{StartID: uuid.New(), Name: "old", Build: schema.ThisBuild("0.5.0"), ObjectStore: "s3://b"}
 	old.Build.Knows = before

@@ -52,7 +52,7 @@ func TestThePlanFollowsAnUpgrade(t *testing.T) {
 	require.Equal(t, []string{"backup", "replace", "finalize"}, stepNames(plan))
 	require.False(t, plan.Rollback || plan.Downtime)
 	require.Contains(t, plan.Steps[1].Text, "a, b. The first one applies migrations 21 to 22")
-	require.Regexp(t, "locks out releases before 0.5.0.*API keys.*flows", plan.Steps[2].Text)
+	require.Regexp(t, "locks out releases before 0.7.0.*API keys.*flows", plan.Steps[2].Text)
 
 	partly := s.plan("--to", "0.5")
 	require.Equal(t, "waggle migrate finalize --target-version 26", strings.Join(partly.Steps[2].Command, " "))
@@ -77,7 +77,7 @@ func TestThePlanFollowsAnUpgrade(t *testing.T) {
 	require.Equal(t, []string{"backup", "stop", "down", "start"}, stepNames(back))
 	require.Contains(t, back.Loses, "The states and results of flows")
 	require.Equal(t, []string{"downtime"}, names(s.plan("--to", "0.4.0", "--rolling").Obstacles))
-	require.Empty(t, s.plan("--to", "0.5.0").Loses)
+	require.NotContains(t, s.plan("--to", "0.6.0").Loses, "The states and results of flows")
 
 	s.stop()
 	s.run(back.Steps[2].Command[1:]...)
@@ -157,6 +157,7 @@ func TestThePlanChecksPrivileges(t *testing.T) {
 func TestThePlanNamesWorkersSpoolsAndLockOuts(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
+	s.run("migrate", "up", "--target-version", "28")
 	s.start("")
 	s.stop()
 	s.register("a", "0.5.0", 26)

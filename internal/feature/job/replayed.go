@@ -3,6 +3,8 @@ package job
 import (
 	"context"
 	"errors"
+	"strings"
+	"unicode/utf8"
 
 	"waggle/broker/wireid"
 	"waggle/internal/feature/job/store"
@@ -68,7 +70,7 @@ func (s *Service) findReplayed(ctx context.Context, name Name, scope *store.Scop
 	switch {
 	case name.ID != nil:
 		replayed, err = s.findCopyByID(ctx, job, name)
-	case name.TransactionID != nil:
+	case name.TransactionID != nil && isText(*name.TransactionID):
 		job.TransactionID = *name.TransactionID
 		replayed, err = s.searchReplayed(ctx, job, name, scope)
 	}
@@ -80,6 +82,9 @@ func (s *Service) findReplayed(ctx context.Context, name Name, scope *store.Scop
 	}
 	return job.movedTo(replayed), nil
 }
+
+// isText reports whether PostgreSQL accepts the string as text.
+func isText(s string) bool { return utf8.ValidString(s) && !strings.Contains(s, "\x00") }
 
 // findCopyByID serves a job whose partition was deleted after a replay into another one.
 func (s *Service) findCopyByID(ctx context.Context, job located, name Name) (*store.Replayed, error) {
