@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -145,6 +146,7 @@ func (s *Server) readBatchPop(x *exchange, batch *ackBatch) (broker.PopRequest, 
 var popFields = map[string]string{
 	"queue": "string", "partition": "string", "namespace": "string", "task": "string", "consumerGroup": "string",
 	"subscriptionMode": "string", "subscriptionFrom": "string", "delivery": "string", "taskDigests": "string",
+	"tasks": "array",
 	"batch": "integer", "maxBytes": "integer", "partitions": "integer", "perKey": "integer", "timeout": "integer",
 	"leaseSeconds": "integer",
 	"wait":         "boolean", "autoAck": "boolean", "conflation": "boolean", "autopilot": "boolean",
@@ -168,6 +170,8 @@ func (x *exchange) scanPop(scanner *jsonwire.Scanner) query {
 			scanner.Raw()
 		case scanner.Null():
 			delete(parameters, name)
+		case kind == "array":
+			parameters[name] = scanPopTexts(scanner, name)
 		default:
 			parameters[name] = []string{scanPopValue(scanner, name, kind)}
 		}
@@ -185,4 +189,12 @@ func scanPopValue(scanner *jsonwire.Scanner, name, kind string) string {
 		scanner.Fail(fmt.Errorf("pop.%s must be a JSON %s", name, kind))
 	}
 	return string(scanner.Raw())
+}
+
+// scanPopTexts reads what a query string has as a repeated parameter.
+func scanPopTexts(scanner *jsonwire.Scanner, name string) (texts []string) {
+	if err := json.Unmarshal(scanner.Raw(), &texts); err != nil || len(texts) == 0 {
+		scanner.Fail(fmt.Errorf("pop.%s must be a JSON array of at least one string", name))
+	}
+	return texts
 }

@@ -34,7 +34,6 @@ var popAdvice = map[string]string{
 	"count":            didYouMean("batch"),
 	"max":              didYouMean("batch"),
 	"maxmessages":      didYouMean("batch"),
-	"tasks":            didYouMean("taskDigests"),
 	"where":            useFilter,
 	"filter":           useFilter,
 	"topics":           useFilter,

@@ -73,6 +73,6 @@ func TestWhyFollowsAJobThroughItsReplay(t *testing.T) {
 
 	a.settle(client.DeadLetter)
 	a.run(0, "task pause shop.charge")
-	a.run(0, "dlq replay --queue QUEUE --scope queue")
+	a.run(0, "dlq replay --queue QUEUE --scope queue --task charge")
 	require.Contains(t, a.Stdout("why --json --job "+handle.String()), `"task_paused"`)
 }

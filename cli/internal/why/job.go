@@ -37,19 +37,19 @@ func GatherJob(ctx context.Context, cl *client.Client, job client.JobRef, connec
 
 	// After a replay, the status is that of the copy, which has other IDs.
 	if m := group.delivery.Message; m == nil || m.Offset != *status.Offset {
-		asked.TransactionID = messageIDAt(ctx, cl, asked, *status.Offset)
+		asked.TransactionID = transactionIDAt(ctx, cl, asked, *status.Offset)
 		group, err = Gather(ctx, cl, asked, connection)
 	}
 	return &JobFacts{status: status, group: group}, err
 }
 
-// messageIDAt returns nothing if the message cannot be read. The reasons are then those of its whole partition.
-func messageIDAt(ctx context.Context, cl *client.Client, in client.DeliveryQuery, offset int64) string {
+// transactionIDAt returns nothing if the message cannot be read. The reasons are then those of its partition.
+func transactionIDAt(ctx context.Context, cl *client.Client, in client.DeliveryQuery, offset int64) string {
 	fetched, err := cl.Fetch(ctx, in.Queue, in.Partition, offset)
 	if err != nil || len(fetched.Records) == 0 || fetched.Records[0].Offset != offset {
 		return ""
 	}
-	return fetched.Records[0].ID
+	return fetched.Records[0].TransactionID
 }
 
 // Status returns the job's status.
