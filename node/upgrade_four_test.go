@@ -71,11 +71,12 @@ func fourReleases(t *testing.T, programs []string) {
 	for _, m := range []*testkit.Member{c[0], c[1], c[5]} {
 		change(m, programs[3])
 	}
-	require.Zero(t, migrate(t, programs[3], database.URL, "finalize").code)
+	require.Zero(t, migrate(t, programs[3], database.URL, "finalize", "--target-version", "28").code)
 	for _, m := range []*testkit.Member{c[2], c[4]} {
 		tasks.awaitProgress(t)
 		change(m, programs[3])
 	}
+	require.Zero(t, migrate(t, programs[3], database.URL, "finalize").code)
 	tasks.awaitProgress(t)
 	require.Empty(t, planOf(t, database.URL).Steps)
 

@@ -5,13 +5,17 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"waggle/client"
 	"waggle/client/internal/taskhook"
 	"waggle/client/task"
+	"waggle/internal/domain/taskinfo"
 )
 
 // The inserts name only columns that both the built-in table and that of `waggle outbox ddl` have.
@@ -86,6 +90,11 @@ func (t Task[A, R]) insert(ctx context.Context, item client.Item, exec execute) 
 	if t.ownTable != "" {
 		table = pgx.Identifier(strings.Split(t.ownTable, ".")).Sanitize()
 		remedy = ownTableRemedy
+	}
+
+	if item.Delay > 0 {
+		item.Headers = maps.Clone(item.Headers)
+		item.Headers[taskinfo.DelayHeader] = strconv.FormatInt((item.Delay + time.Millisecond - 1).Milliseconds(), 10)
 	}
 
 	headers, _ := json.Marshal(item.Headers) // only strings

@@ -297,7 +297,8 @@ var cases = map[string]featureCase{
 			require.Equal(s, http.StatusNoContent, s.request("GET", taskPop, "").Status)
 		},
 		older: func(s *site) {
-			require.Equal(s, 2, strings.Count(s.call("GET", taskPop+"&tasks=other", ""), "waggle-task"))
+			popped := s.call("GET", taskPop+"&tasks=other&partitions=2", "")
+			require.Equal(s, 2, strings.Count(popped, "waggle-task"))
 		},
 	},
 	"task-figures": {refused: "tasks"},

@@ -15,6 +15,9 @@ const (
 	Group = "tasks"
 	// TaskHeader holds the name of a job's task.
 	TaskHeader = "waggle-task"
+	// DelayHeader holds the delay of a job in an outbox in milliseconds, so that it can be repaired after a step of the
+	// clock.
+	DelayHeader = "waggle-delay-ms"
 	// FlowHeader holds ID/STAGE/POSITION in the jobs of a flow.
 	FlowHeader = "waggle-flow"
 

@@ -29,6 +29,7 @@ var repairedColumns = map[string][]string{
 	"timers":             {"timer.due_at", "timer.stamp"},
 	"ticks":              {"timer.created_at"},
 	"timer_retries":      {"timer.updated_at"},
+	"outbox_delays":      {"outbox.scheduled_at"},
 	"kv":                 {"kv.expires_at", "kv.updated_at"},
 	"archives":           {"archive.held_until", "archive.stamp"},
 	"sqs_digests":        {"sqs_digest.expires_at"},
@@ -50,7 +51,7 @@ var otherColumns = map[string][]string{
 		"consumer_group.start_at", "consumer_group.registered_at", "partition.created_at", "kafka_epoch.started_at",
 	},
 	"named by a user or producer, and stays as named": {
-		"timer.deliver_at", "outbox.scheduled_at", "segment.max_timestamp", "timestamp_block.max_timestamp",
+		"timer.deliver_at", "segment.max_timestamp", "timestamp_block.max_timestamp",
 	},
 	"set and checked by the brokers' clocks": {"api_key.created_at", "api_key.expires_at", "api_key.used_at"},
 	"deleted by age: later after a step back, and Monitor.Guard holds the job after a step forward": {

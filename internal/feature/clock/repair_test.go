@@ -96,6 +96,13 @@ var repairCases = []struct {
 		ended: "rate_at <= now() from waggle.consumer_group",
 	},
 	{
+		name: "outbox_delays", atOnce: true,
+		insert: `insert into waggle.outbox (topic, payload, headers, scheduled_at)
+			select 'q', '{}', h::jsonb, at + interval '1 minute' from t, unnest(array['{"waggle-delay-ms":"60000"}', '{}']) h`,
+		ended: `count(*) filter (where scheduled_at - now() between '30 seconds' and '1 minute' and headers <> '{}') = 1
+			and max(scheduled_at) > now() + interval '2 minutes' from waggle.outbox`,
+	},
+	{
 		name: "task_rates", atOnce: true,
 		insert: "insert into waggle.task_rate select -1, 0, 1, at, at + interval '1 hour', '' from t",
 		ended:  "taken_at <= now() and full_at = taken_at + interval '1 hour' from waggle.task_rate",

@@ -28,7 +28,9 @@ export class TaskOutbox {
 
   /** Inserts a job, and returns its transaction ID. The delay counts from now, by the clock of that database. */
   async insert(tx: OutboxTarget, job: EncodedJob, delayMs: number | undefined): Promise<string> {
-    const { id, key, payload, headers } = rowOf({ data: job.payload, key: job.key, headers: job.headers });
+    // Brokers repair the row by this header if the database's clock is set back.
+    const sent = delayMs ? { ...job.headers, "waggle-delay-ms": String(delayMs) } : job.headers;
+    const { id, key, payload, headers } = rowOf({ data: job.payload, key: job.key, headers: sent });
     const columns = ["id", "topic", "key", "payload", "headers"];
     const expressions = ["$1::text::uuid", "$2::text", "$3::text", "$4::text::json", "$5::text::jsonb"];
     const values = [id, job.queue, key, payload, headers];

@@ -40,6 +40,7 @@ var Repairs = []Repair{
 	{Name: "timers", migration: migration.Stamps},
 	{Name: "ticks", migration: 13},
 	{Name: "timer_retries", migration: 13},
+	{Name: "outbox_delays", migration: migration.Outbox},
 	{Name: "kv", migration: 13},
 	{Name: "archives", migration: migration.Stamps},
 	{Name: "sqs_digests", migration: 19},

@@ -1,6 +1,7 @@
 """Writes a job to an outbox table, in the application's transaction."""
 
 import contextlib
+import dataclasses
 import re
 from collections.abc import Iterator
 from typing import Any
@@ -67,6 +68,10 @@ class JobOutbox:
     def _statement(self, queue: str, message: OutboxMessage[Any], delay: Duration | None) -> _database.Statement:
         if self._own_table is None:
             check_schema(self._schema)
+
+        if delay:  # Brokers repair the row by this header if the database's clock is set back.
+            headers = {**(message.headers or {}), "waggle-delay-ms": str(milliseconds(delay, "delay"))}
+            message = dataclasses.replace(message, headers=headers)
 
         row = encode_row(message)
         columns = dict(_COLUMNS)
