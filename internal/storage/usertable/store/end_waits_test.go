@@ -31,6 +31,22 @@ func TestAnOutboxIsReleasedAfterAStepBack(t *testing.T) {
 	require.Nil(t, next)
 }
 
+func TestADelayedJobInAnOutboxWaitsOnlyForItsDelayAfterAStepBack(t *testing.T) {
+	t.Parallel()
+	table := newTable(t, usertable.Outbox)
+	run(t, table, ahead+`insert into outbox (payload, topic, headers, created_at, scheduled_at)
+		select '1', 'q', '{"waggle-delay-ms":"60000"}', at, at + wait from t`)
+
+	next, err := table.EndWaits(t.Context(), time.Now(), "")
+	require.NoError(t, err)
+	require.NotNil(t, next)
+	holds(t, table, `scheduled_at - now() between '30 seconds' and '1 minute' from outbox`)
+
+	next, err = table.EndWaits(t.Context(), time.Now(), "")
+	require.NoError(t, err)
+	require.Nil(t, next)
+}
+
 func TestAnInboxIsReleasedAfterAStepBack(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, usertable.Inbox)
