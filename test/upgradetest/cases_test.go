@@ -2,7 +2,6 @@ package upgradetest
 
 import (
 	"net/http"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
@@ -297,8 +296,9 @@ var cases = map[string]featureCase{
 			require.Equal(s, http.StatusNoContent, s.request("GET", taskPop, "").Status)
 		},
 		older: func(s *site) {
-			popped := s.call("GET", taskPop+"&tasks=other&partitions=2", "")
-			require.Equal(s, 2, strings.Count(popped, "waggle-task"))
+			for range 2 {
+				require.Contains(s, s.call("GET", taskPop+"&tasks=other&batch=1&wait=true", ""), "resize")
+			}
 		},
 	},
 	"task-figures": {refused: "tasks"},
