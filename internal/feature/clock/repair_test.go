@@ -98,7 +98,8 @@ var repairCases = []struct {
 	{
 		name: "outbox_delays", atOnce: true,
 		insert: `insert into waggle.outbox (topic, payload, headers, scheduled_at)
-			select 'q', '{}', h::jsonb, at + interval '1 minute' from t, unnest(array['{"waggle-delay-ms":"60000"}', '{}']) h`,
+			select 'q', '{}', h::jsonb, at + interval '1 minute'
+			from t, unnest(array['{"waggle-delay-ms":"60000"}', '{}']) h`,
 		ended: `count(*) filter (where scheduled_at - now() between '30 seconds' and '1 minute' and headers <> '{}') = 1
 			and max(scheduled_at) > now() + interval '2 minutes' from waggle.outbox`,
 	},
