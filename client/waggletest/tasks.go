@@ -24,8 +24,8 @@ type Tasks struct {
 	t      testing.TB
 	broker *memorybroker.Broker
 
-	mu   sync.Mutex // guards apps
-	apps map[*task.App]bool
+	mu   sync.Mutex          // guards apps
+	apps *map[*task.App]bool // a pointer, because Tasks was released as a comparable type
 }
 
 // TaskJob is a job that a test has sent.
@@ -51,7 +51,7 @@ type TaskJob struct {
 func NewTasks(t testing.TB, apps ...*task.App) *Tasks {
 	t.Helper()
 
-	s := &Tasks{t: t, broker: memorybroker.New(t.Context), apps: map[*task.App]bool{}}
+	s := &Tasks{t: t, broker: memorybroker.New(t.Context), apps: &map[*task.App]bool{}}
 	for _, app := range apps {
 		s.serve(app)
 	}
@@ -82,8 +82,9 @@ func (s *Tasks) serve(app *task.App) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if !s.apps[app] {
-		s.apps[app] = true
+	served := *s.apps
+	if !served[app] {
+		served[app] = true
 		s.broker.Serve(s.attach(app))
 	}
 }
