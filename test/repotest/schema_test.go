@@ -52,7 +52,7 @@ func TestEverySchemaNameInSQLIsRewritten(t *testing.T) {
 
 	comment := regexp.MustCompile(`(?m)^\s*--.*$`)
 	notTheSchema := regexp.MustCompile("(current_setting|set_config)\\('waggle\\.|'/waggle'|'waggle/other '|" +
-		"\\^waggle|`waggle |'waggle (doctor|needs)|older waggle schema")
+		"\\^waggle|`waggle |'waggle (doctor|needs)|older waggle schema|waggle-delay-ms")
 	leftover := regexp.MustCompile(`(?i).*\bwaggle\b.*`)
 
 	for name, text := range productFiles(t, ".sql") {
