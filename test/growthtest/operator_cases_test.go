@@ -78,7 +78,7 @@ var tenantOperations = []operation{
 	{do: "GET /ui/kv", shows: "old", grows: []growth{keyTotals}},
 	{do: "GET /ui/connectors"},
 	{do: "GET /ui/api-keys"},
-	{do: "GET /ui/audit", shows: "old-jobs"},
+	{do: "GET /ui/audit", shows: "task.pause"},
 	{do: "GET /ui/cluster"},
 
 	// Routes that those do not use.
@@ -189,6 +189,7 @@ var queueOperations = []operation{
 	{do: "GET messages?queue=old-jobs&from={time}", shows: "old-jobs"},
 	{do: "GET resources/messages?queue=old-jobs&before={time}", shows: "old-jobs"},
 	{do: "GET messages/{partition}/rare-1", shows: "rare-1", grows: []growth{logSearch}},
+	{do: "GET resources/messages/{message}", shows: "old-jobs"},
 	{do: "POST traces", input: `{"partitionId":"{partition}","transactionId":"t","data":1}`, ends: 201},
 	{do: "GET traces/{partition}/t"},
 
