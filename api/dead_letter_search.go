@@ -23,8 +23,10 @@ func (s *Server) deadLetterSearchRoutes() []*route {
 		limited := s.inTurn(serve)
 		return map[string]handler{http.MethodGet: limited, http.MethodHead: limited}
 	}
+	letters := read(s.searchDeadLetters)
+	letters[http.MethodDelete] = s.deleteDeadLettersBefore
 	return []*route{
-		{pattern: "/api/v1/resources/dead-letters", scoped: true, methods: read(s.searchDeadLetters)},
+		{pattern: "/api/v1/resources/dead-letters", scoped: true, methods: letters},
 		{pattern: "/api/v1/resources/dead-letters/by-task", scoped: true, methods: read(s.searchDeadLettersByTask)},
 	}
 }

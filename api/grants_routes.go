@@ -75,6 +75,7 @@ var routeResources = map[string]routeResource{
 	"GET /api/v1/dlq":                                         filtered,
 	"GET /api/v1/resources/dead-letters":                      filtered,
 	"GET /api/v1/resources/dead-letters/by-task":              filtered,
+	"DELETE /api/v1/resources/dead-letters":                   queueParameter(grant.ToManage),
 	"DELETE /api/v1/dlq":                                      queueParameter(grant.ToManage),
 	"GET /api/v1/dlq/:id":                                     behindID,
 	"DELETE /api/v1/dlq/:id":                                  behindID,

@@ -35,7 +35,14 @@ func (b *Broker) DeleteMessage(
 func (b *Broker) DeleteDeadLetters(
 	ctx context.Context, tenant uuid.UUID, queue string, group *string,
 ) (letters int64, err error) {
-	return b.manage.DeleteDeadLetters(ctx, tenant, queue, group)
+	return b.manage.DeleteDeadLetters(ctx, tenant, queue, group, nil)
+}
+
+// DeleteDeadLettersBefore is DeleteDeadLetters for those that failed before a time of the database's clock.
+func (b *Broker) DeleteDeadLettersBefore(
+	ctx context.Context, tenant uuid.UUID, queue string, group *string, before time.Time,
+) (letters int64, err error) {
+	return b.manage.DeleteDeadLetters(ctx, tenant, queue, group, &before)
 }
 
 // DeclaredQueues returns a page of queues by name. It leaves out the options that Configure gives a new queue both with

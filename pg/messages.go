@@ -185,15 +185,21 @@ func (d *DB) DeleteBuried(ctx context.Context, tenant uuid.UUID, partition int64
 	return rows, nil
 }
 
-// DeleteDeadLetters removes up to limit dead letters of a queue, of one group where it is given, and counts them.
-func (d *DB) DeleteDeadLetters(ctx context.Context, queue QueueName, group *string, limit int) (rows int64, err error) {
-	return d.DeleteDeadLettersOfRow(ctx, queue, 0, group, limit)
+// LetterDeletion selects the dead letters to delete.
+type LetterDeletion struct {
+	Queue QueueName
+	// Row spares a queue that has another row ID. With 0, any ID matches.
+	Row int64
+	// Group is nil for all groups.
+	Group *string
+	// Before, unless it is nil, spares the dead letters that failed at or after this time.
+	Before *time.Time
 }
 
-// DeleteDeadLettersOfRow is DeleteDeadLetters, but spares a queue whose row ID is not only. With 0, any ID matches.
-func (d *DB) DeleteDeadLettersOfRow(ctx context.Context, queue QueueName, only int64, group *string, limit int,
-) (rows int64, err error) {
-	rows, err = d.removeLetters(ctx, "delete_dead_letters", [16]byte(queue.Tenant), queue.Name, group, limit, only)
+// DeleteDeadLetters removes up to limit dead letters, and counts them.
+func (d *DB) DeleteDeadLetters(ctx context.Context, of LetterDeletion, limit int) (rows int64, err error) {
+	tenant := [16]byte(of.Queue.Tenant)
+	rows, err = d.removeLetters(ctx, "delete_dead_letters", tenant, of.Queue.Name, of.Group, limit, of.Row, of.Before)
 	if err != nil {
 		return 0, fmt.Errorf("delete dead letters: %w", err)
 	}

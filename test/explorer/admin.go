@@ -182,8 +182,9 @@ var commandRows = []*row{
 		},
 	},
 	{
-		name: "discard", needs: deadLetters, variants: list("all", "one", "message"), do: discard,
-		covers:  list(remove("/dlq"), remove("/dlq/{id}"), remove("/messages/{partitionId}/{transactionId}")),
+		name: "discard", needs: deadLetters, variants: list("all", "before", "one", "message"), do: discard,
+		covers: list(remove("/dlq"), remove("/resources/dead-letters"), remove("/dlq/{id}"),
+			remove("/messages/{partitionId}/{transactionId}")),
 		permits: []permit{{effects: discards}}, companions: list("reject"),
 	},
 

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"waggle/client"
 )
@@ -258,8 +259,11 @@ func discard(t *turn) error {
 	}
 
 	switch t.variant {
+	case "before":
+		_, err = t.client.DeleteDeadLettersBefore(t.ctx, t.queue, t.group, letter.FailedAt.Add(time.Millisecond))
+		return err
 	case "one":
-		return t.request(http.MethodDelete, "/dlq/"+letter.ID, "")
+		return t.client.DeleteDeadLetter(t.ctx, letter.ID)
 	case "message":
 		return t.request(http.MethodDelete, messagePath(letter), "")
 	}

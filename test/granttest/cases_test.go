@@ -86,6 +86,7 @@ var walks = []struct {
 		`POST configure/preview {"kind":"schedule","name":"new","settings":{"cron":"@daily","queue":"{q}"}}`,
 		`POST configure/preview {"kind":"schedule","name":"{q}","settings":{"queue":"own"}}`,
 		`POST dlq/replay {"queue":"{q}"}`, "DELETE dlq?queue={q}",
+		"DELETE resources/dead-letters?queue={q}&to=2001-01-01T00:00:00Z",
 		"POST " + jobs + "/retry" + job, "POST " + jobs + "/dead-letter" + job, "POST " + jobs + "/cancel" + job,
 		`POST ` + group + `/seek {"toEnd":true}`, "POST " + group + "/partitions/p/seek",
 		`POST consumer-groups/lagging/subscription {"subscriptionTimestamp":"2026-01-01T00:00:00Z"}`,

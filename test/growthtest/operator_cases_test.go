@@ -241,6 +241,7 @@ var queueOperations = []operation{
 	{do: `POST messages/{partition}/rare-10/retry {"scope":"queue"}`},
 	{do: "DELETE messages/{partition}/rare-11"},
 	{do: "DELETE dlq/{letter}"},
+	{do: "DELETE resources/dead-letters?queue=old-jobs&to=2001-01-01T00:00:00Z"},
 	{do: "waggle dlq delete old-jobs --group rare"},
 
 	// Timers and schedules.

@@ -103,7 +103,8 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant uuid.UUID, name stri
 func (svc *Service) DeleteQueueRow(
 	ctx context.Context, tenant uuid.UUID, name string, only int64,
 ) (existed bool, err error) {
-	if _, err := svc.deleteDeadLetters(ctx, pg.QueueName{Tenant: tenant, Name: name}, only, nil); err != nil {
+	letters := pg.LetterDeletion{Queue: pg.QueueName{Tenant: tenant, Name: name}, Row: only}
+	if _, err := svc.deleteDeadLetters(ctx, letters); err != nil {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)

@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -36,9 +37,9 @@ func (svc *Service) DeleteMessage(
 }
 
 // DeleteDeadLetters deletes a queue's dead letters, or only one group's, and returns their number. It works in batches;
-// after a failure, call it again.
+// after a failure, call it again. Unless before is nil, it spares those that failed at or after that time.
 func (svc *Service) DeleteDeadLetters(
-	ctx context.Context, tenant uuid.UUID, queue string, group *string,
+	ctx context.Context, tenant uuid.UUID, queue string, group *string, before *time.Time,
 ) (letters int64, err error) {
 	ctx = pg.OneHistory(ctx)
 	if !contract.ValidName(queue) {
@@ -54,7 +55,7 @@ func (svc *Service) DeleteDeadLetters(
 	if err != nil {
 		return 0, err
 	}
-	return svc.deleteDeadLetters(ctx, name, row, group)
+	return svc.deleteDeadLetters(ctx, pg.LetterDeletion{Queue: name, Row: row, Group: group, Before: before})
 }
 
 // noRow matches no queue. A deletion of nothing still runs its transaction, which waits for synchronous standbys.
@@ -73,18 +74,21 @@ func (svc *Service) currentRow(ctx context.Context, name pg.QueueName) (int64, e
 	return rows[0].ID, nil
 }
 
-func (svc *Service) deleteDeadLetters(ctx context.Context, name pg.QueueName, row int64, group *string,
-) (letters int64, err error) {
+func (svc *Service) deleteDeadLetters(ctx context.Context, of pg.LetterDeletion) (letters int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Bulk)
 	defer cancel()
 
+	details := audit.Values{"group": of.Group}
+	if of.Before != nil {
+		details["to"] = of.Before.UTC()
+	}
 	ctx, work := audit.Begin(ctx, audit.Change{
-		Tenant: name.Tenant, Action: "dlq.purge", Queue: name.Name, Details: audit.Values{"group": group},
+		Tenant: of.Queue.Tenant, Action: "dlq.purge", Queue: of.Queue.Name, Details: details,
 	})
 	defer func() { work.End(ctx, err) }()
 
 	for {
-		n, err := svc.db.DeleteDeadLettersOfRow(ctx, name, row, group, DeadLetterBatch)
+		n, err := svc.db.DeleteDeadLetters(ctx, of, DeadLetterBatch)
 		letters += n
 		if err != nil || n < DeadLetterBatch {
 			return letters, contract.MarkUnreachable(err)
