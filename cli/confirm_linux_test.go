@@ -38,7 +38,8 @@ const (
 )
 
 // inTerminal runs a command, answers its question if it asks one, and returns what the terminal has shown.
-func (q jobQueue) inTerminal(code int, answer, command string) string {
+// It calls the functions meanwhile before it answers.
+func (q jobQueue) inTerminal(code int, answer, command string, meanwhile ...func()) string {
 	q.Helper()
 	user, program := openTerminal(q.T)
 	ctx, cancel := context.WithTimeout(q.Context(), time.Minute)
@@ -61,6 +62,9 @@ func (q jobQueue) inTerminal(code int, answer, command string) string {
 		case answer == interrupt:
 			cancel()
 		default:
+			for _, do := range meanwhile {
+				do()
+			}
 			_, err = user.WriteString(answer)
 			require.NoError(q, err)
 		}
@@ -91,6 +95,7 @@ func TestDestructiveCommandsAskInATerminal(t *testing.T) {
 		"offset":    {"seek QUEUE --group QUEUE --partition p --to offset:2", "up to 1 message that"},
 		"letters":   {"dlq delete QUEUE", "1 dead letter"},
 		"ofgroup":   {"dlq delete QUEUE --group QUEUE", "1 dead letter"},
+		"matches":   {"dlq delete QUEUE --contains a", "1 dead letter"},
 		"retention": {"queue configure QUEUE retentionEnabled=true retentionSeconds=1h", "older than retentionSeconds"},
 		"filter":    {"group configure QUEUE --queue QUEUE --topics a", "messages that do not match"},
 		"history":   {"group configure QUEUE --queue QUEUE --history 0", "attempts and results"},
@@ -113,6 +118,18 @@ func TestDestructiveCommandsAskInATerminal(t *testing.T) {
 			require.NotContains(t, queue("-script").run(ExitDone, "n\n", test.command).stderr, question)
 		})
 	}
+}
+
+func TestADeadLetterThatArrivesDuringTheQuestionIsKept(t *testing.T) {
+	t.Parallel()
+	q := serveEngine(t, pgtest.Finalized())
+	q.withWork()
+	giveUp := func() { q.run(ExitDone, q.pop("--delivery key --limit 1"), "ack --status dlq --error later") }
+
+	require.Contains(t, q.inTerminal(ExitDone, "y\n", "dlq delete QUEUE", giveUp), "deleted 1 dead letters")
+	shown := q.inTerminal(ExitDone, "y\n", "dlq delete QUEUE --contains later", giveUp)
+	require.Contains(t, shown, "deleted 1 dead letters")
+	require.Equal(t, 1, strings.Count(q.run(ExitDone, "", "dlq list QUEUE").stdout, "later"))
 }
 
 func TestOnlyYesConfirms(t *testing.T) {

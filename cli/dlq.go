@@ -37,15 +37,23 @@ type DLQListCmd struct {
 // Run implements the command.
 func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) ([]client.DeadLetterMessage, error) {
-		if c.Contains != "" || c.Task != "" {
-			return c.search(ctx, cl, s)
+		letters, err := c.list(ctx, cl, s)
+		if err == nil && len(letters) == 0 {
+			err = requireLetterSource(ctx, cl, c.Queue, c.Group)
 		}
-		letters, err := cl.DeadLetters(ctx, client.DeadLetterQuery{
-			Queue: c.Queue, Group: c.Group, Limit: c.Limit, Offset: c.Offset,
-		})
-		return orEmpty(letters), named("list dead letters", err)
+		return letters, err
 	}
 	return request(c, s, send, writeDeadLetters)
+}
+
+func (c *DLQListCmd) list(ctx context.Context, cl *client.Client, s *Session) ([]client.DeadLetterMessage, error) {
+	if c.Contains != "" || c.Task != "" {
+		return c.search(ctx, cl, s)
+	}
+	letters, err := cl.DeadLetters(ctx, client.DeadLetterQuery{
+		Queue: c.Queue, Group: c.Group, Limit: c.Limit, Offset: c.Offset,
+	})
+	return orEmpty(letters), named("list dead letters", err)
 }
 
 // writeDeadLetters has a column for the task only if a dead letter has one.
@@ -90,32 +98,5 @@ func (c *dlqGetCmd) Run(ctx context.Context, s *Session) error {
 	}
 	return request(&c.Remote, s, read, func(w io.Writer, letter *client.DeadLetterMessage) {
 		_ = writeJSON(w, letter.Data, "") // print reports write errors
-	})
-}
-
-// DLQDeleteCmd deletes dead letters.
-type DLQDeleteCmd struct {
-	Connection
-	Output
-	Confirmation
-	Queue string `arg:"" help:"Queue name."`
-	Group string `help:"Delete only this consumer group's dead letters."`
-}
-
-// Run implements the command.
-func (c *DLQDeleteCmd) Run(ctx context.Context, s *Session) error {
-	type result struct {
-		Queue   string `json:"queue"`
-		Deleted int64  `json:"deleted"`
-	}
-	send := func(cl *client.Client) (result, error) {
-		if err := c.confirm(ctx, s, "Delete them from queue "+c.Queue, c.losses(cl)); err != nil {
-			return result{}, err
-		}
-		deleted, err := cl.DeleteDeadLetters(ctx, c.Queue, c.Group)
-		return result{c.Queue, deleted}, named("delete dead letters", err)
-	}
-	return request(c, s, send, func(w io.Writer, got result) {
-		printf(w, "deleted %d dead letters from %s\n", got.Deleted, c.Queue)
 	})
 }

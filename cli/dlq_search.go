@@ -8,41 +8,57 @@ import (
 	"waggle/client"
 )
 
-// search continues the broker's bounded scans until it has enough matches, or has seen every dead letter.
+// lettersPerSearch is the most matches that one request asks for.
+const lettersPerSearch = 1000
+
+// search returns the matches from the offset up to the limit.
 func (c *DLQListCmd) search(ctx context.Context, cl *client.Client, s *Session) ([]client.DeadLetterMessage, error) {
-	search := client.DeadLetterSearch{Queue: c.Queue, Group: c.Group, Contains: c.Contains, Task: c.Task}
-	letters := []client.DeadLetterMessage{}
 	skip := max(c.Offset, 0)
 	limit := c.Limit
 	if limit <= 0 {
 		limit = 100 // as the broker does for a plain list
 	}
+	search := client.DeadLetterSearch{Queue: c.Queue, Group: c.Group, Contains: c.Contains, Task: c.Task}
+	search.Limit = min(skip+limit, lettersPerSearch)
 
+	letters := []client.DeadLetterMessage{}
+	err := searchLetters(ctx, cl, s, search, func(letter client.DeadLetterMessage) bool {
+		if skip > 0 {
+			skip--
+			return true
+		}
+		letters = append(letters, letter)
+		return len(letters) < limit
+	})
+	return letters, err
+}
+
+// searchLetters continues the broker's bounded scans until take returns false, or every dead letter has been seen.
+func searchLetters(
+	ctx context.Context, cl *client.Client, s *Session, search client.DeadLetterSearch,
+	take func(client.DeadLetterMessage) bool,
+) error {
 	var unreadable int64
-	for len(letters) < limit {
-		search.Limit = skip + limit - len(letters)
+	for wantsMore := true; wantsMore; {
 		found, err := cl.SearchDeadLetters(ctx, search)
-		if c.Task == "" && errors.Is(err, client.ErrUnsupported) {
-			return nil, fmt.Errorf("--contains needs a broker of release 0.5.0 or later: %w", err)
+		if search.Task == "" && errors.Is(err, client.ErrUnsupported) {
+			return fmt.Errorf("--contains needs a broker of release 0.5.0 or later: %w", err)
 		}
 		if err != nil {
-			return nil, named("search dead letters", err)
+			return named("search dead letters", err)
 		}
 
-		skipped := min(skip, len(found.Messages))
-		skip -= skipped
-		letters = append(letters, found.Messages[skipped:]...)
+		for _, letter := range found.Messages {
+			wantsMore = wantsMore && take(letter)
+		}
 		unreadable += found.Unreadable
-
-		if found.NextAfter == "" {
-			break
-		}
 		search.After = found.NextAfter
+		wantsMore = wantsMore && search.After != ""
 	}
 
 	if unreadable > 0 {
 		printf(s.Stderr, "waggle: the payloads and headers of %d dead letters were not searched; "+
 			"give the broker the key that encrypted them\n", unreadable)
 	}
-	return letters, nil
+	return nil
 }

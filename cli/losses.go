@@ -179,21 +179,6 @@ func seekLosses(before *client.Delivery, to *time.Time, offset *int64) []string 
 	return append(losses, suspendedLine(before, becomeDeadLetters+" unless read again")...)
 }
 
-func (c *DLQDeleteCmd) losses(cl *client.Client) lossCounter {
-	return func(ctx context.Context) ([]string, error) {
-		if c.Group == "" {
-			queue, err := cl.Queue(ctx, c.Queue)
-			return lossLine(queue.Totals.DeadLetter, "dead letter", ""), err
-		}
-
-		state, err := cl.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Group: c.Group})
-		if err != nil {
-			return nil, err
-		}
-		return lossLine(state.DeadLetters.Count, "dead letter", " of "+show.Group(c.Group)), nil
-	}
-}
-
 func ephemeralLosses(cl *client.Client, queue string) lossCounter {
 	return func(ctx context.Context) ([]string, error) {
 		queues, err := cl.EphemeralQueues(ctx)
