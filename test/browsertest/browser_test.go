@@ -42,7 +42,7 @@ func openTab(t *testing.T, base string) tab {
 	listening.Go(func() {
 		for m, err := range console {
 			if err == nil && (m.Type == "error" || m.Type == chromedp.ConsoleException) {
-				assert.Regexp(t, "status of (400|401|403|409|50[03])", m.Text)
+				assert.Regexp(t, "status of (40[01349]|50[03])", m.Text)
 			}
 		}
 	})

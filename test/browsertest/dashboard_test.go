@@ -42,7 +42,7 @@ func TestDashboardManagesAQueue(t *testing.T) {
 		_, err := c.Ack(ctx, markup, ack)
 		require.NoError(t, err)
 	}
-	confirm := func(label string) { b.click(label); b.click(label); b.shows("The .* (was|were) ") }
+	confirm := func(label string) { b.click(label); b.click(label); b.shows("(The|1) .* (was|were) ") }
 	selectLetters := func() { b.open("dead-letters"); b.evaluate(`document.querySelector("#all").click(); ""`) }
 
 	b.open("../")
@@ -240,7 +240,7 @@ func TestDashboardActsOnTheSelectedDeadLettersInOrder(t *testing.T) {
 	b.click("Delete dead letters")
 	b.click("Delete dead letters")
 	require.NotContains(t, b.evaluate("document.body.innerText"), "Older")
-	b.click("Replay all 29")
+	b.click("Replay these 29")
 	b.click("Replay")
 	require.Equal(t, want[1:], testkit.PayloadsByKey(testkit.ReceiveMessages(t, c, "q", 29))[""])
 	require.Equal(t, 404, testkit.PostInbound(t, m.URL+"/ui/do?action=replay&selected=2", ""))

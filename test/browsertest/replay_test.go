@@ -54,7 +54,7 @@ func TestDashboardReplaysForTheFailedGroupByDefault(t *testing.T) {
 	b.checkAccessibility()
 	b.fill("contains", "of d")
 	b.click("Replay in bulk")
-	b.shows("The dead letters were replayed")
+	b.shows("1 dead letter was replayed")
 
 	b.open("group?queue=q&group=mailer")
 	b.shows(`(?s)2 replayed dead letters.*Open messages.*replayed`)

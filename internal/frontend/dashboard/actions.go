@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"waggle/client"
@@ -19,6 +20,18 @@ type action struct {
 	run               func(*visit) error
 	// result, if set, returns the page to show after success.
 	result func(*visit) string
+	// verb replaces done for an action that counts dead letters.
+	verb string
+}
+
+// doneText returns the notice for the parameter "done": an action's name, and after a colon how much it has changed.
+func doneText(done string) string {
+	name, digits, _ := strings.Cut(done, ":")
+	count, err := strconv.Atoi(digits)
+	if err != nil || count < 1 || actions[name].verb == "" {
+		return actions[name].done
+	}
+	return lettersDone(actions[name].verb, count)
 }
 
 func errorOf[T any](_ T, err error) error { return err }
@@ -113,22 +126,21 @@ var actions = map[string]action{
 			"skipped, finished ones from it on are delivered again, and the group's leases there end." + seekNote,
 	},
 	"replay": {
-		label: "Replay", note: replayNote, done: "The dead letters were replayed.",
-		fields: (*visit).replayFields, run: (*visit).replayLetters,
+		label: "Replay", note: replayNote, verb: "replayed", fields: (*visit).replayFields, run: (*visit).replayLetters,
 	},
 	"replay-all": {
-		label: "Replay in bulk", note: replayNote, done: "The dead letters were replayed.",
+		label: "Replay in bulk", note: replayNote, verb: "replayed",
 		fields: (*visit).replayAllFields, run: (*visit).replayAll,
 	},
 	"delete-letters": {
-		label: "Delete dead letters", note: "This permanently deletes the selected dead letters.", done: "The dead letters were deleted.", destructive: true,
-		fields: (*visit).showSelected, run: (*visit).deleteLetters,
+		label: "Delete dead letters", verb: "deleted", destructive: true,
+		note:   "This permanently deletes the selected dead letters.",
+		fields: (*visit).deleteFields, run: (*visit).deleteLetters,
 	},
 	"delete-all-letters": {
-		label: "Delete all", note: "This permanently deletes the dead letters, whatever their error.", done: "The dead letters were deleted.", destructive: true,
-		run: func(v *visit) error {
-			return errorOf(v.client.DeleteDeadLetters(v.ctx, v.param("queue"), v.param("group")))
-		},
+		label: "Delete all", verb: "deleted", destructive: true,
+		note:   "This permanently deletes the dead letters counted above, whatever their error. Newer ones are kept.",
+		fields: (*visit).deleteAllFields, run: (*visit).deleteAllLetters,
 	},
 	"cancel-timer": {label: "Cancel timer", note: "Its message will not be sent.", done: "The timer was cancelled.", destructive: true, run: (*visit).cancelTimer},
 	"retry-timer":  {label: "Retry timer", note: "It fires at once. Fix the cause of its error first.", done: "The timer was scheduled again.", run: (*visit).retryTimer},
@@ -172,7 +184,7 @@ func (v *visit) target() string {
 	var parts []string
 	names := []string{
 		"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time", "tenant",
-		"app", "task", "flow",
+		"app", "task", "flow", "search", "error",
 	}
 	for _, name := range names {
 		if value := v.param(name); value != "" {
@@ -198,7 +210,7 @@ func (v *visit) act() {
 			if a.result != nil {
 				v.r.Form.Set("back", a.result(v))
 			}
-			v.next = v.back("done", name)
+			v.next = v.back("done", choose(a.verb == "", name, fmt.Sprint(name, ":", v.changed)))
 		}
 		v.logger.Info("dashboard action", zap.String("action", name), zap.String("target", v.target()), zap.Int("status", cmp.Or(v.status, http.StatusOK)),
 			zap.String("subject", shorten(subject, 200)), zap.String("remote", v.r.RemoteAddr),

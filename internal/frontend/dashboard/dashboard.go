@@ -147,7 +147,7 @@ func (d *dashboard) servePage(w http.ResponseWriter, r *http.Request, name strin
 	}
 	v, end := d.begin(w, r, name)
 	defer end()
-	v.Title, v.Done = routes[at].title, actions[v.param("done")].done
+	v.Title, v.Done = routes[at].title, doneText(v.param("done"))
 	for _, item := range routes {
 		if item.parent == "" {
 			v.Menu = append(v.Menu, cell{Text: item.title, Href: href(item.name), Current: item.name == cmp.Or(routes[at].parent, name)})

@@ -49,6 +49,7 @@ func searchesDeadLetters(o operator) {
 		require.Contains(o, page, "the-error "+markup)
 		require.NotContains(o, page, "Delete all")
 	}
+	o.fill("sealed", "h", client.PerKey)
 	require.Contains(o, o.read("dead-letters?queue=sealed&group=h&search=order"), "0 found in 0 searched")
 	require.JSONEq(o, `{"messages":[],"scanned":0,"unreadable":0}`, o.asStranger("resources/dead-letters"))
 
@@ -80,7 +81,28 @@ func continuesABoundedSearch(o operator) {
 			failed_at, pushed_at
 		from waggle.dead_letter, generate_series(1, 34) n where error = 'oldest'`)
 
-	require.Contains(o, o.read("dead-letters?queue=heavy&search=oldest"), "Continue the search")
+	require.Contains(o, o.read("dead-letters?queue=heavy&search=11"), "Continue the search")
 	require.Contains(o, o.command("dlq", "list", "heavy", "--contains", "oldest"), "oldest")
-	o.submit(200, "delete-all-letters&queue=heavy")
+	require.Contains(o, o.submit(409, "delete-all-letters&queue=heavy", "counted", "34"), `"counted" value="35"`)
+	o.submit(200, "delete-all-letters&queue=heavy", "counted", "35")
+	reachesPastOnePage(o)
+}
+
+// reachesPastOnePage has more dead letters than a page holds. The oldest has an error of its own.
+func reachesPastOnePage(o operator) {
+	o.fill("many", "g", client.PerKey)
+	o.deadLetter(client.Item{Queue: "many"}, "rare")
+	testkit.RunSQL(o, testkit.Connections(o.T, o.database, 1)[0], `
+		insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id,
+			payload, error, retry_count, failed_at, pushed_at)
+		select queue_id, partition_id, group_name, n, message_id, n, '1', 'common', 0, failed_at, pushed_at
+		from waggle.dead_letter, generate_series(1, 5100) n where error = 'rare'`)
+
+	require.Regexp(o, "By error, among these 5,000 .* older ones remain", o.read("dead-letters?queue=many"))
+	require.Regexp(o, "1 found in 5,101 searched|Continue the search", o.read("dead-letters?queue=many&error=rare"))
+
+	form := o.read("do?action=delete-letters&matching=true&queue=many&error=common")
+	require.Contains(o, form, "Older dead letters Not included")
+	require.Contains(o, o.read("do?action=delete-all-letters&queue=many"), "Dead letters 5,101")
+	o.submit(200, "delete-all-letters&queue=many", "counted", "5101")
 }

@@ -2,107 +2,162 @@ package dashboard
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
 )
 
-// letterSample is how many dead letters are grouped at a time.
-const letterSample = 500
-
-var digits = regexp.MustCompile(`[0-9a-f]{8}[0-9a-f-]*|\d{4,}`)
-
-// signature makes errors equal that differ only in IDs.
-func signature(l *client.DeadLetterMessage) string {
-	return cmp.Or(digits.ReplaceAllString(errorLine(l.Error), "#"), "(no error text)")
-}
+// shownErrors is how many of the most frequent errors a page lists.
+const shownErrors = 10
 
 func (v *visit) deadLetters() {
-	skip, _ := strconv.Atoi(v.param("skip"))
-	query := client.DeadLetterQuery{Queue: v.filter("queue", "Queue"), Group: v.filter("group", "Group"), Limit: letterSample, Offset: max(skip, 0)}
-	search := client.DeadLetterSearch{Queue: query.Queue, Group: query.Group}
-	search.Task = v.filter("task", "Task")
-	search.Contains = v.filter("search", "Error or message contains")
-	if search.Task != "" || search.Contains != "" || v.param("flow") != "" {
-		v.searchDeadLetters(search)
+	queue, group := v.filter("queue", "Queue"), v.filter("group", "Group")
+	v.filter("task", "Task")
+	v.filter("search", "Error or message contains")
+	isSearch := v.hasAny("task", "search", "flow", "error")
+	v.final = isSearch
+
+	found, err := v.findLetters()
+	if !v.ok(err) || len(found.Messages) == 0 && !v.ok(v.requireLetterSource(queue, group)) {
+		return
+	}
+	if found.Scanned == 0 && !isSearch && !v.hasAny("after") {
+		v.section("No dead letters").
+			orElse("Messages arrive here when their retries run out. To see some:", "waggle dev --demo")
 		return
 	}
 
-	letters, err := v.client.DeadLetters(v.ctx, query)
-	if !v.ok(err) {
-		return
+	v.describeLetterFilters()
+	if len(found.Messages) > 0 {
+		v.offerLetterActions(len(found.Messages))
+		v.groupByError(&found)
 	}
-	if len(letters) == 0 && query.Offset > 0 {
-		v.next = v.here("skip", "", "offset", "")
-	}
-	if len(letters) == 0 {
-		v.section("No dead letters").orElse("Messages arrive here when their retries run out. To see some:", "waggle dev --demo")
-		return
-	}
-	if query.Queue != "" {
-		v.Buttons = []cell{
-			v.button("replay-all", "queue", query.Queue, "group", query.Group),
-			v.button("delete-all-letters", "queue", query.Queue, "group", query.Group),
-		}
-	}
-	byError := map[string][]client.DeadLetterMessage{}
-	for _, l := range letters {
-		byError[signature(&l)] = append(byError[signature(&l)], l)
-	}
-	s := v.section(fmt.Sprintf("By error: dead letters %d to %d, newest first", query.Offset+1, query.Offset+len(letters)), "Error", "#Count", "Latest")
-	v.sampleLinks(s, query, len(letters))
-	ranked := slices.SortedFunc(maps.Keys(byError), func(a, b string) int { return cmp.Or(len(byError[b])-len(byError[a]), cmp.Compare(a, b)) })
-	for _, name := range ranked[:min(len(ranked), 10)] {
-		s.add(link(name, v.here("error", name, "offset", "")), number(len(byError[name])), moment(&byError[name][0].FailedAt))
-	}
-	if len(ranked) > 10 {
-		s.add(text(fmt.Sprint(len(ranked)-10, " rarer errors")), cell{}, cell{})
-	}
-	if v.param("error") != "" {
-		letters, s.Links = byError[v.param("error")], append(s.Links, link("All errors", v.here("error", "")))
-	}
-	v.letterTable(letters)
+	v.letterTable(&found)
 }
 
-// sampleLinks probes for older dead letters, because large payloads make a sample short.
-func (v *visit) sampleLinks(s *section, query client.DeadLetterQuery, shown int) {
-	if query.Offset > 0 {
-		s.Links = append(s.Links, link("Newer", v.here("skip", strconv.Itoa(max(query.Offset-letterSample, 0)), "offset", "")))
+// describeLetterFilters shows the filters that have no field. A search in the page keeps them.
+func (v *visit) describeLetterFilters() {
+	var parts []string
+	if flow := v.param("flow"); flow != "" {
+		id, _, isJob := strings.Cut(flow, "/")
+		parts = append(parts, choose(isJob, "Of one job of flow ", "Of flow ")+id)
+		v.Buttons = append(v.Buttons, link("Flow", href("flow", "flow", id)))
+		v.Filters = append(v.Filters, field{Name: "flow", Type: "hidden", Value: flow})
 	}
-	query.Limit, query.Offset = 1, query.Offset+shown
-	if older, err := v.client.DeadLetters(v.ctx, query); v.ok(err) && len(older) > 0 {
-		s.Links = append(s.Links, link("Older", v.here("skip", strconv.Itoa(query.Offset), "offset", "")))
+	if cause := v.param("error"); cause != "" {
+		parts = append(parts, "With the error "+visible(shorten(cause, 300)))
+		v.Buttons = append(v.Buttons, link("All errors", v.here("error", "", "after", "", "offset", "")))
+		v.Filters = append(v.Filters, field{Name: "error", Type: "hidden", Value: cause})
+	}
+	v.Subtitle = strings.Join(parts, ". ")
+}
+
+// offerLetterActions uses the bulk routes only if they select what the page does. They have no limit.
+func (v *visit) offerLetterActions(matches int) {
+	var filters []string
+	for _, name := range letterFilters {
+		filters = append(filters, name, v.param(name))
+	}
+	onMatches := func(action, verb string) cell {
+		button := v.button(action, append([]string{"matching", "true"}, filters...)...)
+		button.Text = verb + choose(matches == 1, " this one", " these "+number(matches).Text)
+		return button
+	}
+
+	replay, remove := onMatches("replay", "Replay"), onMatches("delete-letters", "Delete")
+	if v.hasAny("queue") && !v.hasAny("search", "flow", "error", "after") {
+		replay = v.button("replay-all", filters...)
+		if !v.hasAny("task") {
+			remove = v.button("delete-all-letters", filters...)
+		}
+	}
+	v.Buttons = append(v.Buttons, replay, remove)
+}
+
+// errorKind is the dead letters whose errors have one signature.
+type errorKind struct {
+	// name is their first line if they all have the same one, and otherwise the signature.
+	name   string
+	count  int
+	latest time.Time
+}
+
+// groupByError lists the most frequent errors. Below a selected signature, it tells the numbers apart.
+func (v *visit) groupByError(found *client.FoundDeadLetters) {
+	kinds := map[string]*errorKind{}
+	for i := range found.Messages {
+		line := firstErrorLine(&found.Messages[i])
+		key := choose(v.hasAny("error"), line, signature(line))
+		if kinds[key] == nil {
+			kinds[key] = &errorKind{name: line, latest: found.Messages[i].FailedAt}
+		}
+		if kinds[key].name != line {
+			kinds[key].name = key
+		}
+		kinds[key].count++
+	}
+	if len(kinds) == 1 && v.hasAny("error") {
+		return
+	}
+
+	ranked := slices.SortedFunc(maps.Values(kinds), func(a, b *errorKind) int {
+		return cmp.Or(b.count-a.count, cmp.Compare(a.name, b.name))
+	})
+	title := "By error"
+	if found.NextAfter != "" || v.hasAny("after") {
+		title += ", among these " + number(len(found.Messages)).Text
+	}
+	s := v.section(title, "Error", "#Count", "Latest")
+	for _, kind := range ranked[:min(len(ranked), shownErrors)] {
+		all := v.here("error", kind.name, "after", "", "offset", "")
+		s.add(link(kind.name, all), number(kind.count), moment(&kind.latest))
+	}
+	if len(ranked) > shownErrors {
+		s.add(text(fmt.Sprint(len(ranked)-shownErrors, " rarer errors")), cell{}, cell{})
 	}
 }
 
-func (v *visit) letterTable(letters []client.DeadLetterMessage) *section {
-	s := v.section("Messages", "Select", "Failed", "Queue", "Group", "Task", "Error", "Payload").
-		orElse("None has this error.", "")
-	s.Back, s.Bulk = v.here(), []field{{Label: "Replay selected", Value: "replay"}, {Label: "Delete selected", Value: "delete-letters"}}
-	if len(letters) > pageSize {
-		var ids []string
-		for _, l := range letters {
-			ids = append(ids, l.ID)
-		}
-		s.Links = []cell{link(fmt.Sprint("Replay all ", len(ids)), v.button("replay", "selected", strings.Join(ids, " ")).Href)}
+func (v *visit) letterTable(found *client.FoundDeadLetters) {
+	s := v.section(describeScan(found), "Select", "Failed", "Queue", "Group", "Task", "Error", "Payload")
+	switch {
+	case found.NextAfter != "":
+		s.Empty = "The search has not reached the oldest dead letter. Continue it."
+	case found.Unreadable > 0:
+		s.Empty = "Those that cannot be decrypted may match. Give the broker the key that encrypted them."
+	case v.hasAny("after"):
+		s.Empty = "No older one matches."
+	case v.hasAny("search"):
+		s.Empty = "None has this text in its error, payload, key, headers or transaction ID. Case matters."
+	default:
+		s.Empty = "None matches. They may have been replayed or deleted."
 	}
-	for _, l := range paged(v, s, letters) {
+
+	if v.offset() >= len(found.Messages) { // the rows of this page are gone, but others may be left
+		v.r.Form.Del("offset")
+	}
+	s.Back = v.here()
+	s.Bulk = []field{{Label: "Replay selected", Value: "replay"}, {Label: "Delete selected", Value: "delete-letters"}}
+	for _, l := range paged(v, s, found.Messages) {
 		at := moment(&l.FailedAt)
 		at.Href = href("dead-letter", "id", l.ID)
 		s.add(cell{Text: "Select " + l.ID, Check: l.ID}, at, queueLink(l.Queue), groupLink(l.Queue, l.Group),
 			taskLink(&l), text(errorLine(l.Error)), payloadPreview(l.Data, l.Wire))
 	}
 	s.omitIfEmpty("Task")
-	return s
+
+	if v.hasAny("after") {
+		s.Links = append(s.Links, link("Newest", v.here("after", "", "offset", "")))
+	}
+	if found.NextAfter != "" {
+		label := choose(v.final, "Continue the search", "Older")
+		s.Links = append(s.Links, link(label, v.here("after", found.NextAfter, "offset", "")))
+	}
 }
 
 // taskLink leads to the dead letters of the same task and queue.
@@ -147,53 +202,4 @@ func (v *visit) deadLetter() {
 		{"Transaction ID", l.TransactionID},
 	}
 	s.addMessageFields(fields, l.Key, l.Headers, l.Wire)
-}
-
-// selected returns the IDs of the selected dead letters, oldest first. One value can hold several, separated by spaces.
-func (v *visit) selected() []string {
-	ids := strings.Fields(strings.Join(v.r.Form["selected"], " "))
-	slices.SortFunc(ids, func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) })
-	return slices.Compact(ids)
-}
-
-func (v *visit) showSelected() []field {
-	v.listSelected()
-	return nil
-}
-
-// listSelected shows the oldest of the selected dead letters, and returns their queues.
-func (v *visit) listSelected() (queues []string) {
-	ids := v.selected()
-	s := v.section(choose(len(ids) > 10, "The oldest 10", "Selected"), "ID", "Queue", "Group", "Error", "Payload").orElse("No existing dead letter is selected.", "")
-	for _, id := range ids[:min(len(ids), 10)] {
-		if l, err := get[client.DeadLetterMessage](v, "dlq/"+url.PathEscape(id)); !errors.Is(err, client.ErrNotFound) && v.ok(err) {
-			s.add(text(l.ID), queueLink(l.Queue), groupLink(l.Queue, l.Group), text(errorLine(l.Error)),
-				payloadPreview(l.Data, l.Wire))
-			queues = append(queues, l.Queue)
-		}
-	}
-	return queues
-}
-
-// eachLetter skips dead letters that are already gone, so a failed action can be repeated.
-func (v *visit) eachLetter(do func(id string) error) error {
-	ids := v.selected()
-	if len(ids) == 0 || len(ids) > letterSample {
-		return refuse(http.StatusBadRequest, "Select from 1 to 500 dead letters.")
-	}
-	result := refuse(http.StatusNotFound, "These dead letters have already been replayed or deleted.")
-	for _, id := range ids {
-		if err := do(id); err == nil {
-			result = nil
-		} else if !errors.Is(err, client.ErrNotFound) {
-			return err
-		}
-	}
-	return result
-}
-
-func (v *visit) deleteLetters() error {
-	return v.eachLetter(func(id string) error {
-		return errorOf(call[struct{}](v, http.MethodDelete, "dlq/"+url.PathEscape(id), ""))
-	})
 }

@@ -60,38 +60,32 @@ func (v *visit) replayFields() []field {
 	return append([]field{scopeField}, v.retryJobFields()...)
 }
 
-func (v *visit) retryJobFields() []field { return restartFields(v.listSelected()...) }
+func (v *visit) retryJobFields() []field {
+	fields, queues := v.confirmLetters()
+	return append(fields, restartFields(queues...)...)
+}
 
 func (v *visit) replayLetters() error {
-	err := v.eachLetter(func(id string) error {
+	err := v.eachLetter("replayed", func(id string) error {
 		replay := client.Replay{ID: id, Scope: v.replayScope(), Restart: v.restarts()}
 		return errorOf(v.client.ReplayDeadLetter(v.ctx, replay))
 	})
 	return v.explainReplay(err)
 }
 
-func (v *visit) bulkReplay() client.ReplayManyRequest {
-	return client.ReplayManyRequest{
-		Queue: v.param("queue"), Group: v.param("group"), ErrorContains: v.param("contains"), Scope: v.replayScope(),
-		Task: v.param("task"), Restart: v.restarts(),
-	}
-}
-
 const taskCountTimeout = 6 * time.Second
 
 func (v *visit) replayAllFields() []field {
-	// Counting is the same in both scopes, but only this one works before the upgrade is finalized.
-	request := v.bulkReplay()
-	request.DryRun, request.Scope, request.ErrorContains = true, client.ScopeQueue, ""
-	request.Restart = false
 	ctx := v.ctx
-	if request.Task != "" { // this count reads every dead letter, and the form works without it
+	if v.hasAny("task") { // this count reads every dead letter, and the form works without its end
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, taskCountTimeout)
 		defer cancel()
 	}
-	counts, err := v.client.ReplayDeadLetters(ctx, request)
-	if ctx.Err() == nil && v.permitted(err) {
+	counts, err := v.countAll(ctx)
+	if ctx.Err() != nil {
+		v.Stats = []stat{{"Dead letters", "At least " + number(counts.Remaining).Text}}
+	} else if v.permitted(err) {
 		v.Stats = []stat{{"Dead letters", number(counts.Remaining).Text}}
 	}
 
@@ -99,17 +93,21 @@ func (v *visit) replayAllFields() []field {
 		{Name: "contains", Label: "Error contains (optional)", Help: "Replays only these. Case matters."},
 		scopeField,
 	}
-	return append(fields, restartFields(request.Queue)...)
+	fields = append(fields, restartFields(v.param("queue"))...)
+	return append(fields, v.boundFields(counts)...)
 }
 
 func (v *visit) replayAll() error {
-	counts, err := v.client.ReplayDeadLetters(v.ctx, v.bulkReplay())
+	counts, err := v.client.ReplayDeadLetters(v.ctx, client.ReplayManyRequest{
+		Queue: v.param("queue"), Group: v.param("group"), Task: v.param("task"), ErrorContains: v.param("contains"),
+		To: v.confirmedUntil(), Scope: v.replayScope(), Restart: v.restarts(),
+	})
+	v.countLetters("replayed", counts.Replayed)
+
 	switch {
-	case err != nil && counts.Replayed > 0:
-		v.Done = fmt.Sprintf("%d dead letters were replayed. Submit the form again for the rest.", counts.Replayed)
 	case err == nil && counts.Unreadable > 0:
-		return refuse(http.StatusConflict, fmt.Sprintf("%d dead letters were replayed. The task or error of %d "+
-			"others is unknown: give the broker the key that encrypted them.", counts.Replayed, counts.Unreadable))
+		return refuse(http.StatusConflict, fmt.Sprintf("The task or error of %d dead letters is unknown, so they are "+
+			"kept: give the broker the key that encrypted them.", counts.Unreadable))
 	case err == nil && counts.Replayed == 0:
 		return refuse(http.StatusNotFound, "No dead letter matches. They may have been replayed or deleted.")
 	}

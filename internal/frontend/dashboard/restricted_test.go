@@ -211,6 +211,8 @@ func (m member) submit(name string, found map[string]string) testkit.Response {
 		"rotate-api-key":  "minutes=60",
 		"send-signal":     "value=1",
 	}
+	// Only the error of the form dead-letter-message has a space, so one dead letter is left to delete.
+	values["replay-all"], values["delete-all-letters"] = "contains=+", "counted=1"
 	const targets = "queue=ours&group=g&name=ours&namespace=ours&key=k&flow=ours&app=ours&task=t"
 	page := cmp.Or(found[name], "do?"+targets+"&action="+name)
 	if letter := map[string]string{"replay": "1", "retry-job": "2", "delete-letters": "3"}[name]; letter != "" {

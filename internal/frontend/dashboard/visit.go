@@ -36,6 +36,10 @@ type visit struct {
 	lagNote string
 	// changes lists the options that an action has set, for the log.
 	changes string
+	// changed counts the dead letters that an action has replayed or deleted.
+	changed int
+	// leftLetters are the IDs of those that it could not.
+	leftLetters []string
 	// pausedSet is nil until the page needs it.
 	pausedSet *pausedSet
 }
