@@ -7,6 +7,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/feature/audittrail"
+	"waggle/internal/frontend/exists"
 )
 
 // maxAuditLimit bounds the entries that the command holds in memory.
@@ -29,7 +30,13 @@ func (c *auditCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 
-	read := func(cl *client.Client) (audittrail.Page, error) { return readAudit(ctx, cl, query) }
+	read := func(cl *client.Client) (audittrail.Page, error) {
+		page, err := readAudit(ctx, cl, query)
+		if err == nil && len(page.Rows) == 0 {
+			err = exists.AuditedQueue(ctx, cl, c.Queue)
+		}
+		return page, err
+	}
 	return request(&c.Remote, s, read, writeAudit)
 }
 

@@ -8,6 +8,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/frontend/exists"
 	"waggle/internal/lib/readable"
 )
 
@@ -39,7 +40,7 @@ func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) ([]client.DeadLetterMessage, error) {
 		letters, err := c.list(ctx, cl, s)
 		if err == nil && len(letters) == 0 {
-			err = requireLetterSource(ctx, cl, c.Queue, c.Group)
+			err = exists.Group(ctx, cl, c.Queue, c.Group)
 		}
 		return letters, err
 	}

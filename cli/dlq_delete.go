@@ -9,6 +9,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/frontend/exists"
 )
 
 // DLQDeleteCmd deletes dead letters.
@@ -41,7 +42,7 @@ func (c *DLQDeleteCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) (result, error) {
 		deleted, err := remove(ctx, cl, s)
 		if err == nil && deleted == 0 {
-			err = requireLetterSource(ctx, cl, c.Queue, c.Group)
+			err = exists.Group(ctx, cl, c.Queue, c.Group)
 		}
 		return result{c.Queue, deleted}, err
 	}

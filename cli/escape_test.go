@@ -30,6 +30,7 @@ func TestCommandsEscapeUserText(t *testing.T) {
 		"why q":            `{"queue":"TEXT","subscription":{}}`,
 	} {
 		f := answering(t, http.StatusOK, strings.ReplaceAll(response, "TEXT", escapedControls))
+		withNothingPaused(f)
 		got := run(t, "", append(strings.Fields(command), "--url", f.URL)...)
 		requireCode(t, ExitDone, got)
 		require.Contains(t, got.stdout, escapedControls, command)

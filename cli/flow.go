@@ -11,6 +11,7 @@ import (
 	"waggle/cli/internal/why"
 	"waggle/client"
 	"waggle/internal/domain/timeline"
+	"waggle/internal/frontend/exists"
 )
 
 // shownFailures is how many failed jobs `flow show` lists.
@@ -66,6 +67,9 @@ func (c *flowListCmd) list(ctx context.Context, cl *client.Client) (client.Page[
 		}
 
 		flows = append(flows, page.Rows...)
+		if !page.Truncated && len(flows) == 0 {
+			return client.Page[client.Flow]{Rows: flows}, exists.Queue(ctx, cl, c.Queue)
+		}
 		if !page.Truncated || len(flows) >= c.Limit {
 			page.Rows = flows
 			return page, nil

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/health"
+	"waggle/internal/frontend/exists"
 	"waggle/internal/lib/readable"
 )
 
@@ -42,10 +44,20 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 	var allPaused bool
 	send := func(cl *client.Client) ([]client.GroupSummary, error) {
 		groups, err := cl.QueueGroups(ctx, c.Queue)
-		if err == nil && c.Output.Output != "json" {
-			pausedQueues, allPaused, _ = cl.PausedQueues(ctx) // brokers up to 0.3.0 cannot tell
+		if err != nil {
+			return nil, named("list groups", err)
 		}
-		return orEmpty(groups), named("list groups", err)
+		if len(groups) == 0 {
+			return orEmpty(groups), exists.Queue(ctx, cl, c.Queue)
+		}
+
+		if c.Output.Output != "json" {
+			pausedQueues, allPaused, err = cl.PausedQueues(ctx)
+		}
+		if errors.Is(err, client.ErrUnsupported) { // brokers up to 0.3.0 cannot tell
+			return groups, nil
+		}
+		return groups, named("list paused queues", err)
 	}
 	return request(c, s, send, func(w io.Writer, shown []client.GroupSummary) {
 		rows := [][]string{

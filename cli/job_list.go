@@ -10,6 +10,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/frontend/exists"
 	"waggle/internal/lib/spelling"
 )
 
@@ -58,6 +59,9 @@ func (c *jobListCmd) Run(ctx context.Context, s *Session) error {
 		if page.Unreadable > 0 {
 			printf(s.Stderr, "waggle: warning: %d jobs could not be compared with the filters; "+
 				"check the brokers' encryption keys and object store\n", page.Unreadable)
+		}
+		if err == nil && len(page.Rows) == 0 {
+			return page, exists.Task(ctx, cl, c.App, c.Task)
 		}
 		return page, withSettingsExitCode(named("list jobs", err))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/frontend/exists"
 )
 
 type kvCmd struct {
@@ -132,7 +133,11 @@ func (c *kvListCmd) Run(ctx context.Context, s *Session) error {
 		return request(&c.Remote, s, func(cl *client.Client) ([]client.KVNamespace, error) { return cl.KVNamespaces(ctx) }, writeNamespaces)
 	}
 	return request(&c.Remote, s, func(cl *client.Client) (client.Page[client.KVEntry], error) {
-		return cl.KVList(ctx, c.Namespace, client.KVRange{Prefix: c.Prefix, After: c.After, Limit: c.Limit})
+		page, err := cl.KVList(ctx, c.Namespace, client.KVRange{Prefix: c.Prefix, After: c.After, Limit: c.Limit})
+		if err == nil && len(page.Rows) == 0 {
+			err = exists.Namespace(ctx, cl, c.Namespace)
+		}
+		return page, err
 	}, func(w io.Writer, page client.Page[client.KVEntry]) {
 		pageTable(w, page, []string{"KEY", "VERSION", "EXPIRES", "VALUE (FIRST 60 CHARACTERS)"}, func(e client.KVEntry) []string {
 			return []string{e.Key, number(e.Version), show.Time(e.ExpiresAt), fmt.Sprintf("%.60s", e.Value)}

@@ -8,6 +8,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/frontend/exists"
 )
 
 type timerCmd struct {
@@ -35,10 +36,16 @@ func (c *timerListCmd) Run(ctx context.Context, s *Session) error {
 		return request(&c.Remote, s, func(cl *client.Client) (client.TimerQueues, error) { return cl.TimerQueues(ctx, c.After, c.Limit) }, writeTimerQueues)
 	}
 	return request(&c.Remote, s, func(cl *client.Client) (client.Page[client.Timer], error) {
+		list := cl.ListTimers
 		if c.Dead {
-			return cl.ListDeadTimers(ctx, c.Queue, c.After, c.Limit)
+			list = cl.ListDeadTimers
 		}
-		return cl.ListTimers(ctx, c.Queue, c.After, c.Limit)
+
+		page, err := list(ctx, c.Queue, c.After, c.Limit)
+		if err == nil && len(page.Rows) == 0 {
+			err = exists.TimerQueue(ctx, cl, c.Queue)
+		}
+		return page, err
 	}, writeTimers)
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/feature/audittrail"
+	"waggle/internal/frontend/exists"
 )
 
 // auditPeriods are the choices of the parameter "since".
@@ -38,7 +39,7 @@ func (v *visit) auditTrail() {
 	}
 
 	page, err := v.client.Audit(v.ctx, query)
-	if !v.ok(err) {
+	if !v.ok(err) || len(page.Rows) == 0 && !v.found(exists.AuditedQueue(v.ctx, v.client, query.Queue)) {
 		return
 	}
 

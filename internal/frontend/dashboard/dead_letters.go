@@ -11,6 +11,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/frontend/exists"
 )
 
 // shownErrors is how many of the most frequent errors a page lists.
@@ -24,7 +25,7 @@ func (v *visit) deadLetters() {
 	v.final = isSearch
 
 	found, err := v.findLetters()
-	if !v.ok(err) || len(found.Messages) == 0 && !v.ok(v.requireLetterSource(queue, group)) {
+	if !v.ok(err) || len(found.Messages) == 0 && !v.found(exists.Group(v.ctx, v.client, queue, group)) {
 		return
 	}
 	if found.Scanned == 0 && !isSearch && !v.hasAny("after") {

@@ -26,6 +26,10 @@ func groupState(d *client.Delivery, waited time.Duration) string {
 
 // stateBadge is groupState for a group in a list.
 func (v *visit) stateBadge(g *client.GroupSummary) cell {
+	if v.paused().isUnknown {
+		return badge("Unknown", "")
+	}
+
 	paused := v.paused().all || v.paused().groupMark(g.Queue, g.Name) != ""
 	state := health.Lag{Messages: g.TotalLag, Seconds: g.DueLag()}.State(paused)
 	return badge(state, stateTones[state])

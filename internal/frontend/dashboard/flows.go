@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"waggle/client"
+	"waggle/internal/frontend/exists"
 )
 
 var flowBadges = map[client.FlowState]cell{
@@ -40,7 +41,7 @@ func (v *visit) flows() {
 		v.section("No flows").orElse("Flows are available once the upgrade is finalized:", "waggle migrate finalize")
 		return
 	}
-	if !v.ok(err) {
+	if !v.ok(err) || len(page.Rows) == 0 && !v.found(exists.Queue(v.ctx, v.client, query.Queue)) {
 		return
 	}
 

@@ -10,6 +10,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/frontend/exists"
 )
 
 // shownTagRunes bounds the text of a tag's link.
@@ -42,6 +43,10 @@ func (v *visit) jobList() {
 	v.Subtitle = "Jobs of app " + visible(query.App) + ". The list is not refreshed: press Search to repeat it"
 	page, err := v.client.ListJobs(v.ctx, query)
 	if !v.ok(err) {
+		return
+	}
+	foundNothing := len(page.Rows) == 0 && !page.Truncated
+	if foundNothing && !v.found(exists.Task(v.ctx, v.client, query.App, query.Task)) {
 		return
 	}
 	v.jobTable(query.App, &page)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"waggle/client"
+	"waggle/internal/frontend/exists"
 )
 
 func (v *visit) keyValues() {
@@ -22,7 +23,10 @@ func (v *visit) keyValues() {
 		return
 	}
 	list, err := v.client.KVList(v.ctx, namespace, client.KVRange{Prefix: prefix, After: v.param("after"), Limit: pageSize})
-	v.ok(err)
+	if !v.ok(err) || len(list.Rows) == 0 && !v.found(exists.Namespace(v.ctx, v.client, namespace)) {
+		return
+	}
+
 	s := v.section("Keys", "Key", "Value", "Updated", "Expires").orElse("No keys found. To store one:", command)
 	v.nextAfter(s, list.Truncated, list.NextAfter)
 	for _, e := range list.Rows {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"waggle/internal/frontend/exists"
 )
 
 // The choices of the field "notation".
@@ -35,8 +37,9 @@ func (r *searchResult) hitLimit() bool { return r.NextAfter != "" && r.StoppedBy
 func (v *visit) messages() {
 	v.Subtitle = "Viewing consumes nothing"
 	v.addSearchFields()
+	queue, partition := v.param("queue"), v.param("partition")
 	if id := v.param("id"); id != "" {
-		v.ok(v.find(v.param("queue"), v.param("partition"), id))
+		v.found(v.find(queue, partition, id))
 		return
 	}
 
@@ -50,6 +53,9 @@ func (v *visit) messages() {
 	}
 	result, err := get[searchResult](v, "resources/messages", query...)
 	if !v.ok(err) {
+		return
+	}
+	if len(result.Messages) == 0 && !v.found(exists.Partition(v.ctx, v.client, queue, partition)) {
 		return
 	}
 

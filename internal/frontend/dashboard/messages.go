@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/frontend/exists"
 )
 
 type message struct {
@@ -53,6 +55,9 @@ func (v *visit) find(queue, partition, id string) error {
 		return refuse(http.StatusNotFound, "No retained message has this message ID. To search for a transaction ID, enter the queue too.")
 	}
 	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: queue, Partition: partition})
+	if errors.Is(err, client.ErrNotFound) {
+		return cmp.Or(exists.Partition(v.ctx, v.client, queue, partition), err)
+	}
 	if err != nil {
 		return err
 	}

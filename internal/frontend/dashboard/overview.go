@@ -1,6 +1,8 @@
 package dashboard
 
 import (
+	"errors"
+
 	"waggle/client"
 	"waggle/internal/domain/health"
 )
@@ -33,7 +35,8 @@ func (v *visit) overview() {
 			link("The counts are "+seconds(all.StatsAge).Text+" old; check the leader's jobs", href("cluster")))
 	}
 	addFinding(s, badge("Dead letters", "bad"), health.DeadLetters(nil, all.Messages.DeadLetter), href("dead-letters"))
-	timers, _ := v.client.TimerQueues(v.ctx, "", 1) // fails where the feature is unavailable
+	timers, err := v.client.TimerQueues(v.ctx, "", 1)
+	v.available(err)
 	dead := health.DeadTimers{Count: timers.Dead, MaxCount: timers.MaxCount}
 	addFinding(s, badge("Timers", "bad"), dead.Check(), href("timers"))
 	v.taskFindings(s)
@@ -82,6 +85,9 @@ func countStats(c client.Counts) []stat {
 
 func (v *visit) clusterFindings(s *section) {
 	cluster, err := v.client.Cluster(v.ctx)
+	if errors.Is(err, client.ErrForbidden) && s.Command == "" {
+		s.Empty = "Nothing needs attention in the queues that you may inspect. You may not see the cluster."
+	}
 	if !v.permitted(err) {
 		return
 	}
@@ -110,6 +116,8 @@ func (v *visit) clusterFindings(s *section) {
 			addFinding(s, badge("Cluster", "bad"), finding, href("cluster"))
 		}
 		report(m.State == "suspect" || m.State == "dead", m.Name+" is "+m.State)
+		isSilent := m.State == "alive" && m.HTTP != "" && views[i].Self == ""
+		report(isSilent, m.Name+" did not respond, so the state of its spool is unknown")
 	}
 	list, err := v.client.Connectors(v.ctx)
 	v.permitted(err)

@@ -18,6 +18,8 @@ type pausedSet struct {
 	groups map[groupKey]bool
 	// all is set during pop maintenance.
 	all bool
+	// isUnknown is set if the request has failed.
+	isUnknown bool
 }
 
 // paused asks the API once per page. Unlike the list of groups, the answer is never cached.
@@ -34,6 +36,7 @@ func (v *visit) paused() *pausedSet {
 	v.permitted(err)
 
 	v.pausedSet = &pausedSet{queues: map[string]bool{}, groups: map[groupKey]bool{}, all: list.PopsPaused}
+	v.pausedSet.isUnknown = err != nil
 	for _, queue := range list.Queues {
 		v.pausedSet.queues[queue] = true
 	}

@@ -2,10 +2,12 @@ package dashboard
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"waggle/client"
 	"waggle/internal/domain/ineffective"
+	"waggle/internal/frontend/exists"
 )
 
 const pushCommand = `echo '{"hello":"world"}' | waggle push orders`
@@ -89,10 +91,13 @@ func (v *visit) briefly(queue string) (*client.Delivery, error) {
 func (v *visit) queue() {
 	name, slowest := v.param("queue"), client.GroupSummary{Name: queueMode}
 	d, err := v.briefly(name)
-	if !v.ok(err) {
+	if errors.Is(err, client.ErrNotFound) && !v.found(exists.Queue(v.ctx, v.client, name)) || !v.ok(err) {
 		return
 	}
 	groups := v.groupsByLag(name)
+	if v.Error != "" {
+		return
+	}
 	if len(groups) > 0 {
 		slowest = slices.MaxFunc(groups, func(a, b client.GroupSummary) int {
 			return cmp.Or(cmp.Compare(a.TotalLag, b.TotalLag), cmp.Compare(b.Name, a.Name))

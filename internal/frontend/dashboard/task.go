@@ -9,6 +9,7 @@ import (
 	"waggle/client"
 	"waggle/internal/domain/health"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/frontend/exists"
 	"waggle/internal/lib/readable"
 )
 
@@ -42,6 +43,8 @@ func (v *visit) task() {
 	t := &client.TaskStatus{App: app, Task: name}
 	if at := slices.IndexFunc(list.Tasks, func(t client.TaskStatus) bool { return t.Task == name }); at >= 0 {
 		t = &list.Tasks[at]
+	} else if !v.found(exists.Task(v.ctx, v.client, app, name)) {
+		return
 	}
 
 	v.showTaskState(t)

@@ -187,7 +187,11 @@ func checkWorkers(t *client.TaskStatus) *health.Finding {
 // taskFindings adds the first tasks without a worker to the overview.
 func (v *visit) taskFindings(s *section) {
 	const maxShown = 5
-	list, _ := v.listTasks("", time.Minute) // fails where the feature is unavailable
+	list, err := v.listTasks("", time.Minute)
+	if !v.available(err) {
+		return
+	}
+
 	tasks := slices.DeleteFunc(list.Tasks, func(t client.TaskStatus) bool { return checkWorkers(&t) == nil })
 	for i := range tasks[:min(len(tasks), maxShown)] {
 		t := &tasks[i]

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"waggle/client"
+	"waggle/internal/frontend/exists"
 )
 
 const timerCommand = "echo '{}' | waggle push reminders --delay 10m"
@@ -28,7 +29,10 @@ func (v *visit) timers() {
 		return
 	}
 	list, err := choose(onlyDead, v.client.ListDeadTimers, v.client.ListTimers)(v.ctx, queue, v.param("after"), pageSize)
-	v.ok(err)
+	if !v.ok(err) || len(list.Rows) == 0 && !v.found(exists.TimerQueue(v.ctx, v.client, queue)) {
+		return
+	}
+
 	s := v.section("By key", "Key", "Due", "State", "Last error", "Action").orElse("No timers found. Schedule a message:", timerCommand)
 	s.Links = []cell{
 		{Text: "All", Href: v.here("state", "", "after", ""), Current: !onlyDead},
