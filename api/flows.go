@@ -122,11 +122,17 @@ func readStage(path string, raw []byte, room int) (flow.Stage, error) {
 
 // showFlow is GET /api/v1/flows/:id.
 func (s *Server) showFlow(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	wait, err := x.readStatusWait(&typed{query: parseQuery(x.r.URL.RawQuery)})
+	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	read := s.parts.Flows.Status
+	if parameters.flag("details") {
+		read = s.parts.Flows.Describe
+	}
+
+	wait, err := x.readStatusWait(&parameters)
 	if err != nil {
 		return nil, job.Invalid("%v", err)
 	}
-	return s.parts.Flows.Status(ctx, x.tenant, x.names[0], job.Wait{For: wait, Unless: s.parts.Draining})
+	return read(ctx, x.tenant, x.names[0], job.Wait{For: wait, Unless: s.parts.Draining})
 }
 
 // listFlows is GET /api/v1/flows.
@@ -152,6 +158,7 @@ func (s *Server) listFlowJobs(ctx context.Context, x *exchange, _ []byte) (any, 
 	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
 	query := readJobPage(&parameters)
 	query.Stage, query.Failed = parameters.number("stage", 0), parameters.flag("failed")
+	query.Details = parameters.flag("details")
 	if parameters.err != nil {
 		return nil, job.Invalid("%v", parameters.err)
 	}

@@ -141,10 +141,28 @@ type FlowStage struct {
 	Completed int `json:"completed"`
 	// Failed counts all other endings.
 	Failed int `json:"failed"`
+	// Cancelled counts those of the failed jobs that were cancelled. Brokers before 0.8.0 omit it.
+	Cancelled int `json:"cancelled,omitempty"`
+	// Unfinished divides the running jobs, in the order of their first positions. Only DescribeFlow sets it.
+	Unfinished []FlowCount `json:"unfinished,omitempty"`
 	// Single is that of the PlannedStage.
 	Single bool `json:"single"`
 	// Tasks has up to five of its tasks' names.
 	Tasks []string `json:"tasks"`
+}
+
+// FlowCount is the unfinished jobs of a stage that have the same task, group and state.
+type FlowCount struct {
+	// Task is as in a FlowJob.
+	Task string `json:"task"`
+	// Queue is the jobs' queue.
+	Queue string `json:"queue"`
+	// Group is the one whose outcome counts.
+	Group string `json:"group"`
+	// State is that of their JobStatus, or JobRunning if their group did not report it in time.
+	State JobState `json:"state"`
+	// Jobs is their number.
+	Jobs int `json:"jobs"`
 }
 
 // FlowJob is a job of a flow, with its outcome.
@@ -169,7 +187,7 @@ type FlowJob struct {
 	Result json.RawMessage `json:"result"`
 	// Error is the beginning of the handler's error, or why the job was dropped.
 	Error string `json:"error,omitempty"`
-	// DueAt is that of the JobStatus, in Flow.WaitingFor.
+	// DueAt is that of the JobStatus, in Flow.WaitingFor and with FlowJobQuery.Details.
 	DueAt time.Time `json:"dueAt,omitzero"`
 }
 
@@ -197,6 +215,11 @@ func (c *Client) Flow(ctx context.Context, id string) (*Flow, error) {
 	return c.AwaitFlow(ctx, id, 0)
 }
 
+// DescribeFlow is Flow that also asks the jobs' groups for FlowStage.Unfinished. Brokers before 0.8.0 omit that.
+func (c *Client) DescribeFlow(ctx context.Context, id string) (*Flow, error) {
+	return c.readFlow(ctx, call{method: http.MethodGet, path: flowPath(id) + "?details=true", key: id, alive: hurry})
+}
+
 // AwaitFlow is Flow as one long poll of at most 5 minutes. It returns when the flow is not running, at the timeout, or
 // when the broker stops.
 func (c *Client) AwaitFlow(ctx context.Context, id string, timeout time.Duration) (*Flow, error) {
@@ -205,7 +228,10 @@ func (c *Client) AwaitFlow(ctx context.Context, id string, timeout time.Duration
 		k.path += "?wait=true&timeout=" + strconv.FormatInt(timeout.Milliseconds(), 10)
 		k.timeout, k.alive = timeout+c.config.Timeout, waitingHurry
 	}
+	return c.readFlow(ctx, k)
+}
 
+func (c *Client) readFlow(ctx context.Context, k call) (*Flow, error) {
 	flow := new(Flow)
 	if err := c.sendTask(ctx, k, nil, flow); err != nil {
 		return nil, err
@@ -246,6 +272,9 @@ type FlowJobQuery struct {
 	Stage int
 	// Failed selects the failures.
 	Failed bool
+	// Details gives running jobs the state, the due time and the last error of their JobStatus. Brokers before 0.8.0
+	// ignore it.
+	Details bool
 	// After is the NextAfter of the previous page.
 	After string
 	// Limit defaults to 100, and is at most 1,000.
@@ -255,6 +284,9 @@ type FlowJobQuery struct {
 // FlowJobs lists jobs of a flow in the order of submission.
 func (c *Client) FlowJobs(ctx context.Context, id string, q FlowJobQuery) (Page[FlowJob], error) {
 	query := url.Values{"stage": {strconv.Itoa(q.Stage)}, "failed": {strconv.FormatBool(q.Failed)}}
+	if q.Details {
+		query.Set("details", "true")
+	}
 	return flowPage[FlowJob](ctx, c, flowPath(id)+"/jobs", query, q.After, q.Limit)
 }
 

@@ -24,17 +24,19 @@ const (
 	JobsRunning JobState = "running"
 	// JobsFailed selects JobDeadLettered.
 	JobsFailed JobState = "failed"
+	// JobsFailing selects the jobs that TaskBacklog.Failing counts. Brokers before 0.8.0 refuse it.
+	JobsFailing JobState = "failing"
 )
 
-// JobQuery selects jobs of an app's tasks. A job must match every field that is set.
+// JobQuery selects jobs of tasks. A job must match every field that is set.
 type JobQuery struct {
-	// App is required.
+	// App selects one app. The default is all apps, which brokers before 0.8.0 refuse.
 	App string
 	// Task selects one task.
 	Task string
-	// State is the state of a job, or JobsQueued, JobsRunning or JobsFailed.
+	// State is the state of a job, or JobsQueued, JobsRunning, JobsFailing or JobsFailed.
 	State JobState
-	// Tags selects the jobs that have all of these.
+	// Tags selects the jobs that have all of these. Spaces around a name or a value do not count.
 	Tags map[string]string
 	// Contains is text in the JSON of the arguments.
 	Contains string
@@ -67,7 +69,7 @@ type ListedJob struct {
 	Job string `json:"job"`
 	// ID is its message ID.
 	ID string `json:"id"`
-	// Queue is one of the app's three.
+	// Queue is one of its app's three.
 	Queue string `json:"queue"`
 	// Priority is "high", "normal" or "low".
 	Priority string `json:"priority"`
@@ -86,7 +88,7 @@ type ListedJob struct {
 	LastError string `json:"lastError,omitempty"`
 }
 
-// ListJobs returns one page of an app's jobs: delayed and suspended ones by due time, then the others newest first.
+// ListJobs returns one page of jobs: delayed and suspended ones by due time, then the others newest first.
 // Each request is a bounded scan, so a truncated page can be short or empty.
 func (c *Client) ListJobs(ctx context.Context, q JobQuery) (Page[ListedJob], error) {
 	var page Page[ListedJob]
@@ -100,7 +102,8 @@ func (c *Client) ListJobs(ctx context.Context, q JobQuery) (Page[ListedJob], err
 }
 
 func (q JobQuery) values() (url.Values, error) {
-	query := url.Values{"app": {q.App}}
+	query := url.Values{}
+	set(query, "app", q.App)
 	set(query, "task", q.Task)
 	set(query, "state", string(q.State))
 	set(query, "contains", q.Contains)

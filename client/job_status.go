@@ -88,8 +88,10 @@ type JobStatus struct {
 	Cancelling bool `json:"cancelling,omitempty"`
 	// DueAt is the end of the delay, the lease or the retry delay, the deadline of a suspended job, or zero.
 	DueAt time.Time `json:"dueAt,omitzero"`
-	// LastError is from the last negative ack of an open job, or from the timer of a delayed one.
+	// LastError is from the last negative ack of an open job, the timer of a delayed one, or the dead letter.
 	LastError string `json:"lastError,omitempty"`
+	// DeadLetterID is set while the dead letter of a failed job is kept. Brokers before 0.8.0 omit it.
+	DeadLetterID string `json:"deadLetterId,omitempty"`
 	// Details is set only by DescribeJob, for the job of a task whose message or dead letter is kept.
 	Details *JobDetails `json:"details,omitempty"`
 	// Steps are set only by DescribeJob, without values over 4 KiB. A suspended job waits for the last that is waiting.

@@ -47,6 +47,10 @@ type TaskBacklog struct {
 	Running int64 `json:"running"`
 	// Retrying counts the jobs that wait for a retry or have snoozed. Jobs that were sent with a delay are not counted.
 	Retrying int64 `json:"retrying"`
+	// Failing counts those of the queued, running and retrying jobs with an attempt that failed or whose lease expired.
+	Failing int64 `json:"failing,omitempty"`
+	// MostFailures is the highest number of such attempts among them. Brokers before 0.8.0 report neither.
+	MostFailures int `json:"mostFailures,omitempty"`
 	// Suspended counts the jobs that sleep, or wait for a signal or a child. They are not queued.
 	Suspended int64 `json:"suspended"`
 	// SuspendedIsMinimum says that there may be more, because the count has stopped at 100,000 jobs of a queue.

@@ -140,7 +140,10 @@ func (r *rules) inspect(at store.Place) (jobinfo.Standing, error) {
 }
 
 func (m *message) standing() jobinfo.Standing {
-	standing := jobinfo.Standing{Attempt: int(m.attempts), Cancelling: m.cancelled, LastError: m.lastError}
+	standing := jobinfo.Standing{
+		Attempt: int(m.attempts), Failures: int(m.failures + m.expiries),
+		Cancelling: m.cancelled, LastError: m.lastError,
+	}
 	switch {
 	case m.leased:
 		standing.State, standing.Due = jobinfo.Leased, time.UnixMicro(m.due)

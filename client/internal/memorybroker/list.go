@@ -79,7 +79,7 @@ func (j *job) matches(query client.JobQuery, now time.Duration) bool {
 
 	app, _ := taskinfo.AppOf(j.item.Queue)
 	switch {
-	case app != query.App, j.task() == "", query.Task != "" && j.task() != query.Task:
+	case query.App != "" && app != query.App, j.task() == "", query.Task != "" && j.task() != query.Task:
 		return false
 	case query.State != "" && !slices.Contains(statesOf[query.State], j.state(now)):
 		return false
@@ -89,7 +89,7 @@ func (j *job) matches(query client.JobQuery, now time.Duration) bool {
 
 	tags := j.tags()
 	for name, wanted := range query.Tags {
-		if value, found := tags[name]; !found || value != wanted {
+		if !taskinfo.HasTag(tags, name, wanted) {
 			return false
 		}
 	}

@@ -102,6 +102,8 @@ type Standing struct {
 	Reason Reason
 	// Attempt counts the deliveries of an open message.
 	Attempt int
+	// Failures counts those of them that failed, or whose lease expired.
+	Failures int
 	// Cancelling says that the job is leased and has been cancelled.
 	Cancelling bool
 	// Lease holds a Leased job.

@@ -39,6 +39,19 @@ func CheckTag(name, value string) error {
 	return nil
 }
 
+// TrimTag removes the spaces around a name or a value. Searches ignore them, because a reader cannot see them.
+func TrimTag(text string) string { return strings.Trim(text, " ") }
+
+// HasTag reports whether a search for a name and a value finds one of the tags.
+func HasTag(tags map[string]string, name, value string) bool {
+	for ownName, ownValue := range tags {
+		if TrimTag(ownName) == TrimTag(name) && TrimTag(ownValue) == TrimTag(value) {
+			return true
+		}
+	}
+	return false
+}
+
 func isTagText(text string) bool {
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
 }

@@ -33,7 +33,7 @@ type JobPage = client.Page[client.FlowJob]
 
 // Jobs returns a page of one stage. The query's Limit must be positive.
 func (s *Service) Jobs(ctx context.Context, tenant uuid.UUID, id string, query client.FlowJobQuery) (JobPage, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
 
 	flow, err := s.findFor(ctx, tenant, id, grant.ToInspect)
@@ -120,7 +120,8 @@ func (s *Service) page(ctx context.Context, flow *store.Flow, query client.FlowJ
 	bytes := 0
 	for i, row := range rows {
 		if i == query.Limit || bytes >= pageBytes {
-			return truncated(page, strconv.Itoa(rows[i-1].Position)), nil
+			page = truncated(page, strconv.Itoa(rows[i-1].Position))
+			break
 		}
 		described, err := s.describe(row)
 		if err != nil {
@@ -128,6 +129,10 @@ func (s *Service) page(ctx context.Context, flow *store.Flow, query client.FlowJ
 		}
 		page.Rows = append(page.Rows, *described)
 		bytes += max(len(row.Body), len(described.Result)) // an encrypted body is compressed
+	}
+
+	if query.Details {
+		s.addStates(ctx, rows, page.Rows)
 	}
 	return page, nil
 }

@@ -24,6 +24,12 @@ const (
 
 // Status returns a flow's status once it is not running, or at the end of the wait.
 func (s *Service) Status(ctx context.Context, tenant uuid.UUID, id string, wait job.Wait) (*client.Flow, error) {
+	return s.status(ctx, tenant, id, wait, false)
+}
+
+func (s *Service) status(
+	ctx context.Context, tenant uuid.UUID, id string, wait job.Wait, details bool,
+) (*client.Flow, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), wait.For+requestTimeout)
 	defer cancel()
 
@@ -35,11 +41,15 @@ func (s *Service) Status(ctx context.Context, tenant uuid.UUID, id string, wait 
 		if err := s.waits.await(ctx, flow.Ref, wait); err != nil {
 			return nil, err
 		}
-		return s.Status(ctx, tenant, id, job.Wait{})
+		return s.status(ctx, tenant, id, job.Wait{}, details)
 	}
 
 	status := summaryOf(flow)
-	return &status, s.addStages(ctx, flow, &status)
+	err = s.addStages(ctx, flow, &status)
+	if err == nil && details {
+		err = s.addUnfinished(ctx, flow, &status)
+	}
+	return &status, err
 }
 
 func summaryOf(flow *store.Flow) client.Flow {
@@ -70,7 +80,7 @@ func (s *Service) addStages(ctx context.Context, flow *store.Flow, status *clien
 	for _, count := range counts {
 		stage := &status.Stages[count.Stage]
 		stage.Running, stage.Completed, stage.Failed = count.Running, count.Completed, count.Failed
-		stage.Tasks = count.Tasks
+		stage.Cancelled, stage.Tasks = count.Cancelled, count.Tasks
 		if count.Stage == flow.Stage {
 			current = count
 		}

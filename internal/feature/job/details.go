@@ -123,6 +123,8 @@ func (s *Service) readMessage(ctx context.Context, name Name, job located, use f
 	switch {
 	case job.timerID != nil:
 		return s.readTimer(ctx, name, job, use)
+	case job.timer != nil && job.timer.State == jobinfo.Cancelled:
+		return s.readCancelled(ctx, name, use)
 	case job.timer != nil:
 		return ErrNoMessage
 	}
@@ -155,6 +157,36 @@ func (s *Service) readTimer(ctx context.Context, name Name, job located, use fun
 	}
 
 	message, err := s.MessageOfTimer(pending)
+	if err != nil {
+		return err
+	}
+	use(message)
+	return nil
+}
+
+// readCancelled reads a job that was cancelled while it was delayed. Only its message ID finds it.
+func (s *Service) readCancelled(ctx context.Context, name Name, use func(Message)) error {
+	id := name.MessageID
+	if name.ID != nil {
+		id = *name.ID
+	}
+
+	scope, err := store.FindScope(ctx, s.env.DB, name.Tenant, name.Queue, name.Group, "")
+	if err != nil {
+		return err
+	}
+	kept, err := timerstore.ReadCancelled(ctx, s.env.DB, scope.Group, id)
+	if err != nil {
+		return err
+	}
+	if kept == nil {
+		return ErrNoMessage
+	}
+
+	message, err := s.MessageOfTimer(&timer.Timer{
+		ID:      timer.ID{Tenant: name.Tenant, Queue: name.Queue},
+		Content: kept.Content, Zstd: kept.Zstd, Sealed: kept.Sealed,
+	})
 	if err != nil {
 		return err
 	}

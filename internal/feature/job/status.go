@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strconv"
 	"time"
 
 	"waggle/broker/segment"
@@ -55,8 +56,10 @@ type Status struct {
 	// DueAt is the end of the delay, the lease or the retry delay, or the deadline of a suspended job.
 	DueAt time.Time `json:"dueAt,omitzero"`
 	// LastError is from the last negative ack of an open job, from the timer of a delayed one, or from the dead letter
-	// of one without history.
+	// of a failed one.
 	LastError string `json:"lastError,omitempty"`
+	// DeadLetterID is set while the dead letter of a failed job is kept.
+	DeadLetterID string `json:"deadLetterId,omitempty"`
 	// Details is set only by Describe, for the job of a task whose message or dead letter is kept.
 	Details *Details `json:"details,omitempty"`
 	// Steps is set only by Describe, for a job that has steps or waits.
@@ -172,17 +175,21 @@ func (s *Service) statusOf(ctx context.Context, job located, standing jobinfo.St
 	return status, nil
 }
 
-// addLetter tells a failed job from the other settled ones, if no history has done so.
+// addLetter adds the dead letter of a failed job. It also tells such a job from the other settled ones, if no history
+// has done so.
 func (s *Service) addLetter(ctx context.Context, job jobinfo.Place, status *Status) error {
-	if status.State != jobinfo.Settled {
+	if status.State != jobinfo.Settled && status.State != jobinfo.DeadLettered {
 		return nil
 	}
 
-	stored, found, err := store.ReadLetterError(ctx, s.env.DB, job)
-	if found {
-		status.State, status.LastError = jobinfo.DeadLettered, s.env.Keys.ShowErrorStart(job.Queue, stored)
+	letter, err := store.ReadLetterError(ctx, s.env.DB, job)
+	if letter == nil {
+		return err
 	}
-	return err
+	status.State = jobinfo.DeadLettered
+	status.DeadLetterID = strconv.FormatInt(letter.ID, 10)
+	status.LastError = s.env.Keys.ShowErrorStart(job.Queue, letter.Stored)
+	return nil
 }
 
 // poll finds the job, unless it has a partition already.

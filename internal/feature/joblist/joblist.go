@@ -1,4 +1,4 @@
-// Package joblist lists and searches the jobs of an app's tasks.
+// Package joblist lists and searches the jobs of one app's tasks, or of all.
 //
 // There is no row or index per job, and contents may be encrypted. A list is therefore a scan, which decodes messages
 // in the broker and compares them with the filters. Each request does a bounded part of it, and returns a cursor.
@@ -6,9 +6,10 @@
 // The scan has two phases. The first merges the delayed and the suspended jobs by due time. The second leaves out the
 // suspended ones, and merges these sources, newest first:
 //
-//   - the log of all partitions of the app's three queues
+//   - the log of all partitions of each app's three queues
 //   - the dead letters and replays of the group tasks, which can outlast their messages
 //   - the timers that could not fire
+//   - the jobs that were cancelled while they were delayed, which the group's history keeps
 //
 // A dead letter has the position of its message, so the merge yields such a job once. Positions never change, and new
 // jobs do not shift them. Only a job that is suspended or woken between two requests changes its phase, and can then be
@@ -29,6 +30,7 @@ import (
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/joblist/store"
 	"waggle/internal/feature/taskregistry"
+	statstore "waggle/internal/feature/taskstats/store"
 	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
@@ -47,9 +49,13 @@ type limits struct {
 	fewTimers int
 	// openRows is up to how many rows of a group's open messages are read.
 	openRows int
+	// queues bounds those of a list of all apps.
+	queues int
 }
 
-var defaultLimits = limits{duration: time.Second, jobs: 500_000, bytes: 256 << 20, fewTimers: 5000, openRows: 200_000}
+var defaultLimits = limits{
+	duration: time.Second, jobs: 500_000, bytes: 256 << 20, fewTimers: 5000, openRows: 200_000, queues: 600,
+}
 
 // Lister lists jobs. It has no state, and is safe for concurrent use.
 type Lister struct {
@@ -75,8 +81,8 @@ type Page struct {
 	Unreadable int `json:"unreadable,omitempty"`
 }
 
-// List returns the next jobs that match, from those of the app's queues that the caller may inspect. Its errors include
-// a *feature.Error that names an invalid field, and a *grant.MissingError if the caller may inspect none.
+// List returns the next jobs that match, from the queues that the caller may inspect. Its errors include
+// a *feature.Error that names an invalid field, and a *grant.MissingError for an app of which it may inspect none.
 func (l *Lister) List(ctx context.Context, tenant uuid.UUID, query Query) (*Page, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
@@ -101,7 +107,7 @@ func (l *Lister) List(ctx context.Context, tenant uuid.UUID, query Query) (*Page
 }
 
 func (l *Lister) findQueues(ctx context.Context, tenant uuid.UUID, app string) ([]*store.Queue, error) {
-	names, err := taskregistry.GrantedQueues(ctx, app, grant.ToInspect)
+	names, err := l.queueNames(ctx, tenant, app)
 	if err != nil {
 		return nil, err
 	}
@@ -117,4 +123,25 @@ func (l *Lister) findQueues(ctx context.Context, tenant uuid.UUID, app string) (
 		}
 	}
 	return queues, err
+}
+
+// queueNames returns the queues that the caller may inspect, of one app or of all.
+func (l *Lister) queueNames(ctx context.Context, tenant uuid.UUID, app string) ([]string, error) {
+	if app != "" {
+		return taskregistry.GrantedQueues(ctx, app, grant.ToInspect)
+	}
+
+	queues, err := statstore.TenantQueues(ctx, l.jobs.Env().DB, tenant, grant.Inspectable(ctx), l.limits.queues+1)
+	if err != nil {
+		return nil, err
+	}
+	if len(queues) > l.limits.queues {
+		return nil, job.Invalid("app is required, because all apps together have more than %d queues", l.limits.queues)
+	}
+
+	names := make([]string, len(queues))
+	for i, queue := range queues {
+		names[i] = queue.Name
+	}
+	return names, nil
 }

@@ -362,7 +362,7 @@ func TestABadQueryNamesItsField(t *testing.T) {
 		field  string
 		change func(*Query)
 	}{
-		{"app", func(q *Query) { q.App = "" }},
+		{"app", func(q *Query) { q.App = "a b" }},
 		{"task", func(q *Query) { q.Task = "a b" }},
 		{"state", func(q *Query) { q.State = "done" }},
 		{"tag", func(q *Query) { q.Tags = []Tag{{"", "1"}} }},

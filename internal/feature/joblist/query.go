@@ -23,11 +23,11 @@ const (
 
 // Query selects jobs. A job must match every field that is set.
 type Query struct {
-	// App is required.
+	// App selects one app. The default is all that the caller may inspect.
 	App string
 	// Task selects one task.
 	Task string
-	// State is a jobinfo.State, or "queued", "running" or "failed".
+	// State is a jobinfo.State, or "queued", "running", "failing" or "failed".
 	State string
 	// Tags must all be among the job's.
 	Tags []Tag
@@ -44,14 +44,16 @@ type Query struct {
 
 // Tag is a name and its value.
 type Tag struct {
-	// Name and Value are compared whole.
+	// Name and Value are compared whole, but without the spaces around them, which no page shows.
 	Name, Value string
 }
 
 // check returns where the scan begins. Each error begins with a field.
 func (q *Query) check() (cursor, error) {
-	if err := taskinfo.CheckName("app", q.App); err != nil {
-		return cursor{}, err
+	if q.App != "" {
+		if err := taskinfo.CheckName("app", q.App); err != nil {
+			return cursor{}, err
+		}
 	}
 	if q.Task != "" {
 		if err := taskinfo.CheckName("task", q.Task); err != nil {
@@ -101,18 +103,14 @@ func (q *Query) matches(message *job.Message) bool {
 	return message.Metadata.Encoding() == payload.Plain && jsonscan.StringsContain(message.Payload, q.Contains)
 }
 
-// matchesTags parses only the headers that can match. One without an escape has each value as it is, in quotes.
+// matchesTags parses only the headers that can match. One without an escape has each value as it is.
 func (q *Query) matchesTags(header []byte) bool {
 	if len(q.Tags) == 0 {
 		return true
 	}
 	if bytes.IndexByte(header, '\\') < 0 {
-		var buffer [64]byte
 		for _, tag := range q.Tags {
-			quoted := append(buffer[:0], '"')
-			quoted = append(quoted, tag.Value...)
-			quoted = append(quoted, '"')
-			if !bytes.Contains(header, quoted) {
+			if !hasValue(header, taskinfo.TrimTag(tag.Value)) {
 				return false
 			}
 		}
@@ -120,9 +118,23 @@ func (q *Query) matchesTags(header []byte) bool {
 
 	tags, _ := taskinfo.ParseTags(string(header)) // an invalid header has no tags
 	for _, tag := range q.Tags {
-		if value, found := tags[tag.Name]; !found || value != tag.Value {
+		if !taskinfo.HasTag(tags, tag.Name, tag.Value) {
 			return false
 		}
 	}
 	return true
+}
+
+// hasValue reports whether a header without escapes has a string that is the value, apart from spaces around it.
+func hasValue(header []byte, value string) bool {
+	if !bytes.Contains(header, []byte(value)) {
+		return false
+	}
+
+	for part := range bytes.SplitSeq(header, []byte{'"'}) {
+		if string(bytes.Trim(part, " ")) == value {
+			return true
+		}
+	}
+	return false
 }

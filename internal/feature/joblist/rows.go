@@ -35,7 +35,7 @@ type Row struct {
 	Job string `json:"job"`
 	// ID is its message ID.
 	ID uuid.UUID `json:"id"`
-	// Queue is one of the app's three, and Priority that queue's suffix.
+	// Queue is one of its app's three, and Priority that queue's suffix.
 	Queue    string `json:"queue"`
 	Priority string `json:"priority"`
 	// State is where the job stands.
@@ -83,6 +83,9 @@ func (h *handle) encode() (string, error) {
 func (s *scan) addMatch(ctx context.Context, e *entry) error {
 	m := newMatch(e)
 	switch {
+	case e.isCancelled:
+		m.summary.State = jobinfo.Cancelled
+		m.handle.ID = e.id
 	case e.pending != nil:
 		m.describeTimer(e.pending, s.cursor.pastDelayed)
 	case e.suspended != nil:

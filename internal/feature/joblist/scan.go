@@ -30,6 +30,8 @@ type entry struct {
 	owner string
 	// pending is set for a timer.
 	pending *store.Timer
+	// isCancelled says that the timer no longer exists, because its job was cancelled.
+	isCancelled bool
 	// suspended is set for a suspended job in the first phase.
 	suspended *store.Suspended
 }
@@ -198,6 +200,9 @@ func (s *scan) openOthers(ctx context.Context) (sources []source, err error) {
 
 	if s.plan.deadTimers {
 		sources = append(sources, s.openDeadTimers())
+	}
+	if s.plan.cancelledTimers {
+		sources = append(sources, s.openCancelled())
 	}
 	if s.plan.deadLetters {
 		sources = append(sources, s.openLetters(store.ListDeadLetters))

@@ -20,10 +20,12 @@ type plan struct {
 	// states are those that match. All do if it is empty.
 	states []jobinfo.State
 
-	delayed, suspended, deadTimers, deadLetters, replays bool
+	delayed, suspended, deadTimers, cancelledTimers, deadLetters, replays bool
 	// read and unread select the log before and from the group's cursor, and open some messages of the first part.
 	read, unread bool
 	open         store.OpenKinds
+	// failing selects only jobs with a failed attempt that have not ended.
+	failing bool
 	// sinceFailure compares Query.Since with the time of the dead letter, so a job of any age can match.
 	sinceFailure bool
 }
@@ -39,12 +41,16 @@ var (
 // plans has one for each value of Query.State. A group passes cancelled and dropped jobs without reading them, and one
 // that starts at the end of a log has no cursor there at first, so the final states need both parts.
 var plans = map[string]*plan{
-	"": {delayed: true, suspended: true, deadTimers: true, deadLetters: true, replays: true, read: true, unread: true},
+	"": {
+		delayed: true, suspended: true, deadTimers: true, cancelledTimers: true, deadLetters: true, replays: true,
+		read: true, unread: true,
+	},
 
 	"queued": {
 		states: only(jobinfo.Unread, jobinfo.Ready, jobinfo.BehindKey), replays: true, unread: true, open: waiting,
 	},
 	"running": &leasedPlan,
+	"failing": {failing: true, replays: true, open: store.OpenKinds{Failing: true}},
 	"failed":  &failedPlan,
 
 	"delayed":       {states: only(jobinfo.Delayed), delayed: true},
@@ -58,7 +64,7 @@ var plans = map[string]*plan{
 	"completed":     {states: only(jobinfo.Completed), read: true},
 	"dead_lettered": &failedPlan,
 	"dropped":       {states: only(jobinfo.Dropped), deadTimers: true, read: true, unread: true},
-	"cancelled":     {states: only(jobinfo.Cancelled), read: true, unread: true},
+	"cancelled":     {states: only(jobinfo.Cancelled), cancelledTimers: true, read: true, unread: true},
 	"settled":       {states: only(jobinfo.Settled), read: true, unread: true},
 }
 
@@ -72,7 +78,7 @@ func stateNames() string {
 
 // accepts leaves out the job that a copy has replaced, and one that was deleted meanwhile.
 func (p *plan) accepts(summary *job.Summary) bool {
-	if summary.HasCopy || summary.State == "" {
+	if summary.HasCopy || summary.State == "" || p.failing && summary.Failures == 0 {
 		return false
 	}
 	isCancelling := summary.Cancelling && slices.Contains(p.states, jobinfo.Cancelling)

@@ -198,6 +198,7 @@ func (q *queueState) addTo(status *client.TaskStatus, priority string) {
 
 	backlog := client.TaskBacklog{
 		Queued: task.queued, QueuedIsMinimum: q.isPartial, Running: task.running, Retrying: task.retrying,
+		Failing: task.failing, MostFailures: task.mostFailures,
 		Suspended: task.suspended, SuspendedIsMinimum: q.hasMoreSuspended,
 		OldestQueuedAt: task.queuedAt, Held: task.hold(q.olderWorkers),
 	}
@@ -206,6 +207,8 @@ func (q *queueState) addTo(status *client.TaskStatus, priority string) {
 	status.Queued += backlog.Queued
 	status.Running += backlog.Running
 	status.Retrying += backlog.Retrying
+	status.Failing += backlog.Failing
+	status.MostFailures = max(status.MostFailures, backlog.MostFailures)
 	status.Suspended += backlog.Suspended
 	status.OldestQueuedAt = earlier(status.OldestQueuedAt, backlog.OldestQueuedAt)
 	status.Held = cmp.Or(status.Held, backlog.Held)

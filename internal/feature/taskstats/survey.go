@@ -31,6 +31,9 @@ type taskState struct {
 	rule store.Rule
 	// suspended is set only by addSuspended.
 	queued, running, retrying, suspended int64
+	// failing and mostFailures are as in client.TaskBacklog.
+	failing      int64
+	mostFailures int
 	// busiest is the most jobs that run with one value of the limit's argument.
 	busiest int64
 	// queuedAt is since when the oldest queued job waits, and sentAt when the oldest unfinished one was sent.
@@ -138,6 +141,7 @@ func (found survey) addOpen(rows []store.Open) {
 
 		task := queue.task(*row.Task)
 		task.queued, task.running, task.retrying = row.Queued, row.Running, row.Retrying
+		task.failing, task.mostFailures = row.Failing, row.MostFailures
 		task.busiest = row.Busiest
 		task.queuedAt = timeOrZero(row.QueuedAt)
 		task.sentAt = timeOrZero(row.SentAt)

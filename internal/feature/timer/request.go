@@ -217,6 +217,9 @@ func (s *Service) queueOperations(batch *pgx.Batch, timers []*Timer) map[uuid.UU
 		if endsPush {
 			store.QueueEndPush(batch, t, cancel)
 		}
+		if endsPush && cancel {
+			store.QueueKeepCancelled(batch, t)
+		}
 		if cancel {
 			store.QueueCancel(batch, t)
 			start++

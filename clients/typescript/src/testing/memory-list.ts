@@ -44,15 +44,20 @@ function statesOf(state: string): readonly string[] {
 
 function matches(job: MemoryJob, query: JobQuery): boolean {
   const { queue, headers, payload } = job.content;
-  const tags = [...tagsOf(headers)].map(([name, value]) => `${name}=${value}`);
+  const tags = [...tagsOf(headers)].map(([name, value]) => trimTag(`${name}=${value}`));
 
   return (
     splitQueue(queue).name === query.app &&
     (query.task === undefined || job.task === query.task) &&
-    query.tag.every((tag) => tags.includes(tag)) &&
+    query.tag.every((tag) => tags.includes(trimTag(tag))) &&
     payload.text.includes(query.contains ?? "") &&
     (query.since === undefined || timeOf(job, query) >= Date.parse(query.since))
   );
+}
+
+/** Removes the spaces around the name and the value of NAME=VALUE. */
+function trimTag(tag: string): string {
+  return tag.replace(/ *= */, "=").replace(/^ +| +$/g, "");
 }
 
 /** Returns the time that `since` is compared with. */

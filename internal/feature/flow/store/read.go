@@ -48,8 +48,8 @@ func MostFlows(ctx context.Context, db *pg.DB) (int64, error) {
 type StageCount struct {
 	// Stage is its number.
 	Stage int
-	// Running, Completed and Failed count jobs.
-	Running, Completed, Failed int
+	// Running, Completed, Failed and Cancelled count jobs. Failed includes the cancelled ones.
+	Running, Completed, Failed, Cancelled int
 	// FirstRunning and FirstFailed are positions, or nil.
 	FirstRunning, FirstFailed *int
 	// Tasks has up to five names.

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
@@ -13,13 +12,17 @@ import (
 // searchedLetters bounds the dead letters that FindLetter reads in a partition. No index has their transaction IDs.
 const searchedLetters = 10_000
 
-// ReadLetterError returns the start of the stored error, if the job's group has a dead letter of it.
-func ReadLetterError(ctx context.Context, db *pg.DB, job jobinfo.Place) (stored []byte, found bool, _ error) {
-	rows, err := pg.Read(ctx, db, pgx.RowTo[[]byte], sql("read_letter_error"), job.GroupName, job.Partition, job.Offset)
-	if len(rows) == 0 {
-		return nil, false, err
-	}
-	return rows[0], true, err
+// LetterError is a dead letter without its message.
+type LetterError struct {
+	// ID is the row ID.
+	ID int64
+	// Stored is the start of the error, which may be encrypted.
+	Stored []byte
+}
+
+// ReadLetterError returns nil unless the job's group has a dead letter of it.
+func ReadLetterError(ctx context.Context, db *pg.DB, job jobinfo.Place) (*LetterError, error) {
+	return readOne[LetterError](ctx, db, "read_letter_error", job.GroupName, job.Partition, job.Offset)
 }
 
 // FindLetter is FindReplayed for a job that is a dead letter.

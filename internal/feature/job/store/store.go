@@ -13,6 +13,7 @@ import (
 
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/jobinfo"
+	timerstore "waggle/internal/feature/timer/store"
 	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sqlfs"
 	"waggle/internal/storage/sweep"
@@ -88,6 +89,11 @@ func CancelTimer(
 	ctx context.Context, db *pg.DB, tenant uuid.UUID, queue, timerKey string, id uuid.UUID,
 ) (found bool, err error) {
 	err = db.Write(ctx, func(tx pg.Tx) error {
+		timer := timerstore.ID{Tenant: tenant, Queue: queue, Key: timerKey}
+		if err := timerstore.KeepCancelled(ctx, tx, timer, id); err != nil {
+			return err
+		}
+
 		tag, err := tx.Exec(ctx, sql("cancel_timer"), [16]byte(tenant), queue, timerKey, id)
 		found = tag.RowsAffected() > 0
 		audit.Count(tx, "jobs", tag.RowsAffected())

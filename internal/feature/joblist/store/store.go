@@ -120,6 +120,8 @@ func ListSegments(ctx context.Context, db *pg.DB, ranges []Range) ([]Segment, er
 type OpenKinds struct {
 	// Leased are with a handler, Retrying in a retry delay, and Waiting ready or behind their key.
 	Leased, Retrying, Waiting bool
+	// Failing have had an attempt that failed or expired.
+	Failing bool
 }
 
 // OpenRow is up to 64 open messages. Bit n of Members stands for the offset First + n.
@@ -133,5 +135,5 @@ type OpenRow struct {
 // ListOpen returns up to limit rows, which may include some messages of other kinds.
 func ListOpen(ctx context.Context, db *pg.DB, group int64, kinds OpenKinds, limit int) ([]OpenRow, error) {
 	return pg.Read(ctx, db, pgx.RowToStructByPos[OpenRow], sql("list_open"),
-		group, kinds.Leased, kinds.Retrying, kinds.Waiting, limit)
+		group, kinds.Leased, kinds.Retrying, kinds.Waiting, limit, kinds.Failing)
 }

@@ -78,8 +78,9 @@ type Open struct {
 	Queue int64
 	// Task is empty for messages without one, and nil for those that no round has classified.
 	Task *string
-	// Queued, Running and Retrying are as in client.TaskBacklog.
-	Queued, Running, Retrying int64
+	// Queued, Running, Retrying, Failing and MostFailures are as in client.TaskBacklog.
+	Queued, Running, Retrying, Failing int64
+	MostFailures                       int
 	// Busiest is the most that run with one value of the limit's argument.
 	Busiest int64
 	// QueuedAt is since when the oldest queued one waits, and SentAt when the oldest of all was sent. Both may be nil.

@@ -9,15 +9,17 @@ cross join (select null::uuid as job) before_step
 cross join lateral (
   with found as materialized (
     select o.task, o.task_value, o.partition_id, o.due_at, o.replayed, bit_count(o.members::bit(64)) as jobs,
+           o.failures + o.expiries as failures,
            o.first_offset + 64 - length(rtrim(o.members::bit(64)::text, '0')) as lowest,
            case when o.due_at is null or o.due_at <= now() then 'queued' when o.leased then 'running' else 'retrying' end as state
     from waggle.open_message o where o.group_id = i.group_id order by o.id desc limit $3::int
   ), parts as (
     select p.task, p.queued, p.running, p.retrying, 0 as busiest, least(p.due_at, q.created_at, w.replayed_at) as queued_at,
-           least(s.created_at, r.sent_at) as sent_at
+           least(s.created_at, r.sent_at) as sent_at, p.failing, p.most_failures
     from (
       select task, partition_id, sum(jobs) filter (where state = 'queued') as queued,
              sum(jobs) filter (where state = 'running') as running, sum(jobs) filter (where state = 'retrying') as retrying,
+             sum(jobs) filter (where failures > 0) as failing, max(failures) as most_failures,
              min(due_at) filter (where state = 'queued') as due_at, min(lowest) filter (where not replayed) as lowest,
              min(lowest) filter (where replayed) as lowest_replay,
              min(lowest) filter (where due_at is null and replayed) as lowest_queued_replay,
@@ -37,9 +39,10 @@ cross join lateral (
                          and r.record_offset between p.lowest_queued_replay and p.lowest_queued_replay
                        order by r.record_offset limit 1) w on true
     union all
-    select task, 0, 0, 0, sum(jobs), null, null from found where state = 'running' group by task, task_value
+    select task, 0, 0, 0, sum(jobs), null, null, 0, 0 from found where state = 'running' group by task, task_value
   )
   select task, coalesce(sum(queued), 0)::bigint, coalesce(sum(running), 0)::bigint, coalesce(sum(retrying), 0)::bigint,
+         coalesce(sum(failing), 0)::bigint, max(most_failures),
          max(busiest)::bigint, min(queued_at), min(sent_at), (select count(*) from found) = $3::int or count(*) over () > $4::int
   from parts group by task order by min(sent_at) limit $4::int
 ) c

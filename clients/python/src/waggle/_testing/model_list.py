@@ -32,8 +32,13 @@ def _matches(model: Model, job: ModelJob, query: Row) -> bool:
     if query["since"] is not None and model.time_at(at) < parse_time(query["since"]):
         return False
 
-    tags = {f"{name}={value}" for name, value in tags_of(message.headers).items()}
-    return tags.issuperset(query["tag"]) and (query["contains"] or "").encode() in message.bytes
+    tags = {_trim_tag(*tag) for tag in tags_of(message.headers).items()}
+    wanted = {_trim_tag(*tag.split("=", 1)) for tag in query["tag"]}
+    return wanted <= tags and (query["contains"] or "").encode() in message.bytes
+
+
+def _trim_tag(name: str, value: str) -> tuple[str, str]:
+    return name.strip(" "), value.strip(" ")
 
 
 def _created(model: Model, job: ModelJob) -> float:
