@@ -9,12 +9,13 @@ import (
 	"waggle/internal/frontend/exists"
 )
 
-// found is ok for a result of package exists.
+// found is ok for a result of package exists. After an action, the name is right, and has lost its last key or timer.
 func (v *visit) found(err error) bool {
-	if missing, isMissing := errors.AsType[*exists.Error](err); isMissing {
-		err = refuse(http.StatusNotFound, "No"+strings.TrimPrefix(missing.Error(), "no")+".")
+	missing, isMissing := errors.AsType[*exists.Error](err)
+	if !isMissing {
+		return v.ok(err)
 	}
-	return v.ok(err)
+	return v.Done != "" || v.ok(refuse(http.StatusNotFound, "No"+strings.TrimPrefix(missing.Error(), "no")+"."))
 }
 
 // available is permitted for a part of the page that is also omitted if its feature is off.
