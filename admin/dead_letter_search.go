@@ -1,9 +1,7 @@
 package admin
 
 import (
-	"bytes"
 	"context"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -11,6 +9,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/internal/domain/letterpos"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/lib/textsearch"
 	"waggle/pg"
 )
 
@@ -27,7 +26,7 @@ const (
 type DeadLetterSearch struct {
 	// Queue and Group are names, or empty for all.
 	Queue, Group string
-	// Contains is a part of the error, payload, key, transaction ID, or a header. Comparisons are of bytes.
+	// Contains is a part of the error, payload, key, transaction ID, or a header. See package textsearch.
 	Contains []byte
 	// After is the NextAfter of the previous result.
 	After string
@@ -68,6 +67,7 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 		return found, err
 	}
 
+	pattern := textsearch.New(search.Contains)
 	began := time.Now()
 	for read := 0; ; {
 		rows, err := r.db.ScanDeadLetters(ctx, scan)
@@ -85,7 +85,7 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 				found.NextAfter = letterpos.Format(*scan.FailedAt, scan.ID)
 				return found, nil
 			}
-			read += r.examineLetter(&rows[i], &search, &found)
+			read += r.examineLetter(&rows[i], search.Task, pattern, &found)
 			scan.FailedAt, scan.ID = &rows[i].FailedAt, rows[i].ID
 		}
 
@@ -97,11 +97,12 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 }
 
 // examineLetter adds a dead letter to the result if it matches, and returns its size.
-func (r *Reader) examineLetter(row *pg.ListedDeadLetter, search *DeadLetterSearch, found *FoundDeadLetters) int {
+func (r *Reader) examineLetter(
+	row *pg.ListedDeadLetter, task string, pattern *textsearch.Pattern, found *FoundDeadLetters,
+) int {
 	found.Scanned++
-	sought := search.Contains
 	errorText, textErr := r.keys.OpenError(row.QueueID, row.Error)
-	matches := bytes.Contains(errorText, sought) || strings.Contains(row.TransactionID, string(sought))
+	matches := pattern.InText(errorText) || pattern.InText([]byte(row.TransactionID))
 
 	metadata, payload, err := r.openLetter(row)
 	if err != nil {
@@ -110,28 +111,26 @@ func (r *Reader) examineLetter(row *pg.ListedDeadLetter, search *DeadLetterSearc
 	if err != nil || textErr != nil {
 		found.Unreadable++
 	}
-	hasTask := search.Task == "" || taskinfo.TaskOf(metadata.Headers()) == search.Task
-	if hasTask && (matches || err == nil && contentContains(metadata, payload, sought)) {
+	hasTask := task == "" || taskinfo.TaskOf(metadata.Headers()) == task
+	if hasTask && (matches || err == nil && contentContains(metadata, payload, pattern)) {
 		found.Letters = append(found.Letters, r.letterOf(row, metadata, payload))
 	}
 	return len(row.Error) + max(len(row.Payload), len(payload))
 }
 
-func contentContains(metadata segment.Metadata, payload, sought []byte) bool {
-	if key, _ := metadata.RawKey(); bytes.Contains(key, sought) {
+func contentContains(metadata segment.Metadata, payload []byte, pattern *textsearch.Pattern) bool {
+	if key, _ := metadata.RawKey(); pattern.InText(key) {
 		return true
 	}
 	for name, value := range metadata.RawHeaders() {
-		if bytes.Contains(name, sought) || bytes.Contains(value, sought) {
+		if pattern.InText(name) || pattern.InText(value) {
 			return true
 		}
 	}
 	for _, attribute := range metadata.Attributes().Message {
-		if strings.Contains(attribute.Name, string(sought)) || bytes.Contains(attribute.Value, sought) {
+		if pattern.InText([]byte(attribute.Name)) || pattern.InText(attribute.Value) {
 			return true
 		}
 	}
-
-	filter := ContentFilter{Contains: sought}
-	return filter.matches(metadata, payload)
+	return metadata.Encoding().Contains(payload, pattern)
 }

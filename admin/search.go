@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/internal/lib/textsearch"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
@@ -131,7 +132,7 @@ func (r *Reader) searchMessages(
 
 	s := &scan{
 		reader: r, tenant: tenant, search: search, limits: limits, began: time.Now(),
-		start: start, position: start, known: standings{},
+		start: start, position: start, known: standings{}, pattern: textsearch.New(search.Content.Contains),
 	}
 	if err := s.run(ctx); err != nil {
 		return nil, failed("search messages", err)
@@ -151,6 +152,8 @@ type scan struct {
 	limits scanLimits
 	began  time.Time
 	known  standings
+	// pattern is that of search.Content.Contains.
+	pattern *textsearch.Pattern
 	// batchWait is how long the current batch has waited for the object store.
 	batchWait time.Duration
 
@@ -344,7 +347,7 @@ func (s *scan) selects(at *place, offset int64, record *segment.Record, readable
 		s.result.Unreadable++
 		return false
 	}
-	return s.search.Content.matches(record.Metadata, record.Payload)
+	return s.search.Content.matches(s.pattern, record.Metadata, record.Payload)
 }
 
 // makeRoom reports whether a match fits after count others. The first always does.

@@ -4,11 +4,11 @@ import (
 	"bytes"
 
 	"waggle/broker/segment"
-	"waggle/internal/lib/jsonscan"
+	"waggle/internal/lib/textsearch"
 )
 
 // ContentFilter selects messages by what was pushed. A message must meet all conditions, and an empty one selects all.
-// Comparisons are of bytes.
+// Keys and headers are compared as bytes.
 type ContentFilter struct {
 	// Key is the whole key.
 	Key []byte
@@ -16,7 +16,7 @@ type ContentFilter struct {
 	Header []byte
 	// HeaderValue is its whole value. It counts only with Header.
 	HeaderValue []byte
-	// Contains is a part of the payload. In JSON, it is also sought in the strings with their escapes decoded.
+	// Contains is a part of the payload. In JSON and text, it is matched as package textsearch describes.
 	Contains []byte
 }
 
@@ -24,7 +24,8 @@ func (f *ContentFilter) isEmpty() bool {
 	return len(f.Key) == 0 && len(f.Header) == 0 && len(f.Contains) == 0
 }
 
-func (f *ContentFilter) matches(metadata segment.Metadata, payload []byte) bool {
+// matches takes the pattern of Contains, which a scan makes once.
+func (f *ContentFilter) matches(pattern *textsearch.Pattern, metadata segment.Metadata, content []byte) bool {
 	key, _ := metadata.RawKey()
 	if len(f.Key) > 0 && !bytes.Equal(key, f.Key) {
 		return false
@@ -32,12 +33,7 @@ func (f *ContentFilter) matches(metadata segment.Metadata, payload []byte) bool 
 	if len(f.Header) > 0 && !f.matchesHeader(metadata) {
 		return false
 	}
-
-	if bytes.Contains(payload, f.Contains) {
-		return true
-	}
-	isJSON := metadata.Encoding() == 0
-	return isJSON && jsonscan.StringsContain(payload, f.Contains)
+	return metadata.Encoding().Contains(content, pattern)
 }
 
 func (f *ContentFilter) matchesHeader(metadata segment.Metadata) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
+	"waggle/internal/lib/textsearch"
 )
 
 // searchAll follows a search to its end. It calls between, which may be nil, after each scan.
@@ -175,7 +176,7 @@ func TestContentFiltersCompareBytes(t *testing.T) {
 		{contains: "zürich"},
 	} {
 		filter := ContentFilter{[]byte(c.key), []byte(c.header), []byte(c.value), []byte(c.contains)}
-		require.Equal(t, c.want, filter.matches(metadata, payload), "%+v", c)
+		require.Equal(t, c.want, filter.matches(textsearch.New(filter.Contains), metadata, payload), "%+v", c)
 	}
 }
 

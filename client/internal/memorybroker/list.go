@@ -1,7 +1,6 @@
 package memorybroker
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/lib/textsearch"
 )
 
 // maxListedArguments is a broker's limit for the arguments in a row.
@@ -83,7 +83,7 @@ func (j *job) matches(query client.JobQuery, now time.Duration) bool {
 		return false
 	case query.State != "" && !slices.Contains(statesOf[query.State], j.state(now)):
 		return false
-	case at.Before(query.Since), !bytes.Contains(j.item.Payload, []byte(query.Contains)):
+	case at.Before(query.Since), !textsearch.New([]byte(query.Contains)).InJSON(j.item.Payload):
 		return false
 	}
 

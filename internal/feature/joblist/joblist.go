@@ -31,6 +31,7 @@ import (
 	"waggle/internal/feature/joblist/store"
 	"waggle/internal/feature/taskregistry"
 	statstore "waggle/internal/feature/taskstats/store"
+	"waggle/internal/lib/textsearch"
 	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
@@ -99,6 +100,7 @@ func (l *Lister) List(ctx context.Context, tenant uuid.UUID, query Query) (*Page
 	s := &scan{
 		Lister: l, db: l.jobs.Env().DB, tenant: tenant, queues: queues, query: query, plan: planOf(query.State),
 		cursor: start, listedDue: map[uuid.UUID]bool{}, page: Page{Rows: []*Row{}},
+		pattern: textsearch.New(query.Contains),
 	}
 	if err := s.run(ctx); err != nil {
 		return nil, err

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"waggle/internal/domain/payload"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/feature/job"
-	"waggle/internal/lib/jsonscan"
+	"waggle/internal/lib/textsearch"
 )
 
 const (
@@ -31,7 +30,7 @@ type Query struct {
 	State string
 	// Tags must all be among the job's.
 	Tags []Tag
-	// Contains is a part of the arguments' JSON text, or of one of its strings. Case matters.
+	// Contains is a part of the arguments' JSON in any layout, or of one of its strings. Case matters.
 	Contains []byte
 	// Since selects the jobs that were created at or after it.
 	// With the State "failed" or "dead_lettered", it selects those that have failed since.
@@ -82,8 +81,8 @@ func (q *Query) check() (cursor, error) {
 
 func (q *Query) needsContent() bool { return q.Task != "" || len(q.Tags) > 0 || len(q.Contains) > 0 }
 
-// matches compares the task, the tags and the arguments.
-func (q *Query) matches(message *job.Message) bool {
+// matches compares the task, the tags and the arguments. The pattern is that of Contains.
+func (q *Query) matches(message *job.Message, pattern *textsearch.Pattern) bool {
 	var task, tags []byte
 	for name, value := range message.Metadata.Headers() {
 		switch string(name) {
@@ -96,11 +95,7 @@ func (q *Query) matches(message *job.Message) bool {
 	if q.Task != "" && string(task) != q.Task || !q.matchesTags(tags) {
 		return false
 	}
-
-	if bytes.Contains(message.Payload, q.Contains) {
-		return true
-	}
-	return message.Metadata.Encoding() == payload.Plain && jsonscan.StringsContain(message.Payload, q.Contains)
+	return message.Metadata.Encoding().Contains(message.Payload, pattern)
 }
 
 // matchesTags parses only the headers that can match. One without an escape has each value as it is.

@@ -9,6 +9,7 @@ import (
 
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/joblist/store"
+	"waggle/internal/lib/textsearch"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
@@ -50,6 +51,8 @@ type scan struct {
 	queues []*store.Queue
 	query  Query
 	plan   *plan
+	// pattern is that of query.Contains.
+	pattern *textsearch.Pattern
 
 	cursor cursor
 	// examined counts the jobs that the cursor has passed, and bytes their contents.
@@ -265,7 +268,7 @@ func (s *scan) selects(e *entry) bool {
 	case !s.query.needsContent():
 		return true
 	case e.isReadable:
-		return s.query.matches(&e.message)
+		return s.query.matches(&e.message, s.pattern)
 	case e.owner != "" && len(s.query.Tags) == 0 && len(s.query.Contains) == 0:
 		return e.owner == s.query.Task
 	}

@@ -47,8 +47,10 @@ func messageHref(partitionID, id string) string {
 
 // find looks a message ID up, and otherwise tries the partitions in turn, because a transaction ID is indexed only within its partition.
 func (v *visit) find(queue, partition, id string) error {
-	if m, err := get[message](v, "resources/messages/"+url.PathEscape(id)); !errors.Is(err, client.ErrNotFound) {
-		v.next = choose(err == nil, messageHref(m.PartitionID, id), "")
+	messageID := cmp.Or(strings.TrimSpace(id), id) // only a transaction ID can have spaces
+	m, err := get[message](v, "resources/messages/"+url.PathEscape(messageID))
+	if !errors.Is(err, client.ErrNotFound) {
+		v.next = choose(err == nil, messageHref(m.PartitionID, messageID), "")
 		return err
 	}
 	if queue == "" {
