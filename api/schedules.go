@@ -21,6 +21,7 @@ const (
 var scheduleFields = []string{
 	"cron", "timezone", "queue", "partition", "payload", "catchUp", "paused", "key", "headers", "schemaVersion",
 	"payloadBase64", "wire", "name", "nextAt", "lastAt", "failedTicks", "lastError", "pausedReason", "createOnly",
+	"lastManualAt",
 }
 
 func (s *Server) scheduleRoutes() []*route {
@@ -102,6 +103,9 @@ func appendSchedule(dst []byte, s *cron.Schedule) []byte {
 		dst = appendCount(dst, `,"failedTicks":`, s.FailedTicks)
 	}
 	dst = appendNonEmpty(dst, `,"lastError":`, s.LastError)
+	if s.LastManualAt != nil {
+		dst = appendTime(dst, `,"lastManualAt":`, s.LastManualAt)
+	}
 	return appendTime(appendTime(dst, `,"nextAt":`, s.NextAt), `,"lastAt":`, s.LastAt)
 }
 

@@ -56,8 +56,12 @@ func writeSchedules(w io.Writer, schedules []client.Schedule) {
 		if s.Paused {
 			next = "paused"
 		}
+		last := show.Time(s.LastAt)
+		if s.LastManualAt.After(s.LastAt) {
+			last = show.Time(s.LastManualAt) + " (manual)"
+		}
 		rows = append(rows, []string{
-			s.Name, s.Cron, s.Timezone, s.Queue, s.CatchUp, show.Time(s.LastAt), next,
+			s.Name, s.Cron, s.Timezone, s.Queue, s.CatchUp, last, next,
 			number(s.FailedTicks), show.OrDash(s.LastError),
 		})
 	}

@@ -30,6 +30,8 @@ type Schedule struct {
 	// NextAt and LastAt are set by the broker.
 	NextAt time.Time `json:"nextAt,omitzero"`
 	LastAt time.Time `json:"lastAt,omitzero"`
+	// LastManualAt is set by the broker, to the last RunSchedule that the audit trail has. LastAt counts only ticks.
+	LastManualAt time.Time `json:"lastManualAt,omitzero"`
 	// FailedTicks is set by the broker. It counts the ticks that are dead or still retried.
 	FailedTicks int64 `json:"failedTicks,omitempty"`
 	// LastError is set by the broker while the schedule does not fire, and says why.
@@ -38,13 +40,18 @@ type Schedule struct {
 	PausedReason string `json:"pausedReason,omitempty"`
 }
 
+// clearStatus removes the read-only fields that earlier brokers refuse.
+func (s *Schedule) clearStatus() {
+	s.FailedTicks, s.LastError, s.PausedReason = 0, "", ""
+	s.LastManualAt = time.Time{}
+}
+
 func schedulePath(name string) string { return "/api/v1/schedules/" + url.PathEscape(name) }
 
 // PutSchedule creates or replaces a schedule. It resumes a paused one unless s.Paused is set, so an application
 // that repeats its schedules at every start should use DeclareSchedule.
 func (c *Client) PutSchedule(ctx context.Context, s Schedule) (stored Schedule, err error) {
-	s.FailedTicks, s.LastError = 0, "" // 0.3.0 refuses these fields
-	s.PausedReason = ""
+	s.clearStatus()
 	err = c.sendJSON(ctx, call{method: http.MethodPut, path: schedulePath(s.Name)}, s, &stored)
 	return stored, err
 }
@@ -52,8 +59,7 @@ func (c *Client) PutSchedule(ctx context.Context, s Schedule) (stored Schedule, 
 // DeclareSchedule is PutSchedule, except that a paused schedule stays paused. It is safe to call at every start of an
 // application. Brokers up to 0.5.0 treat it as PutSchedule.
 func (c *Client) DeclareSchedule(ctx context.Context, s Schedule) (stored Schedule, err error) {
-	s.FailedTicks, s.LastError = 0, "" // 0.3.0 refuses these fields
-	s.PausedReason = ""
+	s.clearStatus()
 	request := struct {
 		Schedule
 		Paused bool `json:"paused,omitempty"`

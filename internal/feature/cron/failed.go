@@ -23,7 +23,7 @@ func prune(ctx context.Context, tx pg.Tx, schedules []*Schedule) (int64, error) 
 	return store.Prune(ctx, tx, retentions, maxCatchUp)
 }
 
-// describe fills in why a tenant's schedules do not fire, and corrects their next ticks.
+// describe fills in why a tenant's schedules do not fire and their manual runs, and corrects their next ticks.
 func (s *Service) describe(ctx context.Context, tenant uuid.UUID, schedules ...*Schedule) error {
 	names := make([]string, len(schedules))
 	byName := make(map[string]*Schedule, len(schedules))
@@ -41,6 +41,14 @@ func (s *Service) describe(ctx context.Context, tenant uuid.UUID, schedules ...*
 	for _, failure := range failures {
 		schedule := byName[failure.Schedule]
 		schedule.FailedTicks, schedule.LastError = failure.Ticks, failure.LastError
+	}
+
+	runs, err := store.ManualRuns(ctx, s.env.DB, tenant, names)
+	if err != nil {
+		return err
+	}
+	for _, run := range runs {
+		byName[run.Schedule].LastManualAt = &run.At
 	}
 
 	for _, schedule := range schedules {

@@ -34,6 +34,8 @@ type Schedule struct {
 	// FailedTicks and LastError are those of the schedule's Failure. They are not stored in its row.
 	FailedTicks int64  `db:"-"`
 	LastError   string `db:"-"`
+	// LastManualAt is the time of its ManualRun, or nil.
+	LastManualAt *time.Time `db:"-"`
 	// Fired is set by LoadFired.
 	Fired Fired `db:"-"`
 	// Hold is set by LoadFired and ReadHolds.
