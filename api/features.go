@@ -60,6 +60,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.GroupActivity != nil {
 		present["group_activity"] = s.groupActivityRoutes()
 	}
+	if s.parts.Freshness != nil {
+		present["freshness"] = s.freshnessRoutes()
+	}
 	if _, ok := s.parts.Reads.(backlogReader); ok {
 		present["backlog"] = s.backlogRoutes()
 	}

@@ -50,6 +50,7 @@ var routeResources = map[string]routeResource{
 	"GET /api/v1/status/paused":                   filtered,
 	"GET /api/v1/status/dead-letters":             filtered,
 	"GET /api/v1/status/pending":                  filtered,
+	"GET /api/v1/status/freshness":                noResource,
 	"GET /api/v1/status/protocols":                queueParameter(grant.ToInspect),
 	"GET /api/v1/status/versions":                 queueParameter(grant.ToInspect),
 	"GET /api/v1/status/size":                     queueParameter(grant.ToInspect),

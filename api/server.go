@@ -27,6 +27,7 @@ import (
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/flow"
+	"waggle/internal/feature/freshness"
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/step"
@@ -118,6 +119,8 @@ type Parts struct {
 	Audit *audittrail.Service
 	// GroupActivity reports the recent jobs and workers of a group.
 	GroupActivity groupActivityReader
+	// Freshness reports the ages of sampled figures. It may be nil.
+	Freshness *freshness.Service
 	// WorkerFilters records the filters that workers expect. It may be nil.
 	WorkerFilters *workerfilter.Registry
 	// Process is what /metrics shows.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/lib/readable"
 )
 
 // taskCmd groups the commands about tasks.
@@ -32,8 +34,7 @@ type taskListCmd struct {
 func (c *taskListCmd) Help() string {
 	return `QUEUED counts the jobs that are due and do not run. A + marks a minimum: shared partitions have more ` +
 		`unread jobs. SUSPENDED appears while jobs sleep, or wait for a signal or a child. It stops at 100000 jobs ` +
-		`of a queue, with a +. FAILED counts dead-lettered and dropped jobs. MEDIAN and P95 are estimates. Brokers ` +
-		`store outcomes and durations once a minute (--metrics-flush).`
+		`of a queue, with a +. FAILED counts dead-lettered and dropped jobs. MEDIAN and P95 are estimates.`
 }
 
 // Run implements the command.
@@ -48,10 +49,24 @@ func (c *taskListCmd) Run(ctx context.Context, s *Session) error {
 	query := client.TaskQuery{App: c.App, Since: since.localTime()}
 
 	send := func(cl *client.Client) (client.TaskList, error) {
+		warnOfOldCounts(ctx, cl, s)
 		list, err := cl.Tasks(ctx, query)
 		return list, named("list tasks", err)
 	}
 	return request(c, s, send, c.write)
+}
+
+// warnOfOldCounts has the brokers store their counts of jobs, and gives the age of those if any broker does not.
+func warnOfOldCounts(ctx context.Context, cl *client.Client, s *Session) {
+	report, err := cl.Freshness(ctx, true)
+	switch {
+	case errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrUnauthorized): // the list reports these
+	case err != nil:
+		printf(s.Stderr, "waggle: outcomes and durations are up to --metrics-flush old, by default a minute\n")
+	case !report.Collected:
+		printf(s.Stderr, "waggle: outcomes and durations are up to %s old, because a broker has not stored its own\n",
+			readable.Duration(time.Duration(report.MetricsSeconds)*time.Second))
+	}
 }
 
 func (c *taskListCmd) write(w io.Writer, list client.TaskList) {

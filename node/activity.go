@@ -65,10 +65,12 @@ func (n *Node) flushActivity(ctx context.Context, meter *meter, idleQueues, idle
 			zap.String("code", "WG0104"), zap.Error(err))
 	}
 
+	n.storingJobs.Lock()
+	defer n.storingJobs.Unlock()
 	ofGroups := groupstats.Flush(ctx, n.db, n.broker.Tally(), idleWorkers)
 	ofTasks := taskstats.Flush(ctx, n.db, n.broker.TaskTally())
 	if err := errors.Join(ofGroups, ofTasks); err != nil {
-		n.logger.Warn("could not store the activity of consumer groups", zap.String("code", "WG0109"), zap.Error(err))
+		n.logUnstoredJobs(err)
 	}
 }
 

@@ -92,6 +92,8 @@ type Node struct {
 	settingsMu sync.Mutex
 	switches   atomic.Uint32
 	known      lastKnown
+	// storingJobs is held from taking the counts of jobs until they are stored, so that a collection misses none.
+	storingJobs sync.Mutex
 
 	// hinted is who gets hints of other brokers, which may come before there is anybody.
 	hinted struct {

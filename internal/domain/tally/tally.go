@@ -147,6 +147,19 @@ func (s *Sheet) Take() Batch {
 	return batch
 }
 
+// TakeCounts returns the groups' counts and removes them, but leaves the workers to Take.
+func (s *Sheet) TakeCounts() map[Group]*Counts {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	counts := s.counts
+	s.counts = nil
+	for group := range counts {
+		s.countBytes -= entryBytes + len(group.Name)
+	}
+	return counts
+}
+
 // Reset discards everything. After a restore of the database, the row IDs may belong to other queues.
 func (s *Sheet) Reset() {
 	s.mu.Lock()

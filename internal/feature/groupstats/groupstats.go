@@ -32,15 +32,34 @@ func Flush(ctx context.Context, db *pg.DB, sheet *tally.Sheet, recorder *idle.Re
 		sightings := recorder.Workers(ctx, append(members, batch.Sightings...))
 		err = store.Write(ctx, db, batch.Counts, sightings, recorder.Interval+idle.Grace)
 	}
-	if err != nil && db.IsCurrent(pg.HistoryOf(ctx)) && !errors.Is(err, pg.ErrUnknownOutcome) {
-		for group, counts := range batch.Counts {
-			sheet.Add(group, *counts)
-		}
-	}
+	giveBack(ctx, db, sheet, batch.Counts, err)
 	if err == nil && batch.Dropped > 0 {
 		return fmt.Errorf("%d updates did not fit in memory; lower --metrics-flush, or add brokers", batch.Dropped)
 	}
 	return err
+}
+
+// FlushCounts is Flush without the workers, and can be called at any time.
+func FlushCounts(ctx context.Context, db *pg.DB, sheet *tally.Sheet) error {
+	if !db.HasStep(migration.Teams) {
+		return nil
+	}
+	ctx = pg.InHistory(ctx, db.CurrentHistory())
+	counts := sheet.TakeCounts()
+
+	err := store.Write(ctx, db, counts, nil, 0)
+	giveBack(ctx, db, sheet, counts, err)
+	return err
+}
+
+// giveBack returns counts to the sheet if their write is known to have failed.
+func giveBack(ctx context.Context, db *pg.DB, sheet *tally.Sheet, counts map[tally.Group]*tally.Counts, err error) {
+	if err == nil || !db.IsCurrent(pg.HistoryOf(ctx)) || errors.Is(err, pg.ErrUnknownOutcome) {
+		return
+	}
+	for group, unstored := range counts {
+		sheet.Add(group, *unstored)
+	}
 }
 
 // Expire is a batch of the leader's job. It deletes old activity, which includes that of deleted queues.

@@ -154,7 +154,7 @@ func (v *visit) charts(queue string) {
 		return
 	}
 	draw := plot{points: points, now: now, span: span}.draw
-	s := v.section("Activity")
+	s := v.section("Activity" + v.metricsAge())
 	s.Links, s.Charts = ranges, []chart{
 		draw("Messages per minute", line{"pushed", "blue", "", pushed}, line{"delivered", "good dashed", "", func(a activity) float64 { return a.Delivered / float64(a.Minutes) }}),
 		draw("Lag in seconds", line{"oldest at delivery", "warn", "", func(a activity) float64 { return a.MaxLagMs / 1000 }}),

@@ -22,6 +22,7 @@ type groupReport struct {
 // groupActivity adds the charts of a group's jobs, and its workers.
 func (v *visit) groupActivity(queue, group string) {
 	span, ranges := v.chartRange()
+	age := v.jobCountsAge()
 	report, err := get[groupReport](v, "analytics/group-activity",
 		"queue", queue, "group", group, "minutes", strconv.Itoa(int(span.Minutes())))
 	if needsFinalize(err) {
@@ -43,7 +44,7 @@ func (v *visit) groupActivity(queue, group string) {
 	}
 
 	s := v.section(fmt.Sprintf("Jobs: %s completed, %s failed, %s retried",
-		number(completed).Text, number(failed).Text, number(retried).Text))
+		number(completed).Text, number(failed).Text, number(retried).Text) + age)
 	s.Links = ranges
 	s.Charts = groupCharts(&report, span)
 	v.workerTable(&report)
@@ -77,7 +78,7 @@ func (v *visit) workerTable(report *groupReport) {
 		title = fmt.Sprintf("Connected workers: the first %d of %s", shown, number(report.WorkerCount).Text)
 	}
 
-	s := v.section(title, "Process", "Address", "Client", "Subject", "Since", "Last seen").
+	s := v.section(title+v.metricsAge(), "Process", "Address", "Client", "Subject", "Since", "Last seen").
 		orElse("None. A new worker appears when its broker next writes its metrics, by default within a minute.", "")
 	for _, w := range report.Workers {
 		s.add(text(w.Name), text(w.Host), text(shorten(w.Client, 60)), text(w.Subject),

@@ -59,6 +59,7 @@ func (v *visit) group() {
 	}
 
 	state := groupState(d, v.longestWait(d))
+	v.Subtitle += choose(v.lagNote == "", "", "; its state"+strings.TrimPrefix(v.lagNote, ","))
 	counts := client.Counts{Pending: d.Pending, Processing: d.Processing, DeadLetter: d.DeadLetters.Count}
 	v.Stats = append([]stat{{"State", state}}, countStats(counts)...)
 	v.Buttons = []cell{

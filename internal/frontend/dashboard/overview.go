@@ -44,6 +44,7 @@ func (v *visit) overview() {
 	for _, g := range groups[:min(len(groups), 5)] {
 		addFinding(s, v.stateBadge(&g), checkLag(g), groupLink(g.Queue, g.Name).Href)
 	}
+	s.Title += v.lagNote
 	v.charts("")
 	v.groupTable("Groups furthest behind", groups[:min(len(groups), 5)])
 }

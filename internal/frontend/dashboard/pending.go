@@ -34,7 +34,7 @@ func (v *visit) measurePending() pendingCounts {
 
 	switch {
 	case counts.Queues == nil:
-		counts.note = "Pending messages are estimated from the last statistics pass"
+		counts.note = "Pending messages are estimated from the last statistics pass, and are " + v.statisticsAge()
 	case hurried.lagNote != "":
 		counts.note = "Pending messages" + strings.TrimPrefix(hurried.lagNote, ",")
 	}

@@ -44,7 +44,8 @@ func (v *visit) showSize(queue string) {
 
 	usage := queuesize.Usage(report.StoredBytes, report.Policy.MaxBytes)
 	v.Stats = append(v.Stats, stat{choose(report.Full, "Size: full", "Size"), queuesize.Format(report.StoredBytes)})
-	v.section(title, "Size", "At the limit", "Retention", "#Stored messages", "#Removed unconsumed, last day").add(
+	dated := title + ": the figures are " + v.statisticsAge()
+	v.section(dated, "Size", "At the limit", "Retention", "#Stored messages", "#Removed unconsumed, last day").add(
 		text(usage), limitState(&report), text(retentionText(report.Policy)),
 		number(report.Messages), number(report.EvictedLastDay))
 

@@ -59,9 +59,12 @@ func (v *visit) queues() {
 		return cmp.Or(cmp.Compare(key(b), key(a)), cmp.Compare(a.Name, b.Name))
 	})
 
-	s := v.section(number(len(queues)).Text+" found"+letters.note,
+	s := v.section(number(len(queues)).Text+" found"+letters.note+". Sizes are "+v.statisticsAge(),
 		"Name", "Pushes, last hour", "#Pending", "#Processing", "#Dead letters", "#Partitions", "#Size").
 		orElse("A push creates its queue:", pushCommand)
+	if search != "" {
+		s.orElse("No queue has this text in its name.", "")
+	}
 	for i, column := range s.Head {
 		if queueColumns[column.Text] != nil {
 			s.Head[i].Href, s.Head[i].Current = v.here("sort", column.Text, "offset", ""), column.Text == order
@@ -113,7 +116,7 @@ func (v *visit) queue() {
 		d.Pending = slowest.TotalLag // as in the table of groups, which was read a moment earlier
 	}
 	paused := d.Options["paused"] == true
-	v.Title, v.Subtitle = name, "Queue"
+	v.Title, v.Subtitle = name, "Queue"+v.lagNote
 	v.Stats = []stat{
 		{"State", choose(paused || d.PopsPaused, "Paused", "Active")},
 		{"Pending", number(d.Pending).Text},

@@ -34,6 +34,7 @@ func (v *visit) task() {
 		return
 	}
 	span, ranges := v.taskRange()
+	age := v.jobCountsAge()
 	list, err := v.listTasks(app, span)
 	if !v.ok(err) {
 		return
@@ -48,7 +49,7 @@ func (v *visit) task() {
 	}
 
 	v.showTaskState(t)
-	v.taskCharts(t, span, ranges)
+	v.taskCharts(t, span, ranges, age)
 	v.taskQueues(t, list.At)
 }
 
@@ -84,7 +85,7 @@ func (v *visit) showTaskState(t *client.TaskStatus) {
 	}
 }
 
-func (v *visit) taskCharts(t *client.TaskStatus, span time.Duration, ranges []cell) {
+func (v *visit) taskCharts(t *client.TaskStatus, span time.Duration, ranges []cell, age string) {
 	report, err := v.client.TaskActivity(v.ctx, client.TaskActivityQuery{App: t.App, Task: t.Task, Span: span})
 	if !v.ok(err) {
 		return
@@ -106,6 +107,7 @@ func (v *visit) taskCharts(t *client.TaskStatus, span time.Duration, ranges []ce
 	}
 
 	s := v.section(fmt.Sprintf("Jobs: %s completed, %s failed", number(t.Completed).Text, number(t.Failed).Text))
+	s.Title += age
 	s.Links = ranges
 	s.Charts = []chart{
 		plotted.draw("Attempts"+per,

@@ -48,6 +48,7 @@ func (v *visit) tasks() {
 	v.Filters = append(v.Filters, field{Name: "range", Type: "hidden", Value: v.param("range")})
 	span, ranges := v.taskRange()
 
+	age := v.jobCountsAge()
 	list, err := v.listTasks("", span)
 	if needsFinalize(err) {
 		v.section("No tasks").orElse("Tasks are listed once the upgrade is finalized:", "waggle migrate finalize")
@@ -58,7 +59,7 @@ func (v *visit) tasks() {
 	}
 
 	v.Buttons = ranges
-	v.Subtitle = "Completed, failed and durations cover the last " + readable.Duration(span) + v.lagNote
+	v.Subtitle = "Completed, failed and durations cover the last " + readable.Duration(span) + age + v.lagNote
 	if list.Truncated {
 		v.Subtitle += ". There are more tasks than one list holds"
 	}
