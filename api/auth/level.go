@@ -111,7 +111,8 @@ func levelBelow(method, below string) Level {
 	}
 	switch method {
 	case http.MethodDelete:
-		if below == "dlq" || strings.HasPrefix(below, "consumer-groups/") || strings.HasPrefix(below, "resources/queues/") {
+		if below == "dlq" || below == "resources/dead-letters" ||
+			strings.HasPrefix(below, "consumer-groups/") || strings.HasPrefix(below, "resources/queues/") {
 			return Admin
 		}
 	case http.MethodPost:

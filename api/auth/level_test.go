@@ -28,7 +28,7 @@ func TestLevelOfEveryRoute(t *testing.T) {
 		{Admin, "POST PUT DELETE", []string{"/api/v1/cluster", "/api/v1/cluster/leader/step-down", "/api/v1/cluster/leader/jobs/purge"}},
 		{Admin, "DELETE", []string{
 			"/api/v1/resources/queues/q", "/api/v1/resources/queues/a/b", "/api/v1/dlq", "/api/v1/consumer-groups/g",
-			"/api/v1/consumer-groups/g/queues/q",
+			"/api/v1/consumer-groups/g/queues/q", "/api/v1/resources/dead-letters",
 		}},
 		{ReadOnly, "GET HEAD", []string{
 			"/metrics", "/metrics/prometheus",
