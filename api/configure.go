@@ -22,7 +22,9 @@ func (s *Server) configure(x *exchange) {
 	if !ok || !x.may(grant.ToConfigure(request.Queue)) {
 		return
 	}
-	request.Tenant, request.RefuseUnused = x.tenant, !s.settings.StrictQueen
+	request.Tenant = x.tenant
+	request.RefuseUnused = !s.settings.StrictQueen
+	request.RequireKey = !s.settings.StrictQueen
 	answer, err := s.parts.Broker.Configure(x.r.Context(), request)
 	if err != nil {
 		s.failConfigure(x, err)

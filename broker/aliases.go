@@ -561,6 +561,8 @@ type OperationResult = txn.OperationResult
 //	CreateOnly bool                // CreateOnly makes the call fail with ErrQueueExists instead of changing a queue.
 //	RefuseUnused bool              // RefuseUnused makes the call fail if it changes an option that exists only for
 //	                               // Queen's configurations.
+//	RequireKey bool                // RequireKey makes the call fail if it turns encryption on and this broker has no
+//	                               // key.
 type ConfigureRequest = manage.ConfigureRequest
 
 // ConfigureAnswer is the stored state after the call.

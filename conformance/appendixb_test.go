@@ -20,8 +20,8 @@ func TestB01Configure(t *testing.T) {
 	options := object{
 		"leaseTime": 42, "retryLimit": 7, "deadLetterQueue": false,
 		"dlqAfterMaxRetries": false, "delayedProcessing": 3, "windowBuffer": 4, "retentionEnabled": true, "retentionSeconds": 600,
-		"completedRetentionSeconds": 601, "maxWaitTimeSeconds": 602, "encryptionEnabled": true, "minPopWaitTime": 10,
-		"dedupWindowSeconds": 60,
+		"completedRetentionSeconds": 601, "maxWaitTimeSeconds": 602, "encryptionEnabled": *strictQueen,
+		"minPopWaitTime": 10, "dedupWindowSeconds": 60, // only strict mode turns encryption on without a key
 	}
 	for name, value := range (object{
 		"retryDelay": 1234, "priority": 5, "maxSize": 99, "ttl": 77, "retentionSinkHold": "sink.a_b-1",
@@ -53,7 +53,7 @@ func TestB01Configure(t *testing.T) {
 		"retentionSeconds": 0, "completedRetentionSeconds": 0, "maxWaitTimeSeconds": 0,
 		"minPopWaitTime": 0, "dedupWindowSeconds": 3600, "retentionSinkHold": "", "retentionSinkHoldMaxSeconds": 604800,
 	})
-	same(got, object{"encryptionEnabled": !*strictQueen})
+	same(got, object{"encryptionEnabled": false})
 	for bad, names := range map[string][]string{
 		`{"queue":"x","mode":"other"}`: {"mode"}, `{}`: {"queue"}, `{"queue":7}`: {"queue"}, `{"queue":null}`: {"queue"}, `{`: {"bad body"},
 		`{"queue":"x","options":{"leaseTime":"long"}}`: {"leaseTime"}, `{"queue":"x","options":{"retentionEnabled":7}}`: {"retentionEnabled"},

@@ -142,7 +142,8 @@ func (a anyBroker) configure(t *testing.T, queue string, options object) object 
 func TestContractOnAnyBroker(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t).URL
-	a := anyBroker{testkit.StartCluster(t, database, 3), database}
+	key := "WAGGLE_ENCRYPTION_KEY=" + strings.Repeat("ab", 32)
+	a := anyBroker{testkit.StartCluster(t, database, 3, key), database}
 	for name, test := range map[string]func(*testing.T, anyBroker){
 		"1 every option is echoed":                 optionsAreEchoed,
 		"2 a push is found by the next pop":        pushIsFound,

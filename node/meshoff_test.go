@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,7 +33,7 @@ func TestWithoutMesh(t *testing.T) {
 		ackElsewhere(t, c, func() {})
 	})
 	t.Run("a configuration binds the very next call on the other brokers", func(t *testing.T) {
-		configurationBinds(t, c)
+		configurationBinds(t, c, db.URL)
 	})
 	t.Run("parked pops hold no connection and are woken by polls", func(t *testing.T) {
 		parkedPops(t, c, db, 30, func() {})
@@ -74,17 +75,13 @@ func countingServer(t *testing.T) (server *pgtest.Server, counted bool) {
 	return pgtest.NewServer(t, settings), counted
 }
 
-func configurationBinds(t *testing.T, c testkit.Cluster) {
-	first, pusher, popper := testkit.NewClient(
-		t,
-		c[0].URL,
-	), testkit.NewClient(
-		t,
-		c[1].URL,
-	), testkit.NewClient(
-		t,
-		c[2].URL,
-	)
+func configurationBinds(t *testing.T, c testkit.Cluster, database string) {
+	// Only a broker with a key turns encryption on.
+	key := "WAGGLE_ENCRYPTION_KEY=" + strings.Repeat("ab", 32)
+	keyed := testkit.NewMember(t, "keyed", database, "WAGGLE_MESH=off", key)
+	keyed.Restart(t)
+	first := testkit.NewClient(t, keyed.URL)
+	pusher, popper := testkit.NewClient(t, c[1].URL), testkit.NewClient(t, c[2].URL)
 	configure := func(option string, value any) {
 		_, err := first.Configure(t.Context(), client.Configuration{Queue: "tuned", Options: map[string]any{option: value}})
 		require.NoError(t, err)

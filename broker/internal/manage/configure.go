@@ -63,6 +63,9 @@ func (svc *Service) Configure(ctx context.Context, req ConfigureRequest) (Config
 		if err := req.checkUnused(before, stored.Options); err != nil {
 			return stored, err
 		}
+		if err := svc.checkKey(req, before, stored.Options); err != nil {
+			return stored, err
+		}
 		return stored, CheckKeyPartitions(ctx, tx, before, stored.Options)
 	})
 	if err != nil {
@@ -139,6 +142,8 @@ type ConfigureRequest struct {
 	CreateOnly bool
 	// RefuseUnused makes the call fail if it changes an option that exists only for Queen's configurations.
 	RefuseUnused bool
+	// RequireKey makes the call fail if it turns encryption on and this broker has no key.
+	RequireKey bool
 }
 
 // ConfigureAnswer is the stored state after the call.

@@ -130,8 +130,7 @@ func (svc *Service) admitPreviewed(ctx context.Context, sent map[string]any, bef
 			continue
 		}
 		if name == "encryptionEnabled" && sent[name] == true && !svc.keys.CanSeal() {
-			return contract.InvalidSetting(name,
-				"would fail every push, because this broker has no --encryption-keys-file")
+			return errNoEncryptionKey
 		}
 
 		err := svc.admitOptions(ctx, map[string]any{name: sent[name]})

@@ -117,6 +117,24 @@ func (req ConfigureRequest) checkUnused(before, after []byte) error {
 	return &contract.InvalidOptionError{Invalid: []string{name}, Reason: reasons[0]}
 }
 
+// errNoEncryptionKey refuses to turn encryption on.
+var errNoEncryptionKey = contract.InvalidSetting("encryptionEnabled",
+	"would fail every push, because this broker has no --encryption-keys-file")
+
+// checkKey applies RequireKey to the stored options before and after a change.
+func (svc *Service) checkKey(req ConfigureRequest, before, after []byte) error {
+	if !req.RequireKey || svc.keys.CanSeal() {
+		return nil
+	}
+
+	old, _ := options.Parse(before) // unreadable options count as defaults
+	current, _ := options.Parse(after)
+	if current.EncryptionEnabled && !old.EncryptionEnabled {
+		return errNoEncryptionKey
+	}
+	return nil
+}
+
 // optionWarnings describes the options that have no effect after a change.
 func optionWarnings(before []byte, after *options.Options, sent map[string]any) []string {
 	warnings := ineffective.QueueOptions(after.Echo(), sent)
