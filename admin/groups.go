@@ -44,6 +44,8 @@ type Group struct {
 	// DueLag is how long the longest-waiting due message has waited. It leaves out messages in a retry delay, those of
 	// a paused task, and those behind the key of either. It is nil if it equals TimeLag.
 	DueLag *time.Duration
+	// PendingReplays counts the replayed dead letters among Lag.
+	PendingReplays int64
 }
 
 // GroupSettings are the settings of a group in one queue.

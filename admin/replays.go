@@ -55,6 +55,7 @@ func (r *Reader) addGroupReplays(ctx context.Context, tenant uuid.UUID, queue *s
 	for i := range groups {
 		g := &groups[i]
 		replays := counts[replayPlace{queue: g.Queue, group: g.Name}]
+		g.PendingReplays = replays.Count
 		g.Lag += replays.Count
 		g.Behind += replays.IdlePartitions
 		g.TimeLag = max(g.TimeLag, seconds(replays.Seconds))

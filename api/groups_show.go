@@ -65,6 +65,9 @@ func appendGroupSummary(dst []byte, group *admin.Group) []byte {
 	if group.DueLag != nil {
 		dst = appendCount(dst, `,"maxDueLag":`, wholeSeconds(*group.DueLag))
 	}
+	if group.PendingReplays > 0 {
+		dst = appendCount(dst, `,"pendingReplays":`, group.PendingReplays)
+	}
 	dst = appendField(dst, `,"state":`, string(group.State))
 	dst = appendOptional(dst, `,"storage":"segments","subscriptionMode":`, group.Mode)
 	dst = appendMoment(dst, `,"subscriptionTimestamp":`, group.StartAt)

@@ -132,6 +132,33 @@ func TestADeadLetterThatArrivesDuringTheQuestionIsKept(t *testing.T) {
 	require.Equal(t, 1, strings.Count(q.run(ExitDone, "", "dlq list QUEUE").stdout, "later"))
 }
 
+func TestPendingReplaysAreCountedBeforeTheyBecomeDeadLetters(t *testing.T) {
+	t.Parallel()
+	broker := serveEngine(t, pgtest.Finalized())
+	q := jobQueue{T: t, client: broker.client, url: broker.url, name: "q"}
+	q.withWork()
+	q.run(ExitDone, "", "dlq replay --queue QUEUE --all")
+
+	const replay, seek = "1 pending replay of group q in q", "seek QUEUE --group QUEUE --to "
+	for _, command := range []string{"queue purge QUEUE", "group delete QUEUE", seek + "end"} {
+		shown := q.inTerminal(ExitRefused, "n\n", command)
+		require.Contains(t, shown, "2 messages that group q has not consumed", command)
+		require.Contains(t, shown, replay+", which will be dead-lettered", command)
+	}
+	require.Contains(t, q.inTerminal(ExitRefused, "n\n", seek+"beginning"), replay)
+	require.Contains(t, q.run(ExitDone, "", seek+"beginning").stderr, "dead-lettered "+replay)
+}
+
+func TestDeletingAGroupThatIsGoneSaysSo(t *testing.T) {
+	t.Parallel()
+	broker := serveEngine(t, pgtest.Finalized())
+	q := jobQueue{T: t, client: broker.client, url: broker.url, name: "q"}
+	q.withWork()
+
+	require.Contains(t, q.run(ExitDone, "", "group delete QUEUE").stdout, "deleted q")
+	require.Equal(t, "group q does not exist\n", q.run(ExitDone, "", "group delete QUEUE").stdout)
+}
+
 func TestOnlyYesConfirms(t *testing.T) {
 	t.Parallel()
 	q := serveEngine(t, pgtest.Finalized())

@@ -196,7 +196,9 @@ type GroupDeleteCmd struct {
 }
 
 // Help is the command's detailed help.
-func (c *GroupDeleteCmd) Help() string { return "The group's suspended jobs become dead letters." }
+func (c *GroupDeleteCmd) Help() string {
+	return "The group's pending replays and suspended jobs become dead letters."
+}
 
 // Run implements the command. Deleting what is not there succeeds, and says so.
 func (c *GroupDeleteCmd) Run(ctx context.Context, s *Session) error {
@@ -208,6 +210,10 @@ func (c *GroupDeleteCmd) Run(ctx context.Context, s *Session) error {
 		return got, named("delete group", err)
 	}
 	return request(c, s, send, func(w io.Writer, got client.GroupDeletion) {
+		if got.Partitions == 0 && !got.MetadataDeleted && !c.KeepRegistration {
+			printf(w, "group %s does not exist\n", c.Group)
+			return
+		}
 		printf(w, "deleted %s in %d partitions\n", c.Group, got.Partitions)
 	})
 }

@@ -42,6 +42,17 @@ func unconsumedLine(state *client.Delivery, count int64) []string {
 	return lossLine(count, "message", " that "+show.Group(state.Group)+" has not consumed from "+state.Queue)
 }
 
+// replayLine ends with what becomes of the replays.
+func replayLine(state *client.Delivery, fate string) []string {
+	return lossLine(state.PendingReplays, "pending replay", " of "+show.Group(state.Group)+" in "+state.Queue+fate)
+}
+
+// groupLosses lists all unfinished work of a group. Its replays and suspended jobs share the fate.
+func groupLosses(state *client.Delivery, fate string) []string {
+	unconsumed := unconsumedLine(state, state.Pending-state.PendingReplays)
+	return slices.Concat(unconsumed, replayLine(state, fate), suspendedLine(state, fate))
+}
+
 // suspendedLine ends with what becomes of the jobs.
 func suspendedLine(state *client.Delivery, fate string) []string {
 	line := lossLine(state.SuspendedJobs, "suspended job", " of "+show.Group(state.Group)+" in "+state.Queue+fate)
@@ -70,7 +81,7 @@ func backlogLosses(ctx context.Context, cl *client.Client, queue *client.QueueDe
 		if err != nil {
 			return losses, err
 		}
-		losses = slices.Concat(losses, unconsumedLine(state, state.Pending), suspendedLine(state, fate))
+		losses = append(losses, groupLosses(state, fate)...)
 	}
 	return losses, nil
 }
@@ -145,8 +156,7 @@ func (c *GroupDeleteCmd) losses(cl *client.Client) lossCounter {
 			if err != nil {
 				return losses, err
 			}
-			losses = append(losses, unconsumedLine(state, state.Pending)...)
-			losses = append(losses, suspendedLine(state, becomeDeadLetters)...)
+			losses = append(losses, groupLosses(state, becomeDeadLetters)...)
 		}
 		return losses, nil
 	}
@@ -172,10 +182,12 @@ func seekLosses(before *client.Delivery, to *time.Time, offset *int64) []string 
 		skipped = 0 // also in the partitions that are not listed
 	}
 
+	skipped = min(skipped, before.Pending-before.PendingReplays)
 	losses := unconsumedLine(before, max(skipped, 0))
 	if len(losses) > 0 && (to != nil || offset != nil) {
 		losses[0] = "up to " + losses[0]
 	}
+	losses = append(losses, replayLine(before, becomeDeadLetters)...)
 	return append(losses, suspendedLine(before, becomeDeadLetters+" unless read again")...)
 }
 

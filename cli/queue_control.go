@@ -61,7 +61,9 @@ type queuePurgeCmd struct {
 }
 
 // Help is the command's detailed help.
-func (c *queuePurgeCmd) Help() string { return "Suspended jobs become dead letters." }
+func (c *queuePurgeCmd) Help() string {
+	return "Pending replays and suspended jobs become dead letters."
+}
 
 // Run implements the command.
 func (c *queuePurgeCmd) Run(ctx context.Context, s *Session) error {

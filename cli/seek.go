@@ -26,8 +26,8 @@ type SeekCmd struct {
 // Help is the command's detailed help.
 func (c *SeekCmd) Help() string {
 	return `A date has the form 2031-04-05 or 2031-04-05T06:07:08Z, and is in UTC by default. An age has the form 2h
-or 7d. offset:N needs --partition. The group's suspended jobs become dead letters, except those that it
-reads again.`
+or 7d. offset:N needs --partition. The group's pending replays become dead letters. So do its suspended
+jobs, except those that it reads again.`
 }
 
 // Run implements the command.
@@ -69,6 +69,9 @@ func (c *SeekCmd) Run(ctx context.Context, s *Session) error {
 	}
 	if failed == nil && before.SuspendedJobs > 0 {
 		printf(s.Stderr, "waggle: %s\n", why.SeekNotice(before, c.words(cl)))
+	}
+	if failed == nil && before.PendingReplays > 0 {
+		printf(s.Stderr, "waggle: dead-lettered %s\n", replayLine(before, "")[0])
 	}
 	answer := struct {
 		Queue      string `json:"queue"`

@@ -30,6 +30,8 @@ type GroupSummary struct {
 	Settings GroupSettings `json:"settings"`
 	// MaxDueLag is nil if it equals MaxTimeLag, and from brokers up to 0.6.0. See DueLag.
 	MaxDueLag *float64 `json:"maxDueLag,omitempty"`
+	// PendingReplays counts the replayed dead letters among TotalLag. It is zero from brokers up to 0.7.0.
+	PendingReplays int64 `json:"pendingReplays,omitempty"`
 }
 
 // DueLag returns the longest wait of a message that is due, in seconds. Unlike MaxTimeLag, it leaves out messages in a
