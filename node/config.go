@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"go.uber.org/zap"
-
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/broker/seal"
@@ -87,7 +85,7 @@ type Config struct {
 	// ConnectorReload replaces Connectors while the broker runs.
 	ConnectorReload ConnectorReload
 	// Dashboard, if set, puts the web dashboard in front of the API.
-	Dashboard func(api http.Handler, peers http.RoundTripper, logger *zap.Logger) http.Handler
+	Dashboard func(DashboardParts) http.Handler
 	// Kafka configures the Kafka listener, which is off by default.
 	Kafka KafkaConfig
 	// SQS configures the SQS listener, which is off by default.

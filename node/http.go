@@ -115,11 +115,7 @@ func (n *Node) serve(ctx context.Context) error {
 		return err
 	}
 
-	var routes http.Handler = handler
-	if n.config.Dashboard != nil {
-		routes = n.config.Dashboard(handler, n.peers.Transport(n.peerTransport()), n.logger.Named("dashboard"))
-	}
-	routes = n.peers.Guard(routes, n.logger)
+	routes := n.peers.Guard(n.withDashboard(handler), n.logger)
 	if n.spoolOnly != nil {
 		n.spoolOnly.started.Store(&routes)
 	} else {

@@ -22,6 +22,10 @@ type action struct {
 	result func(*visit) string
 	// verb replaces done for an action that counts dead letters.
 	verb string
+	// endsReplays makes the confirmation count the pending replays.
+	endsReplays bool
+	// worksOffline marks an action that must run while the database is unavailable, even if that runs it twice.
+	worksOffline bool
 }
 
 // doneText returns the notice for the parameter "done": an action's name, and after a colon how much it has changed.
@@ -37,7 +41,10 @@ func doneText(done string) string {
 func errorOf[T any](_ T, err error) error { return err }
 
 var actions = map[string]action{
-	"push":    {label: "Push a message", note: "Consumers receive it like any other.", done: "The message was accepted.", fields: (*visit).pushFields, run: (*visit).push},
+	"push": {
+		label: "Push a message", note: "Consumers receive it like any other.", done: "The message was accepted.",
+		worksOffline: true, fields: (*visit).pushFields, run: (*visit).push,
+	},
 	"options": {label: "Edit options", note: "Only changed values are saved. Shorter retention deletes messages.", done: "The options were saved.", fields: (*visit).optionFields, run: (*visit).saveOptions},
 	"pause": {
 		label: "Pause", note: "Pops return nothing. Pushes and acks continue.", done: "The queue was paused.",
@@ -48,16 +55,18 @@ var actions = map[string]action{
 		run: func(v *visit) error { return v.configure(map[string]any{"paused": false}) },
 	},
 	"purge": {
-		label: "Purge", done: "The queue was purged.", destructive: true,
+		label: "Purge", done: "The queue was purged.", destructive: true, endsReplays: true,
 		note: "This permanently deletes the queue's messages, for all groups." + suspendedNote,
 		run:  func(v *visit) error { return errorOf(v.client.PurgeQueue(v.ctx, v.param("queue"))) },
 	},
 	"delete-queue": {
-		label: "Delete queue", note: "This permanently deletes the queue with its messages and group positions.", done: "The queue was deleted.", destructive: true,
-		run: func(v *visit) error { return errorOf(v.client.DeleteQueue(v.ctx, v.param("queue"))) },
+		label: "Delete queue", done: "The queue was deleted.", destructive: true, endsReplays: true,
+		note: "This permanently deletes the queue with its messages, pending replays, dead letters and groups.",
+		run:  (*visit).deleteQueue,
 	},
 	"seek": {
-		label: "Seek", done: "The group was moved.", destructive: true, fields: (*visit).seekFields, run: (*visit).seek,
+		label: "Seek", done: "The group was moved.", destructive: true, endsReplays: true,
+		fields: (*visit).seekFields, run: (*visit).seek,
 		note: "Moving forward skips messages. Moving back delivers them again." + seekNote,
 	},
 	"pause-group": {
@@ -76,7 +85,8 @@ var actions = map[string]action{
 		fields: (*visit).settingFields, run: (*visit).saveSettings,
 	},
 	"delete-group": {
-		label: "Delete group", done: "The group was deleted.", destructive: true, run: (*visit).deleteGroup,
+		label: "Delete group", done: "The group was deleted.", destructive: true, endsReplays: true,
+		run: (*visit).deleteGroup,
 		note: "This permanently deletes the group's positions and settings in this queue. Retention may then " +
 			"remove the messages that it has not consumed. Stop its consumers first: a pop creates it again." +
 			suspendedNote,
@@ -121,7 +131,8 @@ var actions = map[string]action{
 		done: "The job will be delivered again.", fields: (*visit).retryJobFields, run: (*visit).replayLetters,
 	},
 	"seek-message": {
-		label: "Seek to it", done: "The group was moved.", destructive: true, run: (*visit).seekToMessage,
+		label: "Seek to it", done: "The group was moved.", destructive: true, endsReplays: true,
+		run: (*visit).seekToMessage,
 		note: "This message becomes the group's next one in its partition. Unfinished messages before it are " +
 			"skipped, finished ones from it on are delivered again, and the group's leases there end." + seekNote,
 	},
@@ -160,11 +171,12 @@ var actions = map[string]action{
 	},
 	"retry-outbox": {
 		label: "Retry rows", note: "All failed rows are relayed again.", done: "The rows are pending again.",
-		run: func(v *visit) error { return errorOf(v.client.RetryOutbox(v.ctx, v.param("name"), "")) },
+		run: (*visit).retryOutbox,
 	},
 	"push-maintenance": {
 		label: "Switch push maintenance", note: "While it is on, the pushes of all tenants go to the brokers' spools.", done: "The switch was set.", destructive: true,
-		run: func(v *visit) error { return v.client.SetPushMaintenance(v.ctx, v.param("turn") == "on") },
+		worksOffline: true,
+		run:          func(v *visit) error { return v.client.SetPushMaintenance(v.ctx, v.param("turn") == "on") },
 	},
 	"pop-maintenance": {
 		label: "Switch pop maintenance", note: "While it is on, no consumer of any tenant receives messages.", done: "The switch was set.", destructive: true,
@@ -204,28 +216,71 @@ func (v *visit) act() {
 		v.ok(refuse(http.StatusNotFound, "There is no such action."))
 		return
 	}
+
 	if v.posted() {
-		subject := v.subject() // the action may revoke the user's own key
-		if v.ok(a.run(v)) && !v.final {
-			if a.result != nil {
-				v.r.Form.Set("back", a.result(v))
-			}
-			v.next = v.back("done", choose(a.verb == "", name, fmt.Sprint(name, ":", v.changed)))
+		v.submit(name)
+	} else if !v.ok(v.authorize(name, v.r.URL.Query(), nil)) {
+		v.Title, v.final = a.label, true
+	}
+	if !v.final && v.next == "" { // an action may have built a page of its own
+		v.showForm(a)
+	}
+}
+
+func (v *visit) submit(name string) {
+	outcome, err := v.runOnce(name)
+	if v.ok(err) && !v.final {
+		if result := actions[name].result; result != nil {
+			v.r.Form.Set("back", result(v))
 		}
-		v.logger.Info("dashboard action", zap.String("action", name), zap.String("target", v.target()), zap.Int("status", cmp.Or(v.status, http.StatusOK)),
-			zap.String("subject", shorten(subject, 200)), zap.String("remote", v.r.RemoteAddr),
-			zap.String("forwarded_for", shorten(v.r.Header.Get("X-Forwarded-For"), 200)),
-			zap.String("tenant_header", shorten(v.r.Header.Get(client.TenantHeader), 200)), zap.String("options", shorten(v.changes, 2000)),
-			zap.String("selected", shorten(strings.Join(v.r.Form["selected"], " "), 4000)))
+		v.next = v.back("done", outcome)
 	}
-	if v.final { // the action has built a page of its own
-		return
+
+	v.logger.Info("dashboard action", zap.String("action", name), zap.String("target", v.target()),
+		zap.Int("status", cmp.Or(v.status, http.StatusOK)), zap.Bool("repeated", v.repeated),
+		zap.String("subject", shorten(v.subject(), 200)), zap.String("remote", v.r.RemoteAddr),
+		zap.String("forwarded_for", shorten(v.r.Header.Get("X-Forwarded-For"), 200)),
+		zap.String("tenant_header", shorten(v.r.Header.Get(client.TenantHeader), 200)),
+		zap.String("options", shorten(v.changes, 2000)),
+		zap.String("selected", shorten(strings.Join(v.r.Form["selected"], " "), 4000)))
+}
+
+// run checks the form, runs its action and returns the parameter "done" for the next page.
+func (v *visit) run(name string) (outcome string, err error) {
+	a := actions[name]
+	if err := v.checkTypedNames(); err != nil {
+		return "", err
 	}
+	if err := v.checkReplays(); err != nil {
+		return "", err
+	}
+	if err := a.run(v); err != nil {
+		return "", err
+	}
+
+	switch {
+	case v.final:
+		return secretShown, nil
+	case a.verb != "":
+		return fmt.Sprint(name, ":", v.changed), nil
+	}
+	return name, nil
+}
+
+// showForm fills in what was typed, if the form has been refused.
+func (v *visit) showForm(a action) {
 	v.Title, v.Subtitle = a.label, v.target()
-	v.Form = &form{Note: a.note, Submit: strings.Replace(a.label, "Edit", "Save", 1), Cancel: v.back(), Class: choose(a.destructive, "destructive", "")}
-	if a.fields != nil && v.next == "" {
-		v.Form.Fields = a.fields(v)
+	v.Form = &form{
+		Note: a.note, Submit: strings.Replace(a.label, "Edit", "Save", 1), Cancel: v.back(),
+		Class: choose(a.destructive, "destructive", ""), Fields: []field{v.formID()},
 	}
+	if a.fields != nil {
+		v.Form.Fields = append(v.Form.Fields, a.fields(v)...)
+	}
+	if a.endsReplays {
+		v.Form.Fields = append(v.Form.Fields, v.showReplays()...)
+	}
+
 	for i, f := range v.Form.Fields {
 		if v.r.PostForm.Has(f.Name) {
 			v.Form.Fields[i].Value = v.param(f.Name)

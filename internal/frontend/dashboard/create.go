@@ -13,6 +13,8 @@ import (
 	"waggle/client"
 )
 
+var errNoName = refuse(http.StatusBadRequest, "Enter a name.")
+
 // newQueueOptions are the options that the form for a new queue offers. All are whole numbers.
 var newQueueOptions = []string{"leaseTime", "keyPartitions", "retryLimit", "retryBackoffMs", "deliveryLimit"}
 
@@ -32,8 +34,8 @@ func (v *visit) newQueueFields() []field {
 }
 
 func (v *visit) createQueue() error {
-	if err := checkNewName(v.param("queue")); err != nil {
-		return err
+	if v.param("queue") == "" {
+		return errNoName
 	}
 
 	options := map[string]int64{}
@@ -82,8 +84,8 @@ func (v *visit) createSchedule() error {
 		Name: v.param("name"), Cron: v.param("cron"), Timezone: v.param("timezone"), CatchUp: v.param("catchUp"),
 		Queue: v.param("queue"), Key: v.param("key"),
 	}
-	if err := checkNewName(schedule.Name); err != nil {
-		return err
+	if schedule.Name == "" {
+		return errNoName
 	}
 	if schedule.Queue == "" {
 		return refuse(http.StatusBadRequest, "Enter a queue.")
@@ -102,14 +104,6 @@ func (v *visit) createSchedule() error {
 			"A schedule with this name already exists, and was not changed. Enter another name, or delete it first.")
 	}
 	return err
-}
-
-// checkNewName refuses spaces at the ends, which the API accepts but nobody would see.
-func checkNewName(name string) error {
-	if name == "" || name != strings.TrimSpace(name) {
-		return refuse(http.StatusBadRequest, "Enter a name that does not begin or end with a space.")
-	}
-	return nil
 }
 
 // send is call for a JSON body and a response that does not matter.

@@ -14,7 +14,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/auth"
 	"waggle/client"
+	"waggle/internal/feature/submission"
 	"waggle/internal/lib/browser"
 )
 
@@ -45,12 +47,30 @@ type Reason struct {
 // Diagnose explains a group's backlog. The delivery state may be nil.
 type Diagnose func(ctx context.Context, c *client.Client, queue, group string) (*client.Delivery, []Reason, error)
 
+// Config holds what the dashboard uses.
+type Config struct {
+	// API serves this broker's routes.
+	API http.Handler
+	// Peers reaches the other brokers.
+	Peers http.RoundTripper
+	// Verifier tells which actions to offer a user. It is nil without authentication.
+	Verifier *auth.Verifier
+	// Submissions keeps a form from taking effect twice.
+	Submissions *submission.Log
+	// Logger receives a line for each action.
+	Logger *zap.Logger
+	// Diagnose fills the page of a group.
+	Diagnose Diagnose
+}
+
 type dashboard struct {
-	api      http.Handler
-	logger   *zap.Logger
-	diagnose Diagnose
-	peers    http.RoundTripper
-	lag      lagCache
+	api         http.Handler
+	logger      *zap.Logger
+	diagnose    Diagnose
+	peers       http.RoundTripper
+	verifier    *auth.Verifier
+	submissions *submission.Log
+	lag         lagCache
 }
 
 // A route with a parent is not in the menu.
@@ -93,8 +113,11 @@ var routes = []route{
 }
 
 // New serves / and /ui/, and passes all other requests to the API.
-func New(api http.Handler, peers http.RoundTripper, logger *zap.Logger, diagnose Diagnose) http.Handler {
-	return &dashboard{api, logger, diagnose, peers, lagCache{lists: map[string]cachedList{}}}
+func New(config Config) http.Handler {
+	return &dashboard{
+		api: config.API, logger: config.Logger, diagnose: config.Diagnose, peers: config.Peers,
+		verifier: config.Verifier, submissions: config.Submissions, lag: lagCache{lists: map[string]cachedList{}},
+	}
 }
 
 func (d *dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -163,6 +186,7 @@ func (d *dashboard) servePage(w http.ResponseWriter, r *http.Request, name strin
 		redirect(w, v.next)
 		return
 	}
+	v.withdrawForbidden()
 	v.markPausedLinks()
 	d.render(w, cmp.Or(v.status, http.StatusOK), &v.page)
 }

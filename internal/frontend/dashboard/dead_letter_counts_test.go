@@ -34,7 +34,7 @@ func TestASlowCountOfDeadLettersDoesNotHoldUpTheQueues(t *testing.T) {
 			}
 		}
 
-		handler := New(http.HandlerFunc(api), nil, zap.NewNop(), nil)
+		handler := New(Config{API: http.HandlerFunc(api), Logger: zap.NewNop()})
 		load := func() string {
 			w := httptest.NewRecorder()
 			handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/ui/queues", nil))

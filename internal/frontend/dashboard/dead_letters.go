@@ -36,7 +36,7 @@ func (v *visit) deadLetters() {
 
 	v.describeLetterFilters()
 	if len(found.Messages) > 0 {
-		v.offerLetterActions(len(found.Messages))
+		v.offerLetterActions(found.Messages)
 		v.groupByError(&found)
 	}
 	v.letterTable(&found)
@@ -60,7 +60,13 @@ func (v *visit) describeLetterFilters() {
 }
 
 // offerLetterActions uses the bulk routes only if they select what the page does. They have no limit.
-func (v *visit) offerLetterActions(matches int) {
+func (v *visit) offerLetterActions(letters []client.DeadLetterMessage) {
+	matches := len(letters)
+	queues := make([]string, matches)
+	for i := range letters {
+		queues[i] = letters[i].Queue
+	}
+
 	var filters []string
 	for _, name := range letterFilters {
 		filters = append(filters, name, v.param(name))
@@ -68,7 +74,7 @@ func (v *visit) offerLetterActions(matches int) {
 	onMatches := func(action, verb string) cell {
 		button := v.button(action, append([]string{"matching", "true"}, filters...)...)
 		button.Text = verb + choose(matches == 1, " this one", " these "+number(matches).Text)
-		return button
+		return button.on(queues...)
 	}
 
 	replay, remove := onMatches("replay", "Replay"), onMatches("delete-letters", "Delete")
@@ -147,7 +153,7 @@ func (v *visit) letterTable(found *client.FoundDeadLetters) {
 	for _, l := range paged(v, s, found.Messages) {
 		at := moment(&l.FailedAt)
 		at.Href = href("dead-letter", "id", l.ID)
-		s.add(cell{Text: "Select " + l.ID, Check: l.ID}, at, queueLink(l.Queue), groupLink(l.Queue, l.Group),
+		s.add(cell{Text: "Select " + l.ID, Check: l.ID}.on(l.Queue), at, queueLink(l.Queue), groupLink(l.Queue, l.Group),
 			taskLink(&l), text(errorLine(l.Error)), payloadPreview(l.Data, l.Wire))
 	}
 	s.omitIfEmpty("Task")
@@ -182,7 +188,7 @@ func (v *visit) deadLetter() {
 		v.Buttons = append(v.Buttons, jobLink(target, l.PartitionID, "", l.TransactionID))
 	}
 	for _, action := range []string{"replay", "delete-letters"} {
-		v.Buttons = append(v.Buttons, v.button(action, "selected", l.ID, "back", href("dead-letters")))
+		v.Buttons = append(v.Buttons, v.button(action, "selected", l.ID, "back", href("dead-letters")).on(l.Queue))
 	}
 	v.section("Error").Code = cmp.Or(visible(l.Error), "(no error text)")
 	v.showPayload(l.Data, l.Wire)

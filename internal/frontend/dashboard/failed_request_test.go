@@ -44,7 +44,7 @@ func (o operator) readFailing(page, failing string) (text string, called map[str
 
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(o.Context(), http.MethodGet, "/ui/"+page, nil)
-	dashboard.New(api, nil, zap.NewNop(), nil).ServeHTTP(w, r)
+	dashboard.New(dashboard.Config{API: api, Logger: zap.NewNop()}).ServeHTTP(w, r)
 	return tagsAndSpaces.ReplaceAllString(w.Body.String(), " "), called
 }
 

@@ -70,7 +70,7 @@ func (v *visit) showFlowState(flow *client.Flow) {
 		v.Buttons = append(v.Buttons, link("Dead letters", href("dead-letters", "queue", queue, "flow", flow.ID)))
 	}
 	if flow.State == client.FlowRunning || flow.State == client.FlowFailed {
-		v.Buttons = append(v.Buttons, v.button("cancel-flow", "flow", flow.ID))
+		v.Buttons = append(v.Buttons, v.button("cancel-flow", "flow", flow.ID).on(flow.Queues...))
 	}
 }
 

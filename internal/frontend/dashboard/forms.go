@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"strconv"
@@ -19,7 +20,9 @@ func (v *visit) pushFields() []field {
 }
 
 func (v *visit) push() error {
-	item := client.Item{Queue: v.param("queue"), Key: v.param("key"), TransactionID: v.param("id")}
+	// During an outage, only the transaction ID keeps a repeated form from being stored twice.
+	id := cmp.Or(v.param("id"), v.submissionID())
+	item := client.Item{Queue: v.param("queue"), Key: v.param("key"), TransactionID: id}
 	if item.Queue == "" {
 		return refuse(http.StatusBadRequest, "Enter a queue.")
 	}
@@ -27,8 +30,24 @@ func (v *visit) push() error {
 		return refuse(http.StatusBadRequest, "The payload is not valid JSON: "+err.Error())
 	}
 	results, err := v.client.Push(v.ctx, []client.Item{item})
-	if err == nil && results[0].Status == client.Duplicate {
+	if err == nil && results[0].Status == client.Duplicate && v.param("id") != "" {
 		return refuse(http.StatusConflict, "This transaction ID is a duplicate. Enter another one.")
+	}
+	return err
+}
+
+func (v *visit) deleteQueue() error {
+	existed, err := v.client.DeleteQueue(v.ctx, v.param("queue"))
+	if err == nil && !existed {
+		return refuse(http.StatusNotFound, "The queue does not exist. It may have been deleted already.")
+	}
+	return err
+}
+
+func (v *visit) retryOutbox() error {
+	retried, err := v.client.RetryOutbox(v.ctx, v.param("name"), "")
+	if err == nil && retried == 0 {
+		return refuse(http.StatusNotFound, "The outbox has no failed rows. They may have been retried already.")
 	}
 	return err
 }

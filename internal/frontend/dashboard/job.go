@@ -137,8 +137,8 @@ func (v *visit) showJobLetter(status *client.JobStatus) {
 
 		if letter := inGroup.DeadLetterID; letter != "" {
 			status.State, status.LastError = client.JobDeadLettered, inGroup.Error
-			v.Buttons = append(v.Buttons,
-				link("Dead letter", href("dead-letter", "id", letter)), v.button("retry-job", "selected", letter))
+			retry := v.button("retry-job", "selected", letter).on(v.param("queue"))
+			v.Buttons = append(v.Buttons, link("Dead letter", href("dead-letter", "id", letter)), retry)
 		}
 		return
 	}

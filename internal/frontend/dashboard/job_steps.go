@@ -21,12 +21,6 @@ var stepTones = map[stepinfo.State]string{
 	stepinfo.Failed: "bad", "cancelled": "warn",
 }
 
-// suspendedNote ends the note of each action that gives up a group's positions.
-const suspendedNote = " Suspended jobs become dead letters."
-
-// seekNote is suspendedNote for a seek.
-const seekNote = " Suspended jobs become dead letters, unless they are delivered again."
-
 var sendSignalAction = action{
 	label: "Send signal", done: "The signal was sent.",
 	note: "It reaches every job of the app that waits for this name, now or within seven days. " +

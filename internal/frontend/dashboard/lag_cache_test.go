@@ -16,7 +16,7 @@ import (
 func TestSlowGroupListsAreCachedPerTokenAndStillAuthorized(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lists, status := 0, http.StatusOK
-		handler := New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler := New(Config{Logger: zap.NewNop(), API: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if w.WriteHeader(status); r.URL.Path != "/api/v1/consumer-groups" {
 				fmt.Fprint(w, "{}")
 				return
@@ -24,7 +24,7 @@ func TestSlowGroupListsAreCachedPerTokenAndStillAuthorized(t *testing.T) {
 			time.Sleep(slowList)
 			lists++
 			fmt.Fprintf(w, `[{"name":"list-%d"}]`, lists)
-		}), nil, zap.NewNop(), nil)
+		})})
 		load := func(token string) string {
 			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/ui/groups", nil)
 			r.AddCookie(&http.Cookie{Name: cookieName, Value: token})

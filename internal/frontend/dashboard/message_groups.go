@@ -179,7 +179,7 @@ func (v *visit) groupActions(m *message, page *messageGroups, g *messageInGroup)
 		all.Cells = append(all.Cells, v.button("dead-letter-message", target...))
 	}
 	if g.DeadLetterID != "" {
-		all.Cells = append(all.Cells, v.button("replay", "selected", g.DeadLetterID))
+		all.Cells = append(all.Cells, v.button("replay", "selected", g.DeadLetterID).on(m.Queue))
 	}
 	if page.Retained {
 		all.Cells = append(all.Cells, v.button("seek-message", target...))

@@ -33,9 +33,9 @@ type page struct {
 // Refreshes reports whether the page keeps itself up to date.
 func (p *page) Refreshes() bool { return p.Form == nil && !p.final }
 
-// NeedsScript reports whether the page refreshes, or has rows to select.
+// NeedsScript reports whether the page refreshes, or has a form or rows to select.
 func (p *page) NeedsScript() bool {
-	return p.Refreshes() || slices.ContainsFunc(p.Sections, func(s *section) bool { return s.Bulk != nil })
+	return !p.final || slices.ContainsFunc(p.Sections, func(s *section) bool { return s.Bulk != nil })
 }
 
 type stat struct{ Label, Value string }
@@ -64,6 +64,8 @@ type cell struct {
 	Mark string
 	// Prose marks a sentence that may have commands in backticks. Data, such as a key, is shown as it is.
 	Prose bool
+	// queues are those that a button or a checkbox affects, if its address does not name them.
+	queues []string
 }
 
 type form struct {

@@ -39,7 +39,7 @@ func TestDeepJSONIsNotIndented(t *testing.T) {
 func TestTheEntryRedirectKeepsTheQuery(t *testing.T) {
 	for target, want := range map[string]string{"/": "ui/", "/ui": "ui/", "/ui?range=1h": "ui/?range=1h"} {
 		response := httptest.NewRecorder()
-		New(nil, nil, nil, nil).ServeHTTP(response, httptest.NewRequest(http.MethodGet, target, nil))
+		New(Config{}).ServeHTTP(response, httptest.NewRequest(http.MethodGet, target, nil))
 		require.Equal(t, want, response.Header().Get("Location"))
 	}
 }

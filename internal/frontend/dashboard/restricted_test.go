@@ -74,16 +74,17 @@ func TestEveryPageAndFormWorksWithGrants(t *testing.T) {
 
 	require.NotContains(t, signIn("consume:"+ours).walk(), "queue")
 
-	inspector := signIn("inspect:" + ours)
-	found := inspector.walk()
-	for _, name := range dashboard.FormNames() {
-		assert.Equal(t, http.StatusForbidden, inspector.submit(name, found).Status, name)
-	}
-
 	manager := signIn("manage:"+ours+"*", "kv:"+ours)
-	found = manager.walk()
+	found := manager.walk()
 	require.Subset(t, slices.Collect(maps.Keys(found)), dashboard.PageNames())
 	manager.seesNothingOf(found)
+
+	inspector := signIn("inspect:" + ours)
+	offered := inspector.walk()
+	for _, name := range dashboard.FormNames() {
+		assert.NotContains(t, offered, name)
+		assert.Equal(t, http.StatusForbidden, inspector.submit(name, found).Status, name)
+	}
 
 	forms := dashboard.FormNames()
 	slices.SortStableFunc(forms, func(a, b string) int {
@@ -200,6 +201,12 @@ func (m member) seesNothingOf(found map[string]string) {
 
 // submit posts a form with valid values, also if no page links to it.
 func (m member) submit(name string, found map[string]string) testkit.Response {
+	page, form := formFor(name, found)
+	return m.send(http.MethodPost, page, form)
+}
+
+// formFor returns the address of a form, and valid values.
+func formFor(name string, found map[string]string) (page, form string) {
 	values := map[string]string{
 		"push":            "queue=ours&key=p&payload=1",
 		"options":         "new.leaseTime=77",
@@ -214,9 +221,9 @@ func (m member) submit(name string, found map[string]string) testkit.Response {
 	// Only the error of the form dead-letter-message has a space, so one dead letter is left to delete.
 	values["replay-all"], values["delete-all-letters"] = "contains=+", "counted=1"
 	const targets = "queue=ours&group=g&name=ours&namespace=ours&key=k&flow=ours&app=ours&task=t"
-	page := cmp.Or(found[name], "do?"+targets+"&action="+name)
+	page = cmp.Or(found[name], "do?"+targets+"&action="+name)
 	if letter := map[string]string{"replay": "1", "retry-job": "2", "delete-letters": "3"}[name]; letter != "" {
 		page = "do?action=" + name + "&selected=" + letter
 	}
-	return m.send(http.MethodPost, page, values[name])
+	return page, values[name]
 }

@@ -24,7 +24,7 @@ func (v *visit) schedules() {
 		orElse("No schedules. To create one:", "waggle schedule put report --cron '0 6 * * *' --queue reports")
 	for _, c := range paged(v, s, list) {
 		s.add(link(c.Name, href("schedule", "name", c.Name)), preview([]byte(c.Cron)), text(c.Timezone), queueLink(c.Queue), moment(&c.LastAt),
-			nextRun(&c), v.button("run-schedule", "name", c.Name))
+			nextRun(&c), v.button("run-schedule", "name", c.Name).on(c.Queue))
 	}
 }
 
@@ -35,9 +35,9 @@ func (v *visit) schedule() {
 	}
 	v.Title, v.Subtitle = c.Name, "Schedule"
 	v.Buttons = []cell{
-		v.button("run-schedule", "name", c.Name),
-		v.button(choose(c.Paused, "resume-schedule", "pause-schedule"), "name", c.Name),
-		v.button("delete-schedule", "name", c.Name, "back", href("schedules")),
+		v.button("run-schedule", "name", c.Name).on(c.Queue),
+		v.button(choose(c.Paused, "resume-schedule", "pause-schedule"), "name", c.Name).on(c.Queue),
+		v.button("delete-schedule", "name", c.Name, "back", href("schedules")).on(c.Queue),
 	}
 	v.section("Payload").Code = indented(c.Payload)
 	s := v.section("Settings", "Field", "Value")

@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"encoding/json"
 	"net/http"
 	"strings"
 
@@ -32,6 +31,9 @@ func (v *visit) signIn() {
 			"If the broker does not accept that one, make the proxy remove the header."
 	}
 	if !v.posted() {
+		if v.refusal != nil && isCredential(v.token) {
+			v.Error = "You are signed out: " + v.refusal.Text
+		}
 		return
 	}
 	if v.token = withoutBearer(v.r.PostForm.Get("token")); len(v.token) > maxTokenBytes {
@@ -48,34 +50,15 @@ func (v *visit) signOut() {
 	}
 }
 
-// subject names the user in the log. The API verifies the token.
+// subject names the user in the log. Without authentication, it is that of a proxy's token.
 func (v *visit) subject() string {
-	if keyset.IsSecret(v.token) {
-		return v.keyName()
+	if v.user != nil {
+		return v.user.Subject
 	}
 
 	var claims jwt.RegisteredClaims
 	_, _, _ = jwt.NewParser().ParseUnverified(v.token, &claims)
 	return claims.Subject
-}
-
-// keyName asks the API whose key the user has. It is empty if the key is not valid.
-func (v *visit) keyName() string {
-	request, err := http.NewRequestWithContext(v.ctx, http.MethodGet, "http://"+localHost+"/auth/me", http.NoBody)
-	if err != nil {
-		return ""
-	}
-	response, err := v.RoundTrip(request)
-	if err != nil {
-		return ""
-	}
-	defer func() { _ = response.Body.Close() }()
-
-	var identity struct {
-		Name string `json:"user_id"`
-	}
-	_ = json.NewDecoder(response.Body).Decode(&identity) // a refusal has no name
-	return identity.Name
 }
 
 // isCredential tells a JWT or an API key from what a proxy sends for its own login.

@@ -42,7 +42,7 @@ func (a *stubAPI) send(method, target, form string, headers ...string) *httptest
 	}
 
 	w := httptest.NewRecorder()
-	New(a, nil, zap.NewNop(), nil).ServeHTTP(w, r)
+	New(Config{API: a, Logger: zap.NewNop()}).ServeHTTP(w, r)
 	return w
 }
 
@@ -84,6 +84,10 @@ func TestOnlyAPostFromTheDashboardRunsAnAction(t *testing.T) {
 	onStoppedClock(t, func(t *testing.T) {
 		api := &stubAPI{status: http.StatusOK}
 		require.Equal(t, http.StatusOK, api.send(http.MethodGet, purgePage, "").Code)
+		require.Len(t, api.requests, 1)
+		require.Equal(t, http.MethodGet, api.requests[0].Method)
+
+		api.requests = nil
 		for _, header := range [][]string{{"Sec-Fetch-Site", "same-site"}, {"Origin", "http://other.example"}} {
 			require.Equal(t, http.StatusForbidden, api.send(http.MethodPost, purgePage, "", header...).Code)
 		}
@@ -152,7 +156,7 @@ func TestCachedGroupListsAreKeptPerTenant(t *testing.T) {
 			time.Sleep(slowList)
 			_, _ = fmt.Fprintf(w, `[{"name":"group-of-%s"}]`, r.Header.Get(client.TenantHeader))
 		})
-		d := New(api, nil, zap.NewNop(), nil)
+		d := New(Config{API: api, Logger: zap.NewNop()})
 
 		for i := range maxCachedLists + 1 {
 			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/ui/groups", nil)

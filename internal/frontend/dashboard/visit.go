@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/api/auth"
 	"waggle/client"
-	"waggle/fault"
 	"waggle/internal/domain/audit"
 	"waggle/internal/frontend/inprocess"
 )
@@ -30,12 +29,17 @@ type visit struct {
 	client      *client.Client
 	name, token string
 	status      int
+	// With authentication, either user or refusal says what the token is worth.
+	user    *auth.Identity
+	refusal *auth.Refusal
 	// next, if set, replaces the page by a redirect.
 	next string
 	// lagNote dates a cached group list.
 	lagNote string
 	// changes lists the options that an action has set, for the log.
 	changes string
+	// repeated says that an earlier request has run the action of this form.
+	repeated bool
 	// changed counts the dead letters that an action has replayed or deleted.
 	changed int
 	// leftLetters are the IDs of those that it could not.
@@ -49,14 +53,18 @@ func (d *dashboard) begin(w http.ResponseWriter, r *http.Request, name string) (
 	if cookie, err := r.Cookie(cookieName); err == nil && !isCredential(v.token) { // a proxy's takes precedence
 		v.token, v.SignedIn = cookie.Value, true
 	}
-	timeout, scheme := pageTimeout, "http://"
+	ctx, timeout, scheme := r.Context(), pageTimeout, "http://"
 	if v.posted() {
-		timeout = actionTimeout
+		// A second click abandons the first request, whose action must not stop halfway.
+		ctx, timeout = context.WithoutCancel(ctx), actionTimeout
 	}
 	if r.TLS != nil {
 		scheme = "https://" // the client then sends no token to a peer without TLS
 	}
-	v.ctx, end = context.WithTimeout(r.Context(), timeout)
+	v.ctx, end = context.WithTimeout(ctx, timeout)
+	if d.verifier != nil {
+		v.user, v.refusal = d.verifier.Authorize(v.ctx, auth.Public, []string{"Bearer " + v.token})
+	}
 	v.client, _ = client.New(client.Config{URLs: []string{scheme + localHost}, Token: "set by RoundTrip", Rounds: 1, Timeout: timeout, HTTP: &http.Client{Transport: v}})
 	return v, end
 }
@@ -109,30 +117,8 @@ func (v *visit) ok(err error) bool {
 	if err == nil || v.Error != "" {
 		return err == nil
 	}
-	v.status, v.Error = http.StatusServiceUnavailable, err.Error()
-	refused, found := errors.AsType[*client.Error](err)
-	if found {
-		v.status, v.Error = refused.Status, strings.TrimSuffix(refused.Message+": "+refused.Detail, ": ")
-	} else if errors.Is(err, client.ErrInvalid) {
-		v.status = http.StatusBadRequest
-	}
-	if found && refused.Code == "host_not_allowed" {
-		v.Error = hostRefusal(v.r.Host)
-	} else if v.status == http.StatusForbidden {
-		v.Error = "Not permitted: " + v.Error
-	} else if found && (isFeatureOff(refused) || refused.Code == "encryption_key_missing") {
-		v.Error = "Not available: " + cmp.Or(refused.Detail, refused.Message)
-	} else if found && (refused.Reason == fault.ObjectDamaged || refused.Reason == fault.ObjectStoreUnavailable) {
-		v.Error = "Cannot be read: " + cmp.Or(refused.Detail, refused.Message)
-	} else if v.status >= http.StatusInternalServerError {
-		v.Error = "The request failed; the database may be down or slow. Run `waggle doctor`. Cause: " + choose(v.Error == "pool", "no database connection", v.Error)
-	}
+	v.status, v.Error = v.explain(err)
 	return false
-}
-
-// isFeatureOff reports whether a feature is switched off or waits for the end of an upgrade.
-func isFeatureOff(e *client.Error) bool {
-	return e.Reason == fault.MigrationRequired || strings.HasSuffix(cmp.Or(e.Code, e.Message), "_disabled")
 }
 
 // permitted is ok for a part of the page that is omitted if the role may not see it.

@@ -50,4 +50,13 @@ async function tick() {
 document.addEventListener("change", ({ target }) => {
   if (target.id === "all") all("[name=selected]").forEach((box) => (box.checked = target.checked));
 });
+
+// A second click would discard the first response, which may have a secret that is shown only once.
+let submitted = -Infinity;
+one("form.edit")?.addEventListener("submit", (event) => {
+  if (event.timeStamp - submitted < 2 * interval) event.preventDefault();
+  else submitted = event.timeStamp;
+});
+addEventListener("pageshow", () => (submitted = -Infinity));
+
 if (one("#follow")) setTimeout(tick, interval);
