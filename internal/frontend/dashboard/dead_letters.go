@@ -153,7 +153,8 @@ func (v *visit) letterTable(found *client.FoundDeadLetters) {
 	for _, l := range paged(v, s, found.Messages) {
 		at := moment(&l.FailedAt)
 		at.Href = href("dead-letter", "id", l.ID)
-		s.add(cell{Text: "Select " + l.ID, Check: l.ID}.on(l.Queue), at, queueLink(l.Queue), groupLink(l.Queue, l.Group),
+		checkbox := cell{Text: "Select " + l.ID, Check: l.ID}.on(l.Queue)
+		s.add(checkbox, at, queueLink(l.Queue), groupLink(l.Queue, l.Group),
 			taskLink(&l), text(errorLine(l.Error)), payloadPreview(l.Data, l.Wire))
 	}
 	s.omitIfEmpty("Task")
