@@ -13,7 +13,7 @@ import (
 func withDashboard(parts node.DashboardParts) http.Handler {
 	return dashboard.New(dashboard.Config{
 		API: parts.API, Peers: parts.Peers, Verifier: parts.Verifier, Submissions: parts.Submissions,
-		Logger: parts.Logger, Diagnose: diagnoseForDashboard,
+		Logger: parts.Logger, Diagnose: diagnoseForDashboard, DiagnoseJob: diagnoseJobForDashboard,
 	})
 }
 
@@ -31,4 +31,18 @@ func diagnoseForDashboard(
 		})
 	}
 	return facts.Delivery(), reasons, nil
+}
+
+// diagnoseJobForDashboard gives the dashboard the diagnosis of `waggle why --job`.
+func diagnoseJobForDashboard(ctx context.Context, c *client.Client, job client.JobRef) ([]dashboard.Reason, error) {
+	facts, err := why.GatherJob(ctx, c, job, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	var reasons []dashboard.Reason
+	for _, r := range why.ExplainJob(facts) {
+		reasons = append(reasons, dashboard.Reason{Text: r.Text, Remedy: r.Remedy})
+	}
+	return reasons, nil
 }

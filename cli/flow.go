@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"waggle/client"
 	"waggle/internal/domain/timeline"
 	"waggle/internal/frontend/exists"
+	"waggle/internal/frontend/taskhold"
 )
 
 // shownFailures is how many failed jobs `flow show` lists.
@@ -89,6 +91,8 @@ type shownFlow struct {
 	Failures []client.FlowJob `json:"failures"`
 	// Wait is what the job in WaitingFor waits for, if that is suspended.
 	Wait *client.JobStep `json:"wait,omitempty"`
+	// unfinished is the table of the jobs that have not ended, without its heading.
+	unfinished [][]string
 }
 
 // Run implements the command.
@@ -97,12 +101,12 @@ func (c *flowShowCmd) Run(ctx context.Context, s *Session) error {
 }
 
 func (c *flowShowCmd) read(ctx context.Context, cl *client.Client) (shownFlow, error) {
-	flow, err := cl.Flow(ctx, c.ID)
+	flow, err := cl.DescribeFlow(ctx, c.ID)
 	if err != nil {
 		return shownFlow{}, named("read flow", err)
 	}
 
-	shown := shownFlow{Flow: flow, Failures: []client.FlowJob{}}
+	shown := shownFlow{Flow: flow, Failures: []client.FlowJob{}, unfinished: unfinishedRows(flow, holdsOf(ctx, cl))}
 	if status := why.SuspendedJob(ctx, cl, flow); status != nil {
 		shown.Wait = timeline.Awaited(status.Steps)
 	}
@@ -118,6 +122,20 @@ func (c *flowShowCmd) read(ctx context.Context, cl *client.Client) (shownFlow, e
 		shown.Failures = append(shown.Failures, page.Rows...)
 	}
 	return shown, nil
+}
+
+// unfinishedRows gives a queued job the reason for which it is held as its state.
+func unfinishedRows(flow *client.Flow, holds *taskhold.Finder) (rows [][]string) {
+	for i := range flow.Stages {
+		for _, count := range flow.Stages[i].Unfinished {
+			held := holds.Of(taskhold.Job{Queue: count.Queue, Group: count.Group, Task: count.Task, State: count.State})
+			state := cmp.Or(string(held), string(count.State))
+			rows = append(rows, []string{
+				strconv.Itoa(i + 1), show.OrDash(count.Task), count.Queue, state, strconv.Itoa(count.Jobs),
+			})
+		}
+	}
+	return rows
 }
 
 func writeFlow(w io.Writer, flow shownFlow) {
@@ -143,17 +161,23 @@ func writeFlow(w io.Writer, flow shownFlow) {
 	table(w, fields)
 
 	failed := 0
-	rows := [][]string{{"STAGE", "JOBS", "RUNNING", "COMPLETED", "FAILED", "TASKS"}}
-	for i, stage := range flow.Stages {
+	rows := [][]string{{"STAGE", "JOBS", "UNFINISHED", "COMPLETED", "FAILED", "CANCELLED", "TASKS"}}
+	for i := range flow.Stages {
+		stage := &flow.Stages[i]
 		failed += stage.Failed
 		rows = append(rows, []string{
 			strconv.Itoa(i + 1), strconv.Itoa(stage.Jobs), strconv.Itoa(stage.Running), strconv.Itoa(stage.Completed),
-			strconv.Itoa(stage.Failed), show.OrDash(strings.Join(stage.Tasks, ", ")),
+			strconv.Itoa(stage.Failed - stage.Cancelled), strconv.Itoa(stage.Cancelled),
+			show.OrDash(strings.Join(stage.Tasks, ", ")),
 		})
 	}
 	printf(w, "\n")
 	table(w, rows)
 
+	if len(flow.unfinished) > 0 {
+		printf(w, "\n")
+		table(w, append([][]string{{"STAGE", "TASK", "QUEUE", "STATE", "JOBS"}}, flow.unfinished...))
+	}
 	if len(flow.Failures) > 0 {
 		writeFlowFailures(w, flow.Failures, failed)
 	}
@@ -172,7 +196,7 @@ func writeFlowFailures(w io.Writer, jobs []client.FlowJob, total int) {
 	table(w, rows)
 
 	if total > len(jobs) {
-		printf(w, "these are the first %d of %d failed jobs; the dashboard lists all\n", len(jobs), total)
+		printf(w, "these are the first %d of %d failed or cancelled jobs; the dashboard lists all\n", len(jobs), total)
 	}
 }
 

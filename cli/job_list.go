@@ -11,6 +11,7 @@ import (
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/frontend/exists"
+	"waggle/internal/lib/readable"
 	"waggle/internal/lib/spelling"
 )
 
@@ -21,12 +22,12 @@ const (
 	shownJobRunes = 60
 )
 
-// jobListCmd lists and searches the jobs of an app.
+// jobListCmd lists and searches the jobs of tasks.
 type jobListCmd struct {
 	Remote
-	App      string   `env:"-" required:"" help:"App name."`
+	App      string   `env:"-" help:"List only jobs of this app."`
 	Task     string   `env:"-" help:"List only jobs of this task."`
-	State    string   `env:"-" help:"Filter by state: queued, running, suspended, failed, or another of job status."`
+	State    string   `env:"-" help:"Filter by state: queued, running, failing, failed, or one of job status."`
 	Tag      []string `env:"-" sep:"none" placeholder:"NAME=VALUE" help:"List only jobs with this tag. Repeatable."`
 	Contains string   `env:"-" placeholder:"TEXT" help:"List only jobs with this text in their arguments."`
 	Since    string   `env:"-" help:"List only jobs since a date such as 2031-04-05, or an age such as 2h."`
@@ -40,9 +41,10 @@ func (c *jobListCmd) Help() string {
 	return `Delayed and suspended jobs come first, by due time. The others follow, newest first, while
 their message or dead letter is kept.
 
-    waggle job list --app shop --tag order=1234
+    waggle job list --tag order=1234
     waggle job list --app shop --task resize --state failed --handles
 
+A failing job has had a failed attempt, and will be tried again. A failed one has a dead letter.
 --since refers to when a job was created or, with --state failed, to when it failed.
 A filter reads the jobs one by one. --task, --state and --since make a search in many jobs faster.`
 }
@@ -127,8 +129,7 @@ func (c *jobListCmd) list(
 
 func (c *jobListCmd) write(w io.Writer, page client.Page[client.ListedJob]) {
 	if len(page.Rows) == 0 {
-		printf(w, "no job of app %s matches; `waggle task list` has the names of apps and tasks\n",
-			show.EscapeValue(c.App))
+		c.writeNone(w)
 		return
 	}
 
@@ -137,8 +138,13 @@ func (c *jobListCmd) write(w io.Writer, page client.Page[client.ListedJob]) {
 		heading = append(heading, "HANDLE")
 	}
 	pageTable(w, page, heading, func(job client.ListedJob) []string {
+		task := show.OrDash(job.Task)
+		if app, _ := taskinfo.AppOf(job.Queue); c.App == "" {
+			task = app + "." + task
+		}
+
 		row := []string{
-			show.Time(job.CreatedAt), show.OrDash(job.Task), job.Priority, string(job.State), show.Time(job.DueAt),
+			show.Time(job.CreatedAt), task, job.Priority, string(job.State), show.Time(job.DueAt),
 			show.OrDash(spelling.Clip(tagsText(job.Tags), shownJobRunes)),
 			spelling.Clip(argumentsText(&job.JobDetails), shownJobRunes),
 			show.OrDash(show.ShortError(job.LastError)),
@@ -148,6 +154,19 @@ func (c *jobListCmd) write(w io.Writer, page client.Page[client.ListedJob]) {
 		}
 		return row
 	})
+}
+
+func (c *jobListCmd) writeNone(w io.Writer) {
+	ofApp := ""
+	if c.App != "" {
+		ofApp = " of app " + show.EscapeValue(c.App)
+	}
+
+	hint := "`waggle task list` has the names of apps and tasks"
+	if client.JobState(c.State) == client.JobsFailed {
+		hint = "--state failing lists those that have failed and will be tried again"
+	}
+	printf(w, "no job%s matches; %s\n", ofApp, hint)
 }
 
 func tagsText(tags map[string]string) string {
@@ -162,5 +181,5 @@ func argumentsText(details *client.JobDetails) string {
 	if details.ArgumentsOmitted {
 		return "(too large or unreadable)"
 	}
-	return string(details.Arguments)
+	return readable.JSON(string(details.Arguments))
 }

@@ -11,6 +11,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
+	"waggle/internal/frontend/taskhold"
 	"waggle/internal/lib/readable"
 )
 
@@ -65,7 +66,13 @@ func (c *jobStatusCmd) Run(ctx context.Context, s *Session) error {
 	} else if !errors.Is(err, client.ErrNotFound) {
 		printf(s.Stderr, "waggle: warning: read the job's arguments and steps: %s\n", show.EscapeValue(err.Error()))
 	}
-	if err := c.print(s.Stdout, status, func(w io.Writer) { writeJobStatus(w, status) }); err != nil {
+
+	var held client.TaskHold
+	if details, ref := status.Details, job.Ref(); details != nil {
+		queued := taskhold.Job{Queue: ref.Queue, Group: ref.Group, Task: details.Task, State: status.State}
+		held = holdsOf(ctx, cl).Of(queued)
+	}
+	if err := c.print(s.Stdout, status, func(w io.Writer) { writeJobStatus(w, status, held) }); err != nil {
 		return err
 	}
 
@@ -105,13 +112,18 @@ func (c *jobStatusCmd) read(ctx context.Context, job namedJob) (*client.JobStatu
 	return job.Status(ctx)
 }
 
-func writeJobStatus(w io.Writer, status *client.JobStatus) {
+func holdsOf(ctx context.Context, cl *client.Client) *taskhold.Finder {
+	return taskhold.New(func(app string) (client.TaskList, error) { return cl.Tasks(ctx, client.TaskQuery{App: app}) })
+}
+
+func writeJobStatus(w io.Writer, status *client.JobStatus, held client.TaskHold) {
 	fields := [][]string{{"state", string(status.State)}}
 	add := func(present bool, name, value string) {
 		if present {
 			fields = append(fields, []string{name, value})
 		}
 	}
+	add(held != "", "held", string(held))
 	if details := status.Details; details != nil {
 		add(details.Task != "", "task", details.Task)
 		add(true, "arguments", argumentsText(details))
@@ -126,9 +138,10 @@ func writeJobStatus(w io.Writer, status *client.JobStatus) {
 	add(status.Attempt > 0, "attempt", strconv.Itoa(status.Attempt))
 	add(awaitedText(status) != "", "waits for", awaitedText(status))
 	add(!status.DueAt.IsZero(), "until", show.Time(status.DueAt))
+	add(status.DeadLetterID != "", "dead letter", status.DeadLetterID)
 	fields = append(fields, errorRows("last error", status.LastError)...)
-	add(string(status.Progress) != "null", "progress", string(status.Progress))
-	add(string(status.Result) != "null", "result", string(status.Result))
+	add(string(status.Progress) != "null", "progress", readable.JSON(string(status.Progress)))
+	add(string(status.Result) != "null", "result", readable.JSON(string(status.Result)))
 	table(w, fields)
 	writeSteps(w, status)
 	if len(status.Attempts) == 0 {

@@ -10,6 +10,7 @@ import (
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/frontend/exists"
+	"waggle/internal/lib/readable"
 )
 
 type kvCmd struct {
@@ -140,7 +141,8 @@ func (c *kvListCmd) Run(ctx context.Context, s *Session) error {
 		return page, err
 	}, func(w io.Writer, page client.Page[client.KVEntry]) {
 		pageTable(w, page, []string{"KEY", "VERSION", "EXPIRES", "VALUE (FIRST 60 CHARACTERS)"}, func(e client.KVEntry) []string {
-			return []string{e.Key, number(e.Version), show.Time(e.ExpiresAt), fmt.Sprintf("%.60s", e.Value)}
+			value := readable.JSON(string(e.Value))
+			return []string{e.Key, number(e.Version), show.Time(e.ExpiresAt), fmt.Sprintf("%.60s", value)}
 		})
 	})
 }

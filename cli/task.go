@@ -12,6 +12,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/domain/health"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/lib/readable"
 )
@@ -145,6 +146,10 @@ func taskNotes(task *client.TaskStatus) (notes []string) {
 	}
 	if task.Limit != nil {
 		notes = append(notes, describeTaskLimit(task.Limit))
+	}
+	if task.Failing > 0 {
+		attempts := health.Counted(task.MostFailures, "failed attempt")
+		notes = append(notes, fmt.Sprintf("%d failing, with up to %s", task.Failing, attempts))
 	}
 	if task.Retrying > 0 {
 		notes = append(notes, fmt.Sprintf("%d retrying or snoozed", task.Retrying))

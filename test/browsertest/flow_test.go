@@ -27,7 +27,7 @@ func TestDashboardDrawsResumesAndCancelsAFlow(t *testing.T) {
 	b.open("flows?state=failed")
 	b.checkPhoneLayout()
 	b.click("album-7")
-	b.shows(`(?s)6 of 11 completed\s+2 failed\s+3 running.*Not started.*Stopped by resize.*\n  at resize`)
+	b.shows(`(?s)6 of 11 completed\s+2 failed\s+3 (queued|no worker).*Not started.*Stopped by resize.*\n  at resize`)
 	require.Empty(t, b.evaluate(`document.querySelector(".injected, #error")?.outerHTML ?? ""`))
 	b.checkAccessibility()
 

@@ -70,11 +70,14 @@ func ExplainFlow(f *FlowFacts) []Reason {
 
 func (f *FlowFacts) completed() Reason {
 	r := Reason{Name: "flow_completed", Text: "the flow completed at " + show.Time(f.flow.EndedAt) + "."}
+	cancelled := 0
 	for _, stage := range f.flow.Stages {
 		r.Messages += int64(stage.Failed)
+		cancelled += stage.Cancelled
 	}
 	if r.Messages > 0 {
-		r.Text += fmt.Sprintf(" It continued although %d of its jobs failed.", r.Messages)
+		ending := endingOf(int(r.Messages), cancelled)
+		r.Text += fmt.Sprintf(" It continued although %d of its jobs %s.", r.Messages, ending)
 		r.Remedy = "Run " + f.flowCommand("show") + " to list them."
 	}
 	return r
@@ -96,11 +99,23 @@ func (f *FlowFacts) waiting() Reason {
 func (f *FlowFacts) failed() Reason {
 	job := f.flow.Failure
 	stage := f.flow.Stages[job.Stage]
+	ending := endingOf(stage.Failed, stage.Cancelled)
 	return Reason{
 		Name: "flow_failed", Messages: int64(stage.Failed), Partition: job.Partition,
-		Text:   fmt.Sprintf("%d of %d jobs of the stage failed. %s", stage.Failed, stage.Jobs, describeFirst(job)),
+		Text:   fmt.Sprintf("%d of %d jobs of the stage %s. %s", stage.Failed, stage.Jobs, ending, describeFirst(job)),
 		Remedy: f.failureRemedy(job, stage.Failed) + parentWarning(f.id),
 	}
+}
+
+// endingOf completes a sentence about jobs that have not completed.
+func endingOf(jobs, cancelled int) string {
+	switch cancelled {
+	case 0:
+		return "failed"
+	case jobs:
+		return "were cancelled"
+	}
+	return "failed or were cancelled"
 }
 
 func (f *FlowFacts) failureRemedy(job *client.FlowJob, failed int) string {

@@ -34,6 +34,9 @@ func GatherJob(ctx context.Context, cl *client.Client, job client.JobRef, connec
 		Queue: job.Queue, Group: job.Group, Partition: status.Partition,
 		TransactionID: cmp.Or(job.ID, job.TransactionID),
 	}
+	if asked.TransactionID == "" {
+		asked.TransactionID = transactionIDAt(ctx, cl, asked, *status.Offset)
+	}
 	group, err := Gather(ctx, cl, asked, connection)
 	if err != nil {
 		return nil, err
@@ -43,8 +46,15 @@ func GatherJob(ctx context.Context, cl *client.Client, job client.JobRef, connec
 	if m := group.delivery.Message; m == nil || m.Offset != *status.Offset {
 		asked.TransactionID = transactionIDAt(ctx, cl, asked, *status.Offset)
 		group, err = Gather(ctx, cl, asked, connection)
+		if err != nil {
+			return nil, err
+		}
 	}
-	return &JobFacts{status: status, group: group}, err
+
+	if status.Details != nil { // the group may not have found the message, or not have read its task
+		group.onlyTask = cmp.Or(status.Details.Task, group.onlyTask)
+	}
+	return &JobFacts{status: status, group: group}, nil
 }
 
 // transactionIDAt returns nothing if the message cannot be read. The reasons are then those of its partition.

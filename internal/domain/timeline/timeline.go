@@ -145,12 +145,12 @@ func resultsOf(outcome *stepinfo.FlowOutcome) string {
 	for i, job := range outcome.Jobs {
 		results[i] = cmp.Or(string(job.Result), "null")
 	}
-	return "[" + strings.Join(results, ",") + "]"
+	return readable.JSON("[" + strings.Join(results, ",") + "]")
 }
 
 func unlessNull(value json.RawMessage) string {
 	if string(value) == "null" {
 		return ""
 	}
-	return string(value)
+	return readable.JSON(string(value))
 }

@@ -109,18 +109,19 @@ var actions = map[string]action{
 	"revoke-api-key": revokeAPIKeyAction,
 	"retry-message": {
 		label: "Retry now", note: "This ends the message's retry delay.", done: "The retry delay was ended.",
-		run: func(v *visit) error { return v.actOnMessage(v.client.RetryOpenMessage) },
+		fields: (*visit).nameJob,
+		run:    func(v *visit) error { return v.actOnMessage(v.client.RetryOpenMessage) },
 	},
 	"dead-letter-message": {
 		label: "Dead-letter", note: "The group gives the message up, and continues with the next one of its key.",
-		done: "The message was dead-lettered.", destructive: true,
+		done: "The message was dead-lettered.", destructive: true, fields: (*visit).nameJob,
 		run: func(v *visit) error { return v.actOnMessage(v.client.DeadLetterOpenMessage) },
 	},
 	"cancel-job": {
 		label: "Cancel job", done: "The job will not be delivered again.", destructive: true,
 		note: "This group will not receive the job again. A running handler is told at its next lease renewal, " +
 			"and may still complete it. A child that the job waits for continues.",
-		run: (*visit).cancelJob,
+		fields: (*visit).nameJob, run: (*visit).cancelJob,
 	},
 	"cancel-flow": {
 		label: "Cancel flow", done: "The flow was cancelled.", destructive: true, run: (*visit).cancelFlow,

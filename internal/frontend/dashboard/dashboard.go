@@ -47,6 +47,9 @@ type Reason struct {
 // Diagnose explains a group's backlog. The delivery state may be nil.
 type Diagnose func(ctx context.Context, c *client.Client, queue, group string) (*client.Delivery, []Reason, error)
 
+// DiagnoseJob explains why one job has not been delivered.
+type DiagnoseJob func(ctx context.Context, c *client.Client, job client.JobRef) ([]Reason, error)
+
 // Config holds what the dashboard uses.
 type Config struct {
 	// API serves this broker's routes.
@@ -61,12 +64,15 @@ type Config struct {
 	Logger *zap.Logger
 	// Diagnose fills the page of a group.
 	Diagnose Diagnose
+	// DiagnoseJob fills the page of a queued job.
+	DiagnoseJob DiagnoseJob
 }
 
 type dashboard struct {
 	api         http.Handler
 	logger      *zap.Logger
 	diagnose    Diagnose
+	diagnoseJob DiagnoseJob
 	peers       http.RoundTripper
 	verifier    *auth.Verifier
 	submissions *submission.Log
@@ -115,7 +121,8 @@ var routes = []route{
 // New serves / and /ui/, and passes all other requests to the API.
 func New(config Config) http.Handler {
 	return &dashboard{
-		api: config.API, logger: config.Logger, diagnose: config.Diagnose, peers: config.Peers,
+		api: config.API, logger: config.Logger, peers: config.Peers,
+		diagnose: config.Diagnose, diagnoseJob: config.DiagnoseJob,
 		verifier: config.Verifier, submissions: config.Submissions, lag: lagCache{lists: map[string]cachedList{}},
 	}
 }

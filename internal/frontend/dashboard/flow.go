@@ -12,22 +12,12 @@ import (
 
 var errNoFlowSelected = refuse(http.StatusBadRequest, "Select a flow on the Flows page.")
 
-var flowJobBadges = map[client.JobState]cell{
-	client.JobWaiting:      badge("not started", ""),
-	client.JobRunning:      badge("running", "blue"),
-	client.JobCompleted:    badge("completed", "good"),
-	client.JobDeadLettered: badge("dead-lettered", "bad"),
-	client.JobCancelled:    badge("cancelled", "warn"),
-	client.JobDropped:      badge("dropped", "bad"),
-	client.JobUnknown:      badge("no outcome", "bad"),
-}
-
 func (v *visit) flow() {
 	if v.param("flow") == "" {
 		v.ok(errNoFlowSelected)
 		return
 	}
-	flow, err := v.client.Flow(v.ctx, v.param("flow"))
+	flow, err := v.client.DescribeFlow(v.ctx, v.param("flow"))
 	if !v.ok(err) {
 		return
 	}
@@ -37,9 +27,10 @@ func (v *visit) flow() {
 		selected = flow.Stage
 	}
 	v.showFlowState(flow)
-	v.drawStages(flow, selected)
-	v.showFlowObstacles(flow)
-	v.flowJobs(flow, selected)
+	states := v.jobStates()
+	v.drawStages(flow, selected, states)
+	v.showFlowObstacles(flow, states)
+	v.flowJobs(flow, selected, states)
 
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("On failure"), text(flow.OnFailure))
@@ -51,10 +42,11 @@ func (v *visit) flow() {
 }
 
 func (v *visit) showFlowState(flow *client.Flow) {
-	var completed, failed int
+	var completed, failed, cancelled int
 	for _, stage := range flow.Stages {
 		completed += stage.Completed
-		failed += stage.Failed
+		failed += stage.Failed - stage.Cancelled
+		cancelled += stage.Cancelled
 	}
 
 	v.Title, v.Subtitle = cmp.Or(visible(flow.Name), "Flow"), "Flow ID "+flow.ID
@@ -63,6 +55,9 @@ func (v *visit) showFlowState(flow *client.Flow) {
 		{"Stage", currentStage(flow)},
 		{"Completed jobs", number(completed).Text + " of " + number(flow.Jobs).Text},
 		{"Failed jobs", number(failed).Text},
+	}
+	if cancelled > 0 {
+		v.Stats = append(v.Stats, stat{"Cancelled jobs", number(cancelled).Text})
 	}
 
 	if failed > 0 {
@@ -75,7 +70,7 @@ func (v *visit) showFlowState(flow *client.Flow) {
 }
 
 // showFlowObstacles says what has stopped a flow, and what it waits for.
-func (v *visit) showFlowObstacles(flow *client.Flow) {
+func (v *visit) showFlowObstacles(flow *client.Flow, states jobStates) {
 	if flow.Blocked != "" {
 		remedy := "It starts by itself once the cause is fixed."
 		v.reasonTable("The next stage cannot start", []Reason{{Text: flow.Blocked, Remedy: remedy}})
@@ -95,7 +90,7 @@ func (v *visit) showFlowObstacles(flow *client.Flow) {
 	}
 	s := v.section("Waiting for "+flowJobName(job), "State", "Queue", "Group", "Until", "Last error")
 	s.Links = flowJobLinks(flow, job)
-	s.add(text(cmp.Or(jobStates[job.State], string(job.State))), queueLink(job.Queue), groupLink(job.Queue, job.Group),
+	s.add(states.ofFlowJob(job), queueLink(job.Queue), groupLink(job.Queue, job.Group),
 		moment(&job.DueAt), errorTrace(job.Error))
 
 	if job.State == client.JobSuspended {
@@ -111,19 +106,21 @@ func (v *visit) showFlowObstacles(flow *client.Flow) {
 }
 
 // flowJobs adds a page of one stage's jobs.
-func (v *visit) flowJobs(flow *client.Flow, stage int) {
+func (v *visit) flowJobs(flow *client.Flow, stage int, states jobStates) {
 	failedOnly := v.param("failed") != ""
-	query := client.FlowJobQuery{Stage: stage, Failed: failedOnly, After: v.param("after"), Limit: pageSize}
+	query := client.FlowJobQuery{
+		Stage: stage, Failed: failedOnly, Details: true, After: v.param("after"), Limit: pageSize,
+	}
 	page, err := v.client.FlowJobs(v.ctx, flow.ID, query)
 	if !v.ok(err) {
 		return
 	}
 
 	s := v.section(fmt.Sprint("Jobs of stage ", stage+1), "#Position", "Task", "Queue", "State", "Outcome", "Details")
-	s.Empty = choose(failedOnly, "No job of this stage has failed.", "The stage has no jobs.")
+	s.Empty = choose(failedOnly, "No job of this stage has failed or was cancelled.", "The stage has no jobs.")
 	s.Links = []cell{
 		{Text: "All", Href: stageHref(flow, stage, false), Current: !failedOnly},
-		{Text: "Failed", Href: stageHref(flow, stage, true), Current: failedOnly},
+		{Text: "Failed or cancelled", Href: stageHref(flow, stage, true), Current: failedOnly},
 	}
 	if page.Truncated { // the address names the stage, because the flow may advance
 		s.Links = append(s.Links, link("Next", v.here("stage", strconv.Itoa(stage), "after", page.NextAfter)))
@@ -133,9 +130,9 @@ func (v *visit) flowJobs(flow *client.Flow, stage int) {
 		job := &page.Rows[i]
 		outcome := text(errorLine(job.Error))
 		if job.State == client.JobCompleted && string(job.Result) != "null" {
-			outcome = preview(job.Result)
+			outcome = jsonPreview(job.Result)
 		}
-		s.add(number(job.Position), text(visible(job.Task)), queueLink(job.Queue), flowJobBadges[job.State], outcome,
+		s.add(number(job.Position), text(visible(job.Task)), queueLink(job.Queue), states.ofFlowJob(job), outcome,
 			cell{Cells: flowJobLinks(flow, job)})
 	}
 }

@@ -2,10 +2,13 @@ package dashboard
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
 	"waggle/client"
+	"waggle/internal/frontend/taskhold"
 )
 
 // stageBox is the drawing of one stage of a flow.
@@ -23,9 +26,11 @@ type stageBar struct {
 	X, Width int
 }
 
-func (v *visit) drawStages(flow *client.Flow, selected int) {
+func (v *visit) drawStages(flow *client.Flow, selected int, states jobStates) {
 	s := v.section("Stages")
-	for i, stage := range flow.Stages {
+	for i := range flow.Stages {
+		stage := &flow.Stages[i]
+		failed := stage.Failed - stage.Cancelled
 		box := stageBox{
 			Link:  cell{Text: fmt.Sprint("Stage ", i+1), Href: stageHref(flow, i, false), Current: i == selected},
 			State: stageBadge(flow, i),
@@ -33,20 +38,39 @@ func (v *visit) drawStages(flow *client.Flow, selected int) {
 			Jobs:  max(stage.Jobs, 1),
 			Bars: []stageBar{
 				{"good", 0, stage.Completed},
-				{"bad", stage.Completed, stage.Failed},
+				{"bad", stage.Completed, failed},
+				{"muted", stage.Completed + failed, stage.Cancelled},
 				{"blue", stage.Completed + stage.Failed, stage.Running},
 			},
 			Counts: []cell{text(number(stage.Completed).Text + " of " + number(stage.Jobs).Text + " completed")},
 		}
-		if stage.Failed > 0 {
-			failed := cell{Text: number(stage.Failed).Text + " failed", Class: "bad", Href: stageHref(flow, i, true)}
-			box.Counts = append(box.Counts, failed)
+
+		addEnded := func(jobs int, ending, tone string) {
+			if jobs > 0 {
+				count := cell{Text: number(jobs).Text + " " + ending, Class: tone, Href: stageHref(flow, i, true)}
+				box.Counts = append(box.Counts, count)
+			}
 		}
-		if stage.Running > 0 {
-			box.Counts = append(box.Counts, cell{Text: number(stage.Running).Text + " running", Class: "muted"})
-		}
+		addEnded(failed, "failed", "bad")
+		addEnded(stage.Cancelled, "cancelled", "muted")
+		box.Counts = append(box.Counts, unfinishedCounts(stage, states)...)
 		s.Stages = append(s.Stages, box)
 	}
+}
+
+// unfinishedCounts counts the jobs of a stage by the state that the list of its jobs shows.
+func unfinishedCounts(stage *client.FlowStage, states jobStates) []cell {
+	jobs := map[string]int{}
+	for _, count := range stage.Unfinished {
+		job := taskhold.Job{Queue: count.Queue, Group: count.Group, Task: count.Task, State: count.State}
+		jobs[strings.ToLower(states.badge(job).Text)] += count.Jobs
+	}
+
+	var counts []cell
+	for _, state := range slices.Sorted(maps.Keys(jobs)) {
+		counts = append(counts, cell{Text: number(jobs[state]).Text + " " + state, Class: "muted"})
+	}
+	return counts
 }
 
 func stageBadge(flow *client.Flow, i int) cell {
@@ -58,6 +82,10 @@ func stageBadge(flow *client.Flow, i int) cell {
 		return badge("Not started", "")
 	case stage.Completed == stage.Jobs:
 		return flowBadges[client.FlowCompleted]
+	case flow.State == client.FlowCancelled && stage.Cancelled > 0:
+		return flowBadges[client.FlowCancelled]
+	case stage.Running == 0 && stage.Failed == stage.Cancelled:
+		return badge("With cancellations", "")
 	case flow.OnFailure == "continue" && stage.Running == 0:
 		return badge("With failures", "warn")
 	}

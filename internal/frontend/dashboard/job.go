@@ -2,8 +2,6 @@ package dashboard
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -11,17 +9,13 @@ import (
 
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
+	"waggle/internal/frontend/taskhold"
 	"waggle/internal/lib/readable"
 )
 
 var cancellingBadge = badge("cancelling", "warn")
 
-var jobStates = map[client.JobState]string{
-	client.JobUnread: "Not read yet", client.JobReady: "Ready", client.JobBehindKey: "Behind its key",
-	client.JobRetryWait: "Waits for retry", client.JobLeased: "Running", client.JobCompleted: "Completed",
-	client.JobDeadLettered: "Dead-lettered", client.JobDropped: "Dropped", client.JobCancelled: "Cancelled",
-	client.JobSettled: "Settled", client.JobDelayed: "Delayed", client.JobSuspended: "Suspended",
-}
+var errNoJobSelected = refuse(http.StatusBadRequest, "Select a job on the page of its group, message or dead letter.")
 
 var dueLabels = map[client.JobState]string{client.JobLeased: "Lease ends", client.JobSuspended: "Deadline"}
 
@@ -60,9 +54,7 @@ func (v *visit) showJob(job client.JobRef, status *client.JobStatus) {
 		return
 	}
 
-	if job.Offset != nil && (status.State == client.JobSettled || status.State == client.JobDeadLettered) {
-		v.showJobLetter(status)
-	}
+	v.showJobReasons(job, status)
 	v.showWait(job.Queue, status)
 	v.showJobDetails(job.Queue, status.Details)
 	v.showJobState(job, status)
@@ -87,7 +79,7 @@ func (v *visit) jobOffset() (int64, error) {
 	if letter == "" {
 		offset, err := strconv.ParseInt(v.param("offset"), 10, 64)
 		if err != nil || v.param("queue") == "" || v.param("group") == "" {
-			return 0, refuse(http.StatusBadRequest, "Select a job on the page of its group, message or dead letter.")
+			return 0, errNoJobSelected
 		}
 		return offset, nil
 	}
@@ -123,29 +115,26 @@ func (v *visit) findInGroup(id string) (int64, messageInGroup, error) {
 	}
 }
 
-// showJobLetter adds the buttons for a settled job's dead letter, and completes its status from that.
-func (v *visit) showJobLetter(status *client.JobStatus) {
-	// The IDs that timers and the spool assign are not indexed, and a transaction ID may have been used again.
-	for _, id := range slices.Compact([]string{v.param("id"), v.param("transactionId")}) {
-		if id == "" {
-			continue
-		}
-		offset, inGroup, err := v.findInGroup(id)
-		if errors.Is(err, client.ErrNotFound) || !v.ok(err) || offset != *status.Offset {
-			continue
-		}
-
-		if letter := inGroup.DeadLetterID; letter != "" {
-			status.State, status.LastError = client.JobDeadLettered, inGroup.Error
-			retry := v.button("retry-job", "selected", letter).on(v.param("queue"))
-			v.Buttons = append(v.Buttons, link("Dead letter", href("dead-letter", "id", letter)), retry)
-		}
+// showJobReasons says why a queued job has not been delivered, as `waggle why --job` does.
+func (v *visit) showJobReasons(job client.JobRef, status *client.JobStatus) {
+	queued := []client.JobState{client.JobUnread, client.JobReady, client.JobBehindKey}
+	if !slices.Contains(queued, status.State) {
 		return
+	}
+
+	reasons, err := v.diagnoseJob(v.ctx, v.client, job)
+	if v.permitted(err) {
+		v.reasonTable("Why is it waiting?", reasons)
 	}
 }
 
 func (v *visit) showJobState(job client.JobRef, status *client.JobStatus) {
-	v.Stats = []stat{{"State", choose(status.Cancelling, "Cancelling", jobStates[status.State])}}
+	shown := taskhold.Job{Queue: job.Queue, Group: job.Group, State: status.State}
+	if status.Details != nil {
+		shown.Task = status.Details.Task
+	}
+
+	v.Stats = []stat{{"State", choose(status.Cancelling, "Cancelling", v.jobStates().badge(shown).Text)}}
 	if status.Attempt > 0 {
 		v.Stats = append(v.Stats, stat{"Deliveries", number(status.Attempt).Text})
 	}
@@ -158,6 +147,11 @@ func (v *visit) showJobState(job client.JobRef, status *client.JobStatus) {
 	}
 	if status.LastError != "" {
 		v.section("Last error").Code = visible(status.LastError)
+	}
+
+	if letter := status.DeadLetterID; letter != "" {
+		retry := v.button("retry-job", "selected", letter).on(job.Queue)
+		v.Buttons = append(v.Buttons, link("Dead letter", href("dead-letter", "id", letter)), retry)
 	}
 
 	target := v.jobTarget(job)
@@ -190,31 +184,4 @@ func (v *visit) showJobHistory(job client.JobRef, status *client.JobStatus, reco
 		s.add(number(a.Attempt), badge(a.Outcome, outcomeTones[a.Outcome]), moment(&a.StartedAt), moment(&a.EndedAt),
 			text(duration), errorTrace(a.Error))
 	}
-}
-
-func (v *visit) cancelJob() error {
-	if v.param("job") == "" {
-		return v.actOnMessage(func(ctx context.Context, m client.OpenMessageRef) error {
-			job := client.JobRef{Queue: m.Queue, Group: m.Group, Partition: m.Partition, Offset: &m.Offset}
-			return v.cancel(ctx, job)
-		})
-	}
-
-	handle, err := v.client.Job(v.param("job"))
-	if err != nil {
-		return err
-	}
-
-	// The form shows the queue and the group, so the handle must not name others.
-	job := handle.Ref()
-	job.Queue, job.Group = v.param("queue"), v.param("group")
-	return v.cancel(v.ctx, job)
-}
-
-func (v *visit) cancel(ctx context.Context, job client.JobRef) error {
-	state, err := v.client.CancelJob(ctx, job)
-	if state == client.JobSettled {
-		return refuse(http.StatusConflict, "Nothing was cancelled: the job has already ended.")
-	}
-	return err
 }

@@ -33,7 +33,7 @@ func (v *visit) jobByHandle() {
 	v.showJob(place, status)
 }
 
-// findMessageOf sets the parameters that lead to a job's message and dead letter, if one of its IDs finds them. The ID
+// findMessageOf sets the parameters that lead to a job's message, if one of its IDs finds it. The ID
 // in a handle may name only the job's place, so a list also passes the message's own.
 func (v *visit) findMessageOf(job client.JobRef, status *client.JobStatus) {
 	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: job.Queue, Partition: status.Partition})
@@ -116,9 +116,9 @@ func (s *section) addTagHeader(queue string, headers map[string]string) {
 }
 
 func (s *section) addTags(queue string, tags map[string]string) {
-	app, isOfApp := taskinfo.AppOf(queue)
+	_, isOfApp := taskinfo.AppOf(queue)
 	if isOfApp && len(tags) > 0 {
-		s.add(text("Tags"), tagLinks(app, tags))
+		s.add(text("Tags"), tagLinks(tags))
 	}
 }
 

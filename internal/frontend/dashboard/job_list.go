@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -9,8 +8,10 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/domain/health"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/frontend/exists"
+	"waggle/internal/frontend/taskhold"
 )
 
 // shownTagRunes bounds the text of a tag's link.
@@ -18,16 +19,11 @@ const shownTagRunes = 40
 
 // listedStates are the choices of the field "state".
 var listedStates = []string{
-	anyState, "queued", "running", "suspended", "completed", "failed",
+	anyState, "queued", "running", "suspended", "failing", "completed", "failed",
 	"delayed", "retry_wait", "behind_key", "ready", "unread", "cancelled", "dropped", "settled",
 }
 
-var jobTones = map[client.JobState]string{
-	client.JobLeased: "blue", client.JobCompleted: "good", client.JobRetryWait: "warn",
-	client.JobDeadLettered: "bad", client.JobDropped: "bad",
-}
-
-// jobList lists the jobs of an app's tasks.
+// jobList lists the jobs of one app's tasks, or of all.
 func (v *visit) jobList() {
 	v.addJobFilters()
 	v.final = true // each request is a scan
@@ -35,12 +31,9 @@ func (v *visit) jobList() {
 	if !v.ok(err) {
 		return
 	}
-	if query.App == "" {
-		v.section("No app").orElse("Enter an app, or select one on the Tasks page.", "")
-		return
-	}
 
-	v.Subtitle = "Jobs of app " + visible(query.App) + ". The list is not refreshed: press Search to repeat it"
+	v.Subtitle = choose(query.App == "", "Jobs of all apps", "Jobs of app "+visible(query.App)) +
+		". The list is not refreshed: press Search to repeat it"
 	page, err := v.client.ListJobs(v.ctx, query)
 	if !v.ok(err) {
 		return
@@ -49,7 +42,14 @@ func (v *visit) jobList() {
 	if foundNothing && !v.found(exists.Task(v.ctx, v.client, query.App, query.Task)) {
 		return
 	}
-	v.jobTable(query.App, &page)
+
+	states := v.jobStates()
+	hasFailing := query.State == client.JobsFailed && query.After == "" && v.showFailingJobs(query, states)
+	s := v.jobTable("Delayed and suspended jobs by due time, then newest first", query.App == "", page.Rows, states)
+	if hasFailing {
+		s.Title, s.Empty = "Dead-lettered jobs, newest first", "None has a dead letter."
+	}
+	v.addJobPaging(s, &page)
 }
 
 // addJobFilters adds a field for each tag that is set, and one for another.
@@ -74,13 +74,15 @@ func (v *visit) addJobFilters() {
 }
 
 func (v *visit) searchedTags() []string {
-	return slices.DeleteFunc(slices.Clone(v.r.Form["tag"]), func(tag string) bool { return tag == "" })
+	isBlank := func(tag string) bool { return taskinfo.TrimTag(tag) == "" }
+	return slices.DeleteFunc(slices.Clone(v.r.Form["tag"]), isBlank)
 }
 
 func (v *visit) jobQuery() (client.JobQuery, error) {
 	query := client.JobQuery{
-		App: v.param("app"), Task: v.param("task"), State: client.JobState(v.searchedState()),
-		Tags: map[string]string{}, Contains: v.param("contains"), After: v.param("after"), Limit: pageSize,
+		App: strings.TrimSpace(v.param("app")), Task: strings.TrimSpace(v.param("task")), // names have no spaces
+		State: client.JobState(v.searchedState()),
+		Tags:  map[string]string{}, Contains: v.param("contains"), After: v.param("after"), Limit: pageSize,
 	}
 
 	for _, tag := range v.searchedTags() {
@@ -101,11 +103,30 @@ func (v *visit) jobQuery() (client.JobQuery, error) {
 	return query, nil
 }
 
-func (v *visit) jobTable(app string, page *client.Page[client.ListedJob]) {
-	s := v.section("Delayed and suspended jobs by due time, then newest first",
-		"Created", "Task", "State", "Arguments", "Tags", "Flow", "Note")
-	stoppedEarly := page.Truncated && len(page.Rows) < pageSize
+func (v *visit) jobTable(title string, showsApps bool, jobs []client.ListedJob, states jobStates) *section {
+	s := v.section(title, "Created", "App", "Task", "State", "Arguments", "Tags", "Flow", "Note")
+	s.Empty = "No job matches. A job is listed while its message or its dead letter is kept."
 
+	for i := range jobs {
+		job := &jobs[i]
+		app, _ := taskinfo.AppOf(job.Queue)
+		created := moment(&job.CreatedAt)
+		created.Href = href("job", "job", job.Job, "id", job.ID)
+		state := states.badge(taskhold.Job{Queue: job.Queue, Group: taskinfo.Group, Task: job.Task, State: job.State})
+
+		s.add(created, text(choose(showsApps, visible(app), "")), link(visible(job.Task), taskHref(app, job.Task)),
+			state, argumentsPreview(&job.JobDetails), tagLinks(job.Tags), flowLink(job.Flow, "Flow"),
+			text(jobNote(job)))
+	}
+	for _, column := range []string{"App", "Tags", "Flow", "Note"} {
+		s.omitIfEmpty(column)
+	}
+	return s
+}
+
+// addJobPaging links to the other pages of a list, and says what its scan has not covered.
+func (v *visit) addJobPaging(s *section, page *client.Page[client.ListedJob]) {
+	stoppedEarly := page.Truncated && len(page.Rows) < pageSize
 	if v.param("after") != "" {
 		s.Links = append(s.Links, link("Newest", v.here("after", "")))
 	}
@@ -120,35 +141,18 @@ func (v *visit) jobTable(app string, page *client.Page[client.ListedJob]) {
 		s.Empty = "Nothing was found in this part of the search."
 	case v.param("after") != "":
 		s.Empty = "No further job matches."
-	default:
-		s.Empty = "No job matches. A job is listed while its message or its dead letter is kept."
 	}
-
-	for i := range page.Rows {
-		job := &page.Rows[i]
-		created := moment(&job.CreatedAt)
-		created.Href = href("job", "job", job.Job, "id", job.ID)
-		s.add(created, link(visible(job.Task), taskHref(app, job.Task)), jobBadge(job.State),
-			argumentsPreview(&job.JobDetails), tagLinks(app, job.Tags), flowLink(job.Flow, "Flow"), text(jobNote(job)))
+	if page.Unreadable > 0 {
+		s.Title += "; this broker cannot read " + health.Counted(page.Unreadable, "job")
+		s.Empty = "None of the readable jobs matches. Check the brokers' encryption keys and object store."
 	}
-	for _, column := range []string{"Tags", "Flow", "Note"} {
-		s.omitIfEmpty(column)
-	}
-}
-
-// jobBadge does not show whether the group has read a queued job, which makes no difference to its task.
-func jobBadge(state client.JobState) cell {
-	if state == client.JobUnread || state == client.JobReady {
-		return badge("Queued", "")
-	}
-	return badge(cmp.Or(jobStates[state], string(state)), jobTones[state])
 }
 
 func argumentsPreview(details *client.JobDetails) cell {
 	if details.ArgumentsOmitted {
 		return text("(too large for the list, or unreadable)")
 	}
-	return preview([]byte(visible(string(details.Arguments))))
+	return jsonPreview(details.Arguments)
 }
 
 // jobNote has what only some jobs have.
@@ -169,8 +173,8 @@ func jobNote(job *client.ListedJob) string {
 	return strings.Join(parts, ", ")
 }
 
-// tagLinks lead to the app's jobs with each tag.
-func tagLinks(app string, tags map[string]string) cell {
+// tagLinks lead to the jobs with each tag. They cover all apps, because a child inherits its parent's tags.
+func tagLinks(tags map[string]string) cell {
 	if len(tags) == 0 {
 		return text("")
 	}
@@ -179,7 +183,7 @@ func tagLinks(app string, tags map[string]string) cell {
 	for _, name := range slices.Sorted(maps.Keys(tags)) {
 		tag := name + "=" + tags[name]
 		all.Cells = append(all.Cells, cell{
-			Text: visible(shorten(tag, shownTagRunes)), Href: href("jobs", "app", app, "tag", tag), Class: "tag",
+			Text: visible(shorten(tag, shownTagRunes)), Href: href("jobs", "tag", tag), Class: "tag",
 		})
 	}
 	return all

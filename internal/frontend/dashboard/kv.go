@@ -31,7 +31,8 @@ func (v *visit) keyValues() {
 	s := v.section("Keys", "Key", "Value", "Updated", "Expires").orElse("No keys found. To store one:", command)
 	v.nextAfter(s, list.Truncated, list.NextAfter)
 	for _, e := range list.Rows {
-		s.add(link(e.Key, href("key", "namespace", namespace, "key", e.Key)), preview(e.Value), moment(&e.UpdatedAt), moment(&e.ExpiresAt))
+		s.add(link(e.Key, href("key", "namespace", namespace, "key", e.Key)), jsonPreview(e.Value),
+			moment(&e.UpdatedAt), moment(&e.ExpiresAt))
 	}
 }
 

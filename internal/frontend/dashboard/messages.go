@@ -14,6 +14,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/frontend/exists"
+	"waggle/internal/lib/readable"
 )
 
 type message struct {
@@ -123,7 +124,7 @@ func (v *visit) message() {
 	v.ok(err)
 	s = v.section("Traces", "Time", "Event", "Group", "Data").orElse("No trace events. Consumers record them with:", "POST /api/v1/traces")
 	for _, t := range paged(v, s, list.Traces) {
-		s.add(moment(&t.At), text(t.Event), text(groupName(t.Group)), text(string(t.Data)))
+		s.add(moment(&t.At), text(t.Event), text(groupName(t.Group)), text(readable.JSON(string(t.Data))))
 	}
 }
 

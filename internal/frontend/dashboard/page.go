@@ -1,11 +1,8 @@
 package dashboard
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -212,30 +209,4 @@ func moment(t *time.Time) cell {
 		return text("")
 	}
 	return cell{Text: t.UTC().Format(time.DateTime), Class: "time"}
-}
-
-// indented keeps numbers exact. Indentation grows with the square of the depth, so large or deep JSON is left as it is.
-func indented(data []byte) string {
-	const limit = 256 << 10
-	var out bytes.Buffer
-	if len(data) > limit || tooDeep(data) || json.Indent(&out, data, "", "  ") != nil {
-		return shorten(string(data), limit)
-	}
-	return out.String()
-}
-
-func tooDeep(data []byte) bool {
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	for depth := 0; depth <= 24; {
-		switch token, err := decoder.Token(); {
-		case err != nil:
-			return err != io.EOF
-		case token == json.Delim('[') || token == json.Delim('{'):
-			depth++
-		case token == json.Delim(']') || token == json.Delim('}'):
-			depth--
-		}
-	}
-	return true
 }

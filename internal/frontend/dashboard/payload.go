@@ -41,7 +41,7 @@ func payloadPreview(data []byte, wire *client.Wire) cell {
 
 	switch encodingOf(wire) {
 	case "":
-		return preview(data)
+		return jsonPreview(data)
 	case client.EncodingNull:
 		return cell{Text: "(no value)", Class: "mono"}
 	case client.EncodingText:

@@ -80,6 +80,14 @@ func (v *visit) showTaskState(t *client.TaskStatus) {
 		v.Buttons = slices.Insert(v.Buttons, 1, link("Suspended jobs", jobs))
 	}
 
+	if t.Failing > 0 {
+		v.Stats = slices.Insert(v.Stats, 3, stat{"Failing", number(t.Failing).Text})
+		v.Buttons = slices.Insert(v.Buttons, 1, link("Failing jobs", failingHref(t)))
+	}
+
+	if keepsFailing(t) {
+		addFailing(v.section("Jobs that keep failing", "State", "Finding"), t)
+	}
 	if finding := checkWorkers(t); finding != nil {
 		v.reasonTable("Needs attention", []Reason{{Text: finding.Summary, Remedy: health.TaskWorkerRemedy}})
 	}

@@ -82,15 +82,15 @@ func (v *visit) taskTables(tasks []client.TaskStatus) {
 		t := &tasks[i]
 		if i == 0 || t.App != tasks[i-1].App {
 			s = v.section("App "+visible(t.App),
-				"Task", "State", "#Queued", "#Running", "#Suspended", "#Completed", "#Failed", "#Median", "#P95",
-				"#Workers", "Limit")
+				"Task", "State", "#Queued", "#Running", "#Suspended", "#Failing", "#Completed", "#Failed", "#Median",
+				"#P95", "#Workers", "Limit")
 			s.Links = []cell{link("Jobs", href("jobs", "app", t.App))}
 		}
 
 		jobs := func(count cell, state client.JobState) cell { return linkToJobs(count, t, state) }
 		s.add(link(visible(t.Task), taskHref(t.App, t.Task)), taskBadge(t),
 			jobs(queued(&t.TaskBacklog), client.JobsQueued), jobs(number(t.Running), client.JobsRunning),
-			jobs(suspended(&t.TaskBacklog), client.JobSuspended),
+			jobs(suspended(&t.TaskBacklog), client.JobSuspended), jobs(number(t.Failing), client.JobsFailing),
 			jobs(number(t.Completed), client.JobCompleted), jobs(number(t.Failed), client.JobsFailed),
 			taskDuration(t.MedianMs, t.Timed), taskDuration(t.P95Ms, t.Timed), workerCount(t),
 			cell{Text: limitText(t.Limit)})
@@ -98,6 +98,7 @@ func (v *visit) taskTables(tasks []client.TaskStatus) {
 
 	for _, s := range v.Sections {
 		s.omitIfAll("Suspended", "0")
+		s.omitIfAll("Failing", "0")
 	}
 	first := v.Sections[0]
 	first.Links = append(first.Links, pages.Links...)
@@ -115,8 +116,14 @@ func taskBadge(t *client.TaskStatus) cell {
 	switch {
 	case t.Paused:
 		return holdBadges[client.TaskPaused]
+	case keepsFailing(t) && t.Held != client.TaskNoWorker:
+		return failingBadge
 	case t.Held != "":
 		return holdBadges[t.Held]
+	case t.Failing > 0:
+		return badge("Retrying", "warn")
+	case t.Queued+t.Running+t.Retrying == 0 && t.QueuedIsMinimum:
+		return badge("Not counted", "")
 	case t.Queued+t.Running+t.Retrying == 0:
 		return badge(choose(t.Suspended > 0, "Waiting", "Idle"), "")
 	}
@@ -185,12 +192,21 @@ func checkWorkers(t *client.TaskStatus) *health.Finding {
 	return health.TaskWithoutWorker{App: t.App, Task: visible(t.Task), Queued: t.Queued}.Check()
 }
 
-// taskFindings adds the first tasks without a worker to the overview.
+// taskFindings adds the first tasks without a worker to the overview, and those whose jobs have failed most often.
 func (v *visit) taskFindings(s *section) {
 	const maxShown = 5
 	list, err := v.listTasks("", time.Minute)
 	if !v.available(err) {
 		return
+	}
+
+	failing := slices.DeleteFunc(slices.Clone(list.Tasks), func(t client.TaskStatus) bool { return !keepsFailing(&t) })
+	slices.SortStableFunc(failing, func(a, b client.TaskStatus) int { return b.MostFailures - a.MostFailures })
+	for i := range failing[:min(len(failing), maxShown)] {
+		addFailing(s, &failing[i])
+	}
+	if more := len(failing) - maxShown; more > 0 {
+		s.add(failingBadge, link("Failing jobs of "+health.Counted(more, "more task"), href("tasks")))
 	}
 
 	tasks := slices.DeleteFunc(list.Tasks, func(t client.TaskStatus) bool { return checkWorkers(&t) == nil })

@@ -114,6 +114,10 @@ func Namespace(ctx context.Context, c *client.Client, namespace string) error {
 
 // Task checks an app and one of its tasks. Both exist while the list of tasks or of jobs has them.
 func Task(ctx context.Context, c *client.Client, app, task string) error {
+	if app == "" && task == "" {
+		return nil
+	}
+
 	list, err := c.Tasks(ctx, client.TaskQuery{App: app, Since: time.Now().Add(-taskSpan)})
 	isSought := func(t client.TaskStatus) bool { return t.Task == task }
 	missing := &Error{"task", task, "it has no worker and no recent job, and `waggle task list` has those that do"}
