@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"net/http"
+	"time"
 
 	"waggle/client"
 )
@@ -13,7 +14,27 @@ func nextRun(s *client.Schedule) cell {
 	if s.PausedReason != "" {
 		return badge("paused: no worker declares it", "warn")
 	}
-	return choose(s.Paused, badge("paused", "warn"), moment(&s.NextAt))
+	return choose(s.Paused, badge("paused", "warn"), runTime(s, s.NextAt))
+}
+
+// lastRun is the later of the last tick and the last run on request.
+func lastRun(s *client.Schedule) cell {
+	if s.LastManualAt.After(s.LastAt) {
+		return text(runTime(s, s.LastManualAt).Text + " (manual)")
+	}
+	return runTime(s, s.LastAt)
+}
+
+// runTime shows a time in the zone of the schedule's expression, and names that zone.
+func runTime(s *client.Schedule, at time.Time) cell {
+	if at.IsZero() {
+		return text("")
+	}
+	zone, err := time.LoadLocation(s.Timezone)
+	if err != nil {
+		zone = time.UTC
+	}
+	return text(at.In(zone).Format(time.DateTime) + " " + zone.String())
 }
 
 func (v *visit) schedules() {
@@ -23,8 +44,8 @@ func (v *visit) schedules() {
 	s := v.section("By name", "Name", "Expression", "Time zone", "Queue", "Last run", "Next run", "Action").
 		orElse("No schedules. To create one:", "waggle schedule put report --cron '0 6 * * *' --queue reports")
 	for _, c := range paged(v, s, list) {
-		s.add(link(c.Name, href("schedule", "name", c.Name)), preview([]byte(c.Cron)), text(c.Timezone), queueLink(c.Queue), moment(&c.LastAt),
-			nextRun(&c), v.button("run-schedule", "name", c.Name).on(c.Queue))
+		s.add(link(c.Name, href("schedule", "name", c.Name)), preview([]byte(c.Cron)), text(c.Timezone),
+			queueLink(c.Queue), lastRun(&c), nextRun(&c), v.button("run-schedule", "name", c.Name).on(c.Queue))
 	}
 }
 
@@ -46,7 +67,7 @@ func (v *visit) schedule() {
 	if c.PausedReason != "" {
 		s.add(text("Paused because"), prose(c.PausedReason+". It resumes when a worker declares it again."))
 	}
-	s.add(text("Last run"), moment(&c.LastAt))
+	s.add(text("Last run"), lastRun(&c))
 	if c.LastError != "" {
 		s.add(text("Last error"), prose(c.LastError))
 	}
