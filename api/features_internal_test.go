@@ -18,6 +18,7 @@ import (
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/flow"
+	"waggle/internal/feature/freshness"
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/step"
@@ -32,6 +33,7 @@ func withAllFeatures() (*Server, []byte, error) {
 		Audit:     new(audittrail.Service),
 		Ephemeral: new(ephemeral.Service), Compaction: new(compaction.Service), Connectors: struct{ Connectors }{},
 		Jobs: new(job.Service), Tasks: new(task.Service), Flows: new(flow.Service), Steps: new(step.Service),
+		Freshness: new(freshness.Service),
 	}}
 	document, err := openAPI("test", slices.Collect(maps.Keys(s.features()))...)
 	return s, document, err

@@ -96,7 +96,7 @@ func (n *Node) serve(ctx context.Context) error {
 		Auth: n.authOnce(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Connectors: n.connectors(), KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		GroupActivity: groupstats.Reader{DB: n.db}, Declarations: n.broker,
-		WorkerFilters: &workerfilter.Registry{DB: n.db, Groups: n.broker},
+		WorkerFilters: &workerfilter.Registry{DB: n.db, Groups: n.broker}, Freshness: n.startFreshness(),
 
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, DeadLetters: reader, Messages: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,

@@ -24,6 +24,7 @@ func TestLevelOfFeatureRoutes(t *testing.T) {
 		"GET /api/v1/resources/messages/id": ReadOnly,
 		"GET /api/v1/status/versions":       ReadOnly,
 		"GET /api/v1/status/size":           ReadOnly,
+		"GET /api/v1/status/freshness":      ReadOnly,
 		"POST /inbox/source":                Public,
 		"GET /inbox/source":                 ReadWrite,
 		"POST /inboxes":                     ReadWrite,

@@ -145,7 +145,7 @@ var sums = map[string]string{
 var open = []string{
 	"GET /health", "GET /health/live", "GET /health/ready", "GET /auth/me", "GET /auth/login", "POST /auth/logout",
 	"POST /inbox/source", "GET openapi.json", "GET pop",
-	"POST pop/waits/own/end",
+	"POST pop/waits/own/end", "GET status/freshness?collect=true",
 }
 
 // closed are the prefixes of the routes that no grant opens.

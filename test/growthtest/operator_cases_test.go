@@ -90,6 +90,7 @@ var tenantOperations = []operation{
 	{do: "GET status/queues", shows: "old-jobs", grows: []growth{letterTotal}},
 	{do: "GET status/analytics"},
 	{do: "GET status/buffers"},
+	{do: "GET status/freshness?collect=true"},
 	{do: "GET cluster/mesh"},
 	{do: "GET analytics/queue-lag"},
 	{do: "GET analytics/queue-ops", shows: "old-jobs"},
