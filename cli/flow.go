@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -159,6 +160,10 @@ func writeFlow(w io.Writer, flow shownFlow) {
 		fields = append(fields, errorRows("error", flow.Failure.Error)...)
 	}
 	table(w, fields)
+	if len(flow.unfinished) > 0 {
+		printf(w, "\n")
+		table(w, append([][]string{{"STAGE", "TASK", "QUEUE", "STATE", "JOBS"}}, flow.unfinished...))
+	}
 
 	failed := 0
 	rows := [][]string{{"STAGE", "JOBS", "UNFINISHED", "COMPLETED", "FAILED", "CANCELLED", "TASKS"}}
@@ -171,13 +176,12 @@ func writeFlow(w io.Writer, flow shownFlow) {
 			show.OrDash(strings.Join(stage.Tasks, ", ")),
 		})
 	}
+	if !slices.ContainsFunc(flow.Stages, func(stage client.FlowStage) bool { return stage.Cancelled > 0 }) {
+		rows = withoutColumn(rows, "CANCELLED")
+	}
 	printf(w, "\n")
 	table(w, rows)
 
-	if len(flow.unfinished) > 0 {
-		printf(w, "\n")
-		table(w, append([][]string{{"STAGE", "TASK", "QUEUE", "STATE", "JOBS"}}, flow.unfinished...))
-	}
 	if len(flow.Failures) > 0 {
 		writeFlowFailures(w, flow.Failures, failed)
 	}

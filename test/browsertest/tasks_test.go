@@ -55,7 +55,7 @@ func TestDashboardPausesATaskAndFindsItsJob(t *testing.T) {
 
 	b.click("Jobs")
 	b.click("order=1234")
-	check(`(?s)Queued.*order=1234.*high priority`)
+	check(`(?s)Paused.*order=1234.*high priority`)
 	b.fill("contains", "absent")
 	b.click("Search")
 	check("No job matches")
