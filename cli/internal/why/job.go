@@ -34,21 +34,9 @@ func GatherJob(ctx context.Context, cl *client.Client, job client.JobRef, connec
 		Queue: job.Queue, Group: job.Group, Partition: status.Partition,
 		TransactionID: cmp.Or(job.ID, job.TransactionID),
 	}
-	if asked.TransactionID == "" {
-		asked.TransactionID = transactionIDAt(ctx, cl, asked, *status.Offset)
-	}
-	group, err := Gather(ctx, cl, asked, connection)
+	group, err := gatherAt(ctx, cl, asked, *status.Offset, connection)
 	if err != nil {
 		return nil, err
-	}
-
-	// After a replay, the status is that of the copy, which has other IDs.
-	if m := group.delivery.Message; m == nil || m.Offset != *status.Offset {
-		asked.TransactionID = transactionIDAt(ctx, cl, asked, *status.Offset)
-		group, err = Gather(ctx, cl, asked, connection)
-		if err != nil {
-			return nil, err
-		}
 	}
 
 	if status.Details != nil { // the group may not have found the message, or not have read its task
@@ -57,7 +45,36 @@ func GatherJob(ctx context.Context, cl *client.Client, job client.JobRef, connec
 	return &JobFacts{status: status, group: group}, nil
 }
 
-// transactionIDAt returns nothing if the message cannot be read. The reasons are then those of its partition.
+// gatherAt is Gather for the message at an offset. If no ID finds that message, the facts are those of its partition.
+func gatherAt(
+	ctx context.Context, cl *client.Client, asked client.DeliveryQuery, offset int64, connection []string,
+) (*Facts, error) {
+	given := asked.TransactionID
+	candidates := []func() string{
+		func() string { return given },
+		func() string { return transactionIDAt(ctx, cl, asked, offset) }, // the copy of a replay has other IDs
+	}
+
+	for _, candidate := range candidates {
+		asked.TransactionID = candidate()
+		if asked.TransactionID == "" {
+			continue
+		}
+		facts, err := Gather(ctx, cl, asked, connection)
+		if err != nil || facts.isAbout(offset) {
+			return facts, err
+		}
+	}
+
+	asked.TransactionID = "" // several messages can have the same one
+	return Gather(ctx, cl, asked, connection)
+}
+
+func (f *Facts) isAbout(offset int64) bool {
+	return f.delivery != nil && f.delivery.Message != nil && f.delivery.Message.Offset == offset
+}
+
+// transactionIDAt returns nothing if the message cannot be read.
 func transactionIDAt(ctx context.Context, cl *client.Client, in client.DeliveryQuery, offset int64) string {
 	fetched, err := cl.Fetch(ctx, in.Queue, in.Partition, offset)
 	if err != nil || len(fetched.Records) == 0 || fetched.Records[0].Offset != offset {

@@ -79,7 +79,7 @@ func (m member) readsTaskPages(app string, allowed bool) {
 		got := m.send(http.MethodGet, strings.ReplaceAll(page, "APP", app), "")
 		assert.Equal(m, allowed, got.Status == http.StatusOK, "%s of %s", page, app)
 		assert.Equal(m, !allowed, got.Status == http.StatusForbidden, "%s of %s", page, app)
-		assert.Equal(m, allowed, strings.Contains(got.Body, want), "%s of %s: %s", page, app, got.Body)
+		assert.Equal(m, allowed, strings.Contains(got.Body, want), "%s of %s", page, app)
 	}
 
 	for _, list := range []string{"", "tasks", "jobs", "jobs?tag=order=1", "jobs?state=failing", "flows"} {
