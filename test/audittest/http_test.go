@@ -184,8 +184,14 @@ func (w *httpWalk) deadLetters(partitionID string) {
 
 	w.records("POST dlq/replay", `{"queue":"jobs","dryRun":true}`, "")
 	w.records("POST dlq/replay", `{"queue":"jobs","limit":1}`, "dlq.replay"+one)
-	w.records("POST dlq/replay", `{"queue":"jobs","limit":2,"scope":"queue"}`,
-		`dlq.replay jobs/jobs deadLetters: 2, scope: "queue"`)
+	w.records("POST dlq/replay", `{"queue":"jobs","limit":1,"scope":"queue"}`,
+		`dlq.replay jobs/jobs deadLetters: 1, scope: "queue"`)
+
+	_, err := w.conn.Exec(w.t.Context(), `
+		update waggle.dead_letter set failed_at = '2001-01-01' where id = (select min(id) from waggle.dead_letter)`)
+	require.NoError(w.t, err)
+	w.once("DELETE resources/dead-letters?queue=jobs&to=2002-01-01T00:00:00Z", "",
+		"dlq.purge"+one+`to: "2002-01-01T00:00:00Z"`)
 	w.once("DELETE dlq?queue=jobs", "", "dlq.purge jobs/jobs deadLetters: 1")
 }
 
