@@ -133,11 +133,21 @@ func TestLibrdkafkaDescribesTheCluster(t *testing.T) {
 	}
 }
 
+// finalizedBy returns a database that an earlier build has migrated and finalized. A later finalize would lock it out.
+func finalizedBy(t *testing.T, build string) string {
+	database := pgtest.New(t, pgtest.Empty()).URL
+	for _, command := range []string{"up", "finalize"} {
+		process := testkit.StartProgram(t, build, nil, nil, "migrate", command, "--database-url", database)
+		require.Zero(t, process.ExitCode(t, testkit.Timeout), process.Log.String())
+	}
+	return database
+}
+
 func TestClientsFollowTheNodeIDsThroughAnUpgradeAndBack(t *testing.T) {
 	requireRealClients(t)
 	earlier, err := releasetest.Named(t, "0.5.0").Builder(t)()
 	require.NoError(t, err)
-	c := startCluster(t, 3)
+	c := startClusterOn(t, finalizedBy(t, earlier), 3)
 	for _, broker := range c.brokers {
 		restartAs(t, broker, earlier)
 	}
