@@ -19,7 +19,7 @@ type ManualRun struct {
 	At time.Time
 }
 
-// ManualRuns reads the audit trail. A schedule's own LastAt cannot hold such a run, because it identifies the last tick.
+// ManualRuns reads the audit trail. A schedule's LastAt cannot hold such a run, because it identifies the last tick.
 func ManualRuns(ctx context.Context, db *pg.DB, tenant uuid.UUID, names []string) ([]ManualRun, error) {
 	if !db.HasStep(migration.Teams) {
 		return nil, nil
