@@ -84,7 +84,8 @@ func (f *flowIDs) keep(failed derivedID) {
 func (d *Delivery) parent() string {
 	first := jobinfo.OriginalID(d.message.TransactionID, d.Headers[jobinfo.ReplayOfHeader])
 	isUUID := len(first) == uuidBytes && uuid.Validate(first) == nil
-	if isUUID || strings.HasPrefix(first, "schedule:") {
+	isShared := first == uuid.Nil.String() // brokers up to 0.7.0 give it to every job of a flow
+	if isUUID && !isShared || strings.HasPrefix(first, "schedule:") {
 		return d.Queue + "\n" + first
 	}
 	return d.Queue + "\n" + d.ID

@@ -48,6 +48,7 @@ func TestTheIDOfAHandlersFlowIsThatOfTheOtherSDKs(t *testing.T) {
 		{"dlq:1", id, id},
 		{"schedule:a", "", "schedule:a"},
 		{"order-7", "", "message"},
+		{"00000000-0000-0000-0000-000000000000", "", "message"},
 	} {
 		job := &Delivery{ID: "message", Queue: "shop.low", Headers: map[string]string{"waggle-replay-of": row.replayOf}}
 		job.message.TransactionID = row.transactionID

@@ -101,7 +101,11 @@ func (svc *Service) groupAccepted(
 		}
 		g.requires.add(&m.PushItem)
 		if !m.HasTransactionID { // the ID does not encode a position, so acks find the record by its hash
-			m.TransactionID, m.HasTransactionID = m.ID.String(), true
+			id := m.ID
+			if id == uuid.Nil { // its message ID will come from its position, which is not known yet
+				id = uuid.New()
+			}
+			m.TransactionID, m.HasTransactionID = id.String(), true
 		}
 		e.id, e.producerSub = m.ID, m.ProducerSub
 		r := e.next(&m.PushItem, segment.HashOf(m.TransactionID), &results[i])

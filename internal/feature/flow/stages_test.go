@@ -415,3 +415,18 @@ func TestAPollPassesOverThePartitionsOfEndedJobs(t *testing.T) {
 	f.poll()
 	f.status(client.FlowCompleted)
 }
+
+// The SDKs derive the ID of a handler's flow from the transaction ID of its job. With equal ones, flows would be lost.
+func TestEveryJobHasATransactionIDOfItsOwn(t *testing.T) {
+	f := newFixture(t)
+	f.submit(planOf("a 1 2", "a 3 4"))
+	first := f.pop("a", "1", "2")
+	f.complete("", first...)
+	f.poll()
+
+	ids := map[string]bool{}
+	for _, ack := range append(first, f.pop("a", "3", "4")...) {
+		ids[ack.TransactionID] = true
+	}
+	require.Len(t, ids, 4)
+}

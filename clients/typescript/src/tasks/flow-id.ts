@@ -7,7 +7,8 @@ import { InvalidRequestError } from "../errors.js";
 import type { Job } from "../worker/job.js";
 
 const FLOW_ID = /^[A-Za-z0-9][\w.:-]{0,127}$/;
-const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+/** Not the nil UUID, which brokers up to 0.7.0 give to every job of a flow. */
+const UUID = /^(?![0-]+$)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 /** Keeps the query of a submit short. */
 const MAX_HEADER_NAMES = 16;
 

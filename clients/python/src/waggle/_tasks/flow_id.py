@@ -16,7 +16,8 @@ from .._batch import original_id
 from .._json import dumps
 from .._worker.job import Job
 
-_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
+# Not the nil UUID, which brokers up to 0.7.0 give to every job of a flow.
+_UUID = re.compile(r"(?![0-]+$)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 # Keeps the query of a submit short.
 _MAX_HEADER_NAMES = 16
 
