@@ -78,8 +78,9 @@ def test_a_poller_that_snoozes_starts_each_new_flow(app):
         assert [handle.result(WAIT) for handle in handles] == [0, 1, 2, 3]
 
 
-def id_in_attempt(app, job):
-    attempt = Attempt(SimpleNamespace(queue="shop.low", transaction_id="schedule:a", tags={"order": "7"}))
+def id_in_attempt(app, job, transaction_id="schedule:a", message_id="message"):
+    parent = SimpleNamespace(queue="shop.low", id=message_id, transaction_id=transaction_id, tags={"order": "7"})
+    attempt = Attempt(parent)
     token = current_attempt.set(attempt)
     try:
         return app.flow(job, name="album").submit().id
@@ -95,6 +96,15 @@ def test_the_id_of_a_handlers_flow_is_that_of_the_other_sdks_and_of_earlier_rele
     with TaskHarness(app):
         derived = id_in_attempt(app, task.job(n=[2, 1], m={"y": "<é>", "x": 1}))
     assert derived == "6267e8051fe1ba63c3457a3e514c060a51da61f448002c4e22ccc1e3094b5d9d"
+
+
+def test_jobs_with_the_nil_transaction_id_submit_different_flows():
+    app = App("shop")
+    resize = app.task(name="resize")(lambda: None)
+    nil = "00000000-0000-0000-0000-000000000000"
+
+    with TaskHarness(app):
+        assert id_in_attempt(app, resize.job(), nil, "a") != id_in_attempt(app, resize.job(), nil, "b")
 
 
 def test_the_order_of_a_set_does_not_change_the_id():

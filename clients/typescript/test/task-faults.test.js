@@ -202,6 +202,7 @@ test("an unknown job is dead-lettered only when old, and after ten minutes of th
 test("the ID of a handler's flow follows from its job's identity", () => {
   const uuid = randomUUID();
   const identities = { [uuid]: uuid, "dlq:1": uuid, "schedule:a:1": "schedule:a:1", "order-7": "message" };
+  identities["00000000-0000-0000-0000-000000000000"] = "message";
 
   for (const [transactionId, identity] of Object.entries(identities)) {
     const job = { queue: "q", id: "message", transactionId, headers: { "waggle-replay-of": uuid } };
