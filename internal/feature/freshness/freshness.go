@@ -163,7 +163,7 @@ func (s *Service) forward(ctx context.Context, address string, header http.Heade
 	if err != nil {
 		return err
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 
 	var report client.Freshness
 	err = json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes)).Decode(&report)

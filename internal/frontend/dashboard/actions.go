@@ -45,7 +45,10 @@ var actions = map[string]action{
 		label: "Push a message", note: "Consumers receive it like any other.", done: "The message was accepted.",
 		worksOffline: true, fields: (*visit).pushFields, run: (*visit).push,
 	},
-	"options": {label: "Edit options", note: "Only changed values are saved. Shorter retention deletes messages.", done: "The options were saved.", fields: (*visit).optionFields, run: (*visit).saveOptions},
+	"options": {
+		label: "Edit options", note: "Only changed values are saved. Shorter retention deletes messages.",
+		done: "The options were saved.", fields: (*visit).optionFields, run: (*visit).saveOptions,
+	},
 	"pause": {
 		label: "Pause", note: "Pops return nothing. Pushes and acks continue.", done: "The queue was paused.",
 		run: func(v *visit) error { return v.configure(map[string]any{"paused": true}) },
@@ -154,8 +157,14 @@ var actions = map[string]action{
 		note:   "This permanently deletes the dead letters counted above, whatever their error. Newer ones are kept.",
 		fields: (*visit).deleteAllFields, run: (*visit).deleteAllLetters,
 	},
-	"cancel-timer": {label: "Cancel timer", note: "Its message will not be sent.", done: "The timer was cancelled.", destructive: true, run: (*visit).cancelTimer},
-	"retry-timer":  {label: "Retry timer", note: "It fires at once. Fix the cause of its error first.", done: "The timer was scheduled again.", run: (*visit).retryTimer},
+	"cancel-timer": {
+		label: "Cancel timer", note: "Its message will not be sent.",
+		done: "The timer was cancelled.", destructive: true, run: (*visit).cancelTimer,
+	},
+	"retry-timer": {
+		label: "Retry timer", note: "It fires at once. Fix the cause of its error first.",
+		done: "The timer was scheduled again.", run: (*visit).retryTimer,
+	},
 	"pause-schedule": {
 		label: "Pause", note: "Ticks are skipped, and not caught up later.", done: "The schedule was paused.",
 		run: func(v *visit) error { return v.pauseSchedule(true) },
@@ -164,8 +173,14 @@ var actions = map[string]action{
 		label: "Resume", note: "The schedule continues with its next tick.", done: "The schedule was resumed.",
 		run: func(v *visit) error { return v.pauseSchedule(false) },
 	},
-	"delete-schedule": {label: "Delete schedule", note: "It sends no more messages.", done: "The schedule was deleted.", destructive: true, run: (*visit).deleteSchedule},
-	"delete-key":      {label: "Delete key", note: "This permanently deletes the key and its value.", done: "The key was deleted.", destructive: true, run: (*visit).deleteKey},
+	"delete-schedule": {
+		label: "Delete schedule", note: "It sends no more messages.",
+		done: "The schedule was deleted.", destructive: true, run: (*visit).deleteSchedule,
+	},
+	"delete-key": {
+		label: "Delete key", note: "This permanently deletes the key and its value.",
+		done: "The key was deleted.", destructive: true, run: (*visit).deleteKey,
+	},
 	"run-schedule": {
 		label: "Run now", note: "This sends one extra message.", done: "The message was scheduled.",
 		run: func(v *visit) error { return errorOf(v.client.RunSchedule(v.ctx, v.param("name"))) },
@@ -175,21 +190,25 @@ var actions = map[string]action{
 		run: (*visit).retryOutbox,
 	},
 	"push-maintenance": {
-		label: "Switch push maintenance", note: "While it is on, the pushes of all tenants go to the brokers' spools.", done: "The switch was set.", destructive: true,
+		label: "Switch push maintenance", note: "While it is on, the pushes of all tenants go to the brokers' spools.",
+		done: "The switch was set.", destructive: true,
 		worksOffline: true,
 		run:          func(v *visit) error { return v.client.SetPushMaintenance(v.ctx, v.param("turn") == "on") },
 	},
 	"pop-maintenance": {
-		label: "Switch pop maintenance", note: "While it is on, no consumer of any tenant receives messages.", done: "The switch was set.", destructive: true,
+		label: "Switch pop maintenance", note: "While it is on, no consumer of any tenant receives messages.",
+		done: "The switch was set.", destructive: true,
 		run: func(v *visit) error {
-			return errorOf(call[struct{}](v, http.MethodPost, "system/maintenance/pop", fmt.Sprintf(`{"enabled":%t}`, v.param("turn") == "on")))
+			body := fmt.Sprintf(`{"enabled":%t}`, v.param("turn") == "on")
+			return errorOf(call[struct{}](v, http.MethodPost, "system/maintenance/pop", body))
 		},
 	},
 }
 
 // button links to an action's form.
 func (v *visit) button(name string, pairs ...string) cell {
-	return cell{Text: actions[name].label, Class: choose(actions[name].destructive, "bad", ""), Href: href("do", append([]string{"action", name, "back", v.here()}, pairs...)...)}
+	form := href("do", append([]string{"action", name, "back", v.here()}, pairs...)...)
+	return cell{Text: actions[name].label, Class: choose(actions[name].destructive, "bad", ""), Href: form}
 }
 
 // target describes what an action applies to, for the form and the log.

@@ -129,7 +129,8 @@ func showsStatesOfAFlow(o operator, app string) {
 
 	shown := o.command("flow", "show", app)
 	assert.Regexp(o, `COMPLETED +FAILED +CANCELLED +TASKS\n1 +36 +35 +0 +0 +1 `, shown)
-	assert.Regexp(o, `(?s)suspended +1\n.*held +stages.normal +paused +30\n.*lonely +stages.normal +no_worker +1`, shown)
+	assert.Regexp(o, `(?s)suspended +1\n.*held +stages.normal +paused +30\n.*lonely +stages.normal +no_worker +1`,
+		shown)
 }
 
 func showsWhyAJobWaits(o operator, app string) {
