@@ -73,10 +73,11 @@ func TestActionsOnDeadLettersCoverWhatThePageShowed(t *testing.T) {
 	b, c := openTab(t, m.URL+"/ui/"), testkit.NewClient(t, m.URL)
 
 	for name, test := range map[string]func(graveyard){
-		"one error among many":  replaysOneErrorAndDeletesTheRest,
-		"a letter that arrives": sparesALetterThatArrivesDuringTheConfirmation,
-		"a deleted group":       replaysPastTheLettersOfADeletedGroup,
-		"a mistyped name":       namesAMistypedQueueOrGroup,
+		"one error among many":    replaysOneErrorAndDeletesTheRest,
+		"a letter that arrives":   sparesALetterThatArrivesDuringTheConfirmation,
+		"a deleted group":         replaysPastTheLettersOfADeletedGroup,
+		"a filter in the address": refusesToDeleteAllWithAFilter,
+		"a mistyped name":         namesAMistypedQueueOrGroup,
 	} {
 		t.Run(name, func(t *testing.T) { test(graveyard{tab{t, b.ctx, b.base}, c}) })
 	}
@@ -163,6 +164,17 @@ func replaysPastTheLettersOfADeletedGroup(g graveyard) {
 	g.fill("scope", "every group of the queue")
 	g.click("Replay")
 	g.shows("10 dead letters were replayed")
+}
+
+// The form would name the filter as its target, and delete the other dead letters too.
+func refusesToDeleteAllWithAFilter(g graveyard) {
+	g.fail("filtered", 2, strconv.Itoa, "g")
+	for _, filter := range []string{"error=1", "search=1", "task=mail", "flow=f"} {
+		g.open("do?action=delete-all-letters&queue=filtered&" + filter)
+		g.click("Delete all")
+		require.Len(g, g.letters("filtered"), 2, filter)
+		g.shows("covers a whole queue or group")
+	}
 }
 
 func namesAMistypedQueueOrGroup(g graveyard) {

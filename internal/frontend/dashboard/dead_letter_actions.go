@@ -196,6 +196,11 @@ func (v *visit) deleteAllFields() []field {
 
 // deleteAllLetters counts again, because a dead letter's time is set before its transaction commits.
 func (v *visit) deleteAllLetters() error {
+	if v.hasAny("task", "search", "flow", "error") {
+		return refuse(http.StatusBadRequest, "Nothing was deleted: this form covers a whole queue or group. "+
+			"Delete the matches of a search from its page.")
+	}
+
 	counts, err := v.countAll(v.ctx)
 	if err != nil {
 		return err
