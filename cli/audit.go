@@ -33,7 +33,7 @@ func (c *auditCmd) Run(ctx context.Context, s *Session) error {
 	read := func(cl *client.Client) (audittrail.Page, error) {
 		page, err := readAudit(ctx, cl, query)
 		if err == nil && len(page.Rows) == 0 {
-			err = exists.AuditedQueue(ctx, cl, c.Queue)
+			noteMissing(s, exists.AuditedQueue(ctx, cl, c.Queue))
 		}
 		return page, err
 	}

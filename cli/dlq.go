@@ -39,10 +39,15 @@ type DLQListCmd struct {
 func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) ([]client.DeadLetterMessage, error) {
 		letters, err := c.list(ctx, cl, s)
-		if err == nil && len(letters) == 0 {
-			err = exists.Group(ctx, cl, c.Queue, c.Group)
+		if err != nil || len(letters) > 0 {
+			return letters, err
 		}
-		return letters, err
+
+		if err := exists.Group(ctx, cl, c.Queue, c.Group); err != nil {
+			return nil, err
+		}
+		noteMissing(s, exists.QueueTask(ctx, cl, c.Queue, c.Task))
+		return letters, nil
 	}
 	return request(c, s, send, writeDeadLetters)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"waggle/cli/internal/show"
@@ -27,8 +28,8 @@ type DLQDeleteCmd struct {
 
 // Run implements the command.
 func (c *DLQDeleteCmd) Run(ctx context.Context, s *Session) error {
-	if c.Contains != nil && *c.Contains == "" || c.Task != nil && *c.Task == "" {
-		return usageError("--contains and --task must not be empty")
+	if isBlankFilter(c.Contains) || isBlankFilter(c.Task) {
+		return usageError("--contains and --task must not be empty or only white space")
 	}
 	remove := c.deleteAll
 	if c.Contains != nil || c.Task != nil {
@@ -42,13 +43,24 @@ func (c *DLQDeleteCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) (result, error) {
 		deleted, err := remove(ctx, cl, s)
 		if err == nil && deleted == 0 {
-			err = exists.Group(ctx, cl, c.Queue, c.Group)
+			noteMissing(s, c.checkNames(ctx, cl))
 		}
 		return result{c.Queue, deleted}, err
 	}
 	return request(c, s, send, func(w io.Writer, got result) {
 		printf(w, "deleted %d dead letters from %s\n", got.Deleted, c.Queue)
 	})
+}
+
+// isBlankFilter catches what unset variables leave of a script's argument. Most errors contain a space.
+func isBlankFilter(filter *string) bool { return filter != nil && strings.TrimSpace(*filter) == "" }
+
+func (c *DLQDeleteCmd) checkNames(ctx context.Context, cl *client.Client) error {
+	err := exists.Group(ctx, cl, c.Queue, c.Group)
+	if err != nil || c.Task == nil {
+		return err
+	}
+	return exists.QueueTask(ctx, cl, c.Queue, *c.Task)
 }
 
 // deleteAll spares the dead letters that arrive after those that the question has counted.

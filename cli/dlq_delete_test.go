@@ -19,12 +19,13 @@ func TestDeleteTakesOnlyTheMatchingDeadLetters(t *testing.T) {
 
 	q.run(ExitUsage, "", "dlq delete QUEUE --contains=")
 	q.run(ExitUsage, "", "dlq delete QUEUE --task=")
+	requireCode(t, ExitUsage, run(t, "", "dlq", "delete", q.name, "--contains", " ", "--url", q.url))
 	require.Contains(t, q.run(ExitDone, "", "dlq delete QUEUE --task resize").stdout, "deleted 0 ")
 	require.Contains(t, q.run(ExitDone, "", "dlq delete QUEUE --contains timeout").stdout, "deleted 2 ")
 	require.Contains(t, q.run(ExitDone, "", "dlq list QUEUE").stdout, "refused")
 
-	for _, command := range []string{"dlq list ", "dlq delete "} {
-		require.Contains(t, q.run(ExitFailed, "", command+"typo").stderr, "no such queue")
-		require.Regexp(t, "no such .*group", q.run(ExitFailed, "", command+"QUEUE --group typo").stderr)
+	for command, code := range map[string]int{"dlq list ": ExitFailed, "dlq delete ": ExitDone} {
+		require.Contains(t, q.run(code, "", command+"typo").stderr, "no such queue")
+		require.Regexp(t, "no such .*group", q.run(code, "", command+"QUEUE --group typo").stderr)
 	}
 }

@@ -63,7 +63,7 @@ func (c *jobListCmd) Run(ctx context.Context, s *Session) error {
 				"check the brokers' encryption keys and object store\n", page.Unreadable)
 		}
 		if err == nil && len(page.Rows) == 0 {
-			return page, exists.Task(ctx, cl, c.App, c.Task)
+			noteMissing(s, exists.Task(ctx, cl, c.App, c.Task))
 		}
 		return page, withSettingsExitCode(named("list jobs", err))
 	}

@@ -136,7 +136,7 @@ func (c *kvListCmd) Run(ctx context.Context, s *Session) error {
 	return request(&c.Remote, s, func(cl *client.Client) (client.Page[client.KVEntry], error) {
 		page, err := cl.KVList(ctx, c.Namespace, client.KVRange{Prefix: c.Prefix, After: c.After, Limit: c.Limit})
 		if err == nil && len(page.Rows) == 0 {
-			err = exists.Namespace(ctx, cl, c.Namespace)
+			noteMissing(s, exists.Namespace(ctx, cl, c.Namespace))
 		}
 		return page, err
 	}, func(w io.Writer, page client.Page[client.KVEntry]) {

@@ -3,11 +3,13 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/frontend/exists"
 )
 
 // Remote holds the flags of a command that sends a request and prints the response.
@@ -40,6 +42,14 @@ func (r *Remote) switchFeature(ctx context.Context, s *Session, feature client.F
 	return request(r, s, func(cl *client.Client) (map[client.Feature]bool, error) {
 		return map[client.Feature]bool{feature: state == "on"}, cl.SwitchFeature(ctx, feature, state == "on")
 	}, func(w io.Writer, _ map[client.Feature]bool) { printf(w, "%s is %s\n", name, state) })
+}
+
+// noteMissing prints a result of package exists, for a command that succeeds whether or not the name is known. It
+// ignores a check that has failed.
+func noteMissing(s *Session, check error) {
+	if missing, isMissing := errors.AsType[*exists.Error](check); isMissing {
+		printf(s.Stderr, "waggle: note: %s\n", missing)
+	}
 }
 
 // pageTable prints a page and how to get the next one.

@@ -43,7 +43,7 @@ func (c *timerListCmd) Run(ctx context.Context, s *Session) error {
 
 		page, err := list(ctx, c.Queue, c.After, c.Limit)
 		if err == nil && len(page.Rows) == 0 {
-			err = exists.TimerQueue(ctx, cl, c.Queue)
+			noteMissing(s, exists.TimerQueue(ctx, cl, c.Queue))
 		}
 		return page, err
 	}, writeTimers)

@@ -60,6 +60,8 @@ func TestAMistypedNameIsNotShownAsAnEmptyList(t *testing.T) {
 		"audit?queue=ordres":                       `No such queue: "ordres"`,
 		"dead-letters?queue=orders&group=biling":   `No such group: "biling"`,
 		"dead-letters?group=biling":                `No such group: "biling"`,
+		"dead-letters?queue=shop.normal&task=mial": `No such task: "mial"`,
+		"dead-letters?task=mial":                   `No such task: "mial"`,
 		"kv?namespace=setings":                     `No such namespace: "setings"`,
 		"jobs?app=shpo":                            `No such app: "shpo"`,
 		"jobs?app=shop&task=mial":                  `No such task: "mial"`,
@@ -78,30 +80,46 @@ func TestAMistypedNameIsNotShownAsAnEmptyList(t *testing.T) {
 		"audit?queue=orders&action=queue.purge", "dead-letters?queue=orders&group=billing",
 		"dead-letters?group=billing", "dead-letters?queue=shop.normal&group=tasks", "dead-letters?group=tasks",
 		"kv?namespace=settings&prefix=z", "jobs?app=shop&task=mail", "jobs?app=shop&task=later&state=failed",
-		"task?app=shop&task=later",
+		"task?app=shop&task=later", "dead-letters?queue=shop.low&task=mail", "dead-letters?task=later",
+		"dead-letters?queue=orders&task=any",
 	} {
 		assert.NotContains(t, o.read(page), "No such", page)
 	}
 
-	for command, want := range map[string]string{
-		"group list ordres":                 `no such queue: "ordres"`,
-		"flow list --queue ordres":          `no such queue: "ordres"`,
-		"timer list ordres --json":          `no such queue: "ordres"`,
-		"audit --queue ordres":              `no such queue: "ordres"`,
-		"dlq list orders --group biling":    `no such group: "biling"`,
-		"kv list setings":                   `no such namespace: "setings"`,
-		"job list --app shop --task mial":   `no such task: "mial"`,
-		"job list --app shpo":               `no such app: "shpo"`,
-		"task list shpo":                    `app shpo does not exist`,
-		"group list unused":                 "",
-		"timer list planned --dead":         "",
-		"kv list settings --prefix z":       "",
-		"job list --app shop --task mail":   "",
-		"audit --queue deleted --subject x": "",
-	} {
+	o.requireExits(1, map[string]string{
+		"group list ordres":              `no such queue: "ordres"`,
+		"flow list --queue ordres":       `no such queue: "ordres"`,
+		"dlq list orders --group biling": `no such group: "biling"`,
+		"task list shpo":                 `app shpo does not exist`,
+	})
+	o.requireExits(0, map[string]string{
+		"timer list ordres --json":           `no such queue: "ordres"`,
+		"audit --queue ordres":               `no such queue: "ordres"`,
+		"kv list setings":                    `no such namespace: "setings"`,
+		"job list --app shop --task mial":    `no such task: "mial"`,
+		"job list --app shpo":                `no such app: "shpo"`,
+		"dlq list shop.normal --task mial":   `no such task: "mial"`,
+		"dlq delete shop.normal --task mial": `no such task: "mial"`,
+		"dlq list shop.normal --task mail":   "",
+		"group list unused":                  "",
+		"timer list planned --dead":          "",
+		"kv list settings --prefix z":        "",
+		"job list --app shop --task mail":    "",
+		"audit --queue deleted --subject x":  "",
+	})
+}
+
+// requireExits checks the exit code of each command, and the name that it reports as unknown, if any.
+func (o operator) requireExits(code int, commands map[string]string) {
+	o.Helper()
+	for command, want := range commands {
 		arguments := append(strings.Fields(command), "--url", o.broker.URL)
-		process := testkit.StartProcess(t, nil, nil, arguments...)
-		assert.Equal(t, want != "", process.ExitCode(t, time.Minute) == 1, command)
-		assert.Contains(t, process.Log.String(), want, command)
+		process := testkit.StartProcess(o.T, nil, nil, arguments...)
+		assert.Equal(o, code, process.ExitCode(o.T, time.Minute), command)
+
+		assert.Contains(o, process.Log.String(), want, command)
+		if want == "" {
+			assert.NotContains(o, process.Log.String(), "no such", command)
+		}
 	}
 }

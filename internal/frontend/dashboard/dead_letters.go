@@ -18,14 +18,15 @@ import (
 const shownErrors = 10
 
 func (v *visit) deadLetters() {
-	queue, group := v.filter("queue", "Queue"), v.filter("group", "Group")
+	v.filter("queue", "Queue")
+	v.filter("group", "Group")
 	v.filter("task", "Task")
 	v.filter("search", "Error or message contains")
 	isSearch := v.hasAny("task", "search", "flow", "error")
 	v.final = isSearch
 
 	found, err := v.findLetters()
-	if !v.ok(err) || len(found.Messages) == 0 && !v.found(exists.Group(v.ctx, v.client, queue, group)) {
+	if !v.ok(err) || len(found.Messages) == 0 && !v.found(v.checkLetterFilters()) {
 		return
 	}
 	if found.Scanned == 0 && !isSearch && !v.hasAny("after") {
@@ -40,6 +41,15 @@ func (v *visit) deadLetters() {
 		v.groupByError(&found)
 	}
 	v.letterTable(&found)
+}
+
+// checkLetterFilters returns a result of package exists.
+func (v *visit) checkLetterFilters() error {
+	queue := v.param("queue")
+	if err := exists.Group(v.ctx, v.client, queue, v.param("group")); err != nil {
+		return err
+	}
+	return exists.QueueTask(v.ctx, v.client, queue, v.param("task"))
 }
 
 // describeLetterFilters shows the filters that have no field. A search in the page keeps them.

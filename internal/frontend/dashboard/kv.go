@@ -23,8 +23,7 @@ func (v *visit) keyValues() {
 		return
 	}
 	list, err := v.client.KVList(v.ctx, namespace, client.KVRange{Prefix: prefix, After: v.param("after"), Limit: pageSize})
-	mayBeMistyped := len(list.Rows) == 0 && v.Done == "" // a namespace ends with the deletion of its last key
-	if !v.ok(err) || mayBeMistyped && !v.found(exists.Namespace(v.ctx, v.client, namespace)) {
+	if !v.ok(err) || len(list.Rows) == 0 && !v.found(exists.Namespace(v.ctx, v.client, namespace)) {
 		return
 	}
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/domain/taskinfo"
 )
 
 // taskSpan is how long brokers keep the figures of a task.
@@ -138,4 +139,20 @@ func Task(ctx context.Context, c *client.Client, app, task string) error {
 		return err
 	}
 	return missing
+}
+
+// QueueTask is Task for the app of a queue, or for all apps without a queue. It accepts any task in a queue of no app.
+func QueueTask(ctx context.Context, c *client.Client, queue, task string) error {
+	if task == "" {
+		return nil
+	}
+	if queue == "" {
+		return Task(ctx, c, "", task)
+	}
+
+	app, isOfApp := taskinfo.AppOf(queue)
+	if !isOfApp {
+		return nil
+	}
+	return Task(ctx, c, app, task)
 }
