@@ -87,6 +87,42 @@ func TestTwoClicksOnPushSendOneMessage(t *testing.T) {
 	require.EqualValues(t, 1, state.Pending)
 }
 
+func TestAFormThatIsReachedWithTheBackButtonRunsAgain(t *testing.T) {
+	m := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1)[0]
+	address, err := url.Parse(m.URL)
+	require.NoError(t, err)
+
+	// Browsers may restore a page despite no-store. Headless Chromium does so only without that header.
+	proxy := httputil.NewSingleHostReverseProxy(address)
+	proxy.ModifyResponse = func(response *http.Response) error {
+		response.Header.Del("Cache-Control")
+		return nil
+	}
+	server := httptest.NewServer(proxy)
+	t.Cleanup(server.Close)
+
+	b := openTab(t, server.URL+"/ui/")
+	push := func() {
+		b.fill("queue", "orders")
+		b.click("Push a message")
+		b.shows("The message was accepted.")
+	}
+
+	b.open("do?action=push&back=./queues")
+	b.evaluate(`addEventListener("pageshow", event => window.restored = event.persisted); ""`)
+	push()
+	b.evaluate(`setTimeout(() => history.back()); ""`)
+	testkit.Eventually(t, "the form is restored", func() bool {
+		restored, _ := chromedp.Run(b.ctx, chromedp.Evaluate[bool](`window.restored`)) // it fails during a navigation
+		return restored
+	})
+	push()
+
+	state, err := testkit.NewClient(t, m.URL).Delivery(t.Context(), client.DeliveryQuery{Queue: "orders"})
+	require.NoError(t, err)
+	require.EqualValues(t, 2, state.Pending)
+}
+
 // awaitNotice tolerates a navigation that is under way.
 func (b tab) awaitNotice(notice string) {
 	testkit.Eventually(b.T, "the next page has loaded", func() bool {

@@ -57,6 +57,13 @@ one("form.edit")?.addEventListener("submit", (event) => {
   if (event.timeStamp - submitted < 2 * interval) event.preventDefault();
   else submitted = event.timeStamp;
 });
-addEventListener("pageshow", () => (submitted = -Infinity));
+
+// A form that the Back button restores is a new one. With its old ID, it would report success without running.
+addEventListener("pageshow", ({ persisted }) => {
+  const id = one("form.edit [name=form]");
+  if (!persisted || !id) return;
+  id.value = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  submitted = -Infinity;
+});
 
 if (one("#follow")) setTimeout(tick, interval);
