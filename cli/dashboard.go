@@ -4,16 +4,19 @@ import (
 	"context"
 	"net/http"
 
+	"go.uber.org/zap"
+
 	"waggle/cli/internal/why"
 	"waggle/client"
 	"waggle/internal/frontend/dashboard"
 	"waggle/node"
 )
 
-func withDashboard(parts node.DashboardParts) http.Handler {
+func withDashboard(api http.Handler, peers http.RoundTripper, logger *zap.Logger) http.Handler {
+	parts := api.(node.DashboardAPI)
 	return dashboard.New(dashboard.Config{
-		API: parts.API, Peers: parts.Peers, Verifier: parts.Verifier, Submissions: parts.Submissions,
-		Logger: parts.Logger, Diagnose: diagnoseForDashboard, DiagnoseJob: diagnoseJobForDashboard,
+		API: parts.Handler, Peers: peers, Verifier: parts.Verifier, Submissions: parts.Submissions,
+		Logger: logger, Diagnose: diagnoseForDashboard, DiagnoseJob: diagnoseJobForDashboard,
 	})
 }
 

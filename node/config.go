@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/broker/seal"
@@ -84,8 +86,8 @@ type Config struct {
 	Connectors *connector.File
 	// ConnectorReload replaces Connectors while the broker runs.
 	ConnectorReload ConnectorReload
-	// Dashboard, if set, puts the web dashboard in front of the API.
-	Dashboard func(DashboardParts) http.Handler
+	// Dashboard, if set, puts the web dashboard in front of the API, which is a DashboardAPI.
+	Dashboard func(api http.Handler, peers http.RoundTripper, logger *zap.Logger) http.Handler
 	// Kafka configures the Kafka listener, which is off by default.
 	Kafka KafkaConfig
 	// SQS configures the SQS listener, which is off by default.
