@@ -43,7 +43,7 @@ func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 			return letters, err
 		}
 
-		if err := exists.Group(ctx, cl, c.Queue, c.Group); err != nil {
+		if err := exists.LetterGroup(ctx, cl, c.Queue, c.Group); err != nil {
 			return nil, err
 		}
 		noteMissing(s, exists.QueueTask(ctx, cl, c.Queue, c.Task))

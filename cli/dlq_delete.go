@@ -56,7 +56,7 @@ func (c *DLQDeleteCmd) Run(ctx context.Context, s *Session) error {
 func isBlankFilter(filter *string) bool { return filter != nil && strings.TrimSpace(*filter) == "" }
 
 func (c *DLQDeleteCmd) checkNames(ctx context.Context, cl *client.Client) error {
-	err := exists.Group(ctx, cl, c.Queue, c.Group)
+	err := exists.LetterGroup(ctx, cl, c.Queue, c.Group)
 	if err != nil || c.Task == nil {
 		return err
 	}

@@ -147,6 +147,9 @@ func replaysPastTheLettersOfADeletedGroup(g graveyard) {
 	g.fail("shared", 1, always("refused"), "kept")
 	testkit.Call(g, http.MethodDelete, strings.TrimSuffix(g.base, "ui/")+"api/v1/consumer-groups/gone", "")
 
+	g.open("dead-letters?queue=shared&group=gone&search=absent")
+	g.shows("0 found in 10 searched")
+
 	g.open("dead-letters?queue=shared")
 	g.evaluate(`document.querySelector("#all").click(); ""`)
 	g.click("Replay selected")

@@ -239,7 +239,7 @@ var queueOperations = []operation{
 		do:    "waggle dlq replay --all --queue old-jobs --scope group --group workers --limit 5",
 		grows: []growth{lettersLeft},
 	},
-	{do: `POST messages/{partition}/rare-10/retry {"scope":"queue"}`},
+	{do: "POST messages/{partition}/rare-10/retry", input: `{"scope":"queue"}`},
 	{do: "DELETE messages/{partition}/rare-11"},
 	{do: "DELETE dlq/{letter}"},
 	{do: "DELETE resources/dead-letters?queue=old-jobs&to=2001-01-01T00:00:00Z"},

@@ -46,7 +46,7 @@ func (v *visit) deadLetters() {
 // checkLetterFilters returns a result of package exists.
 func (v *visit) checkLetterFilters() error {
 	queue := v.param("queue")
-	if err := exists.Group(v.ctx, v.client, queue, v.param("group")); err != nil {
+	if err := exists.LetterGroup(v.ctx, v.client, queue, v.param("group")); err != nil {
 		return err
 	}
 	return exists.QueueTask(v.ctx, v.client, queue, v.param("task"))

@@ -156,3 +156,17 @@ func QueueTask(ctx context.Context, c *client.Client, queue, task string) error 
 	}
 	return Task(ctx, c, app, task)
 }
+
+// LetterGroup is Group for a filter of dead letters, which outlive their group.
+func LetterGroup(ctx context.Context, cl *client.Client, queue, group string) error {
+	missing := Group(ctx, cl, queue, group)
+	if missing == nil {
+		return nil
+	}
+
+	letters, err := cl.DeadLetters(ctx, client.DeadLetterQuery{Queue: queue, Group: group, Limit: 1})
+	if err == nil && len(letters) > 0 {
+		return nil
+	}
+	return missing
+}
