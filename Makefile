@@ -92,7 +92,7 @@ check: ## Formatting, vet, staticcheck, golangci-lint on new lines, tidy module 
 
 # One package at a time, because two of them write to the same page.
 docs: postgres ## Rewrite the generated pages and tables of the manual from the code.
-	$(GO) test -vet=off ./codes ./doctor -run '^TestDocument$$' -update
+	$(GO) test -vet=off ./cli/codes ./cli/doctor -run '^TestDocument$$' -update
 	UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 ./broker ./broker/internal/options ./api ./cli -run '^TestReferenceOf'
 	UPDATE_DOCS=1 WAGGLE_TEST_LONG=1 $(GO) test -C test -vet=off ./repotest -update -update-docs \
 		-run '^TestReferenceOf|^TestTheGridsOf|^TestAlertRules$$/the_documents'
@@ -119,11 +119,11 @@ bench-scale: postgres ### Measure the cost of a job and of an idle broker with 3
 	$(GO) test -C test -vet=off -timeout 30m -run '^$$' -bench 'Brokers/$(ONLY)' -benchtime 1x ./scaletest $(ARGS)
 
 bench-kafka-java: postgres ### Compare with Apache Kafka, using its performance tools. BASELINE=PATH adds another build; ARGS: see docs/reference/kafka.md.
-	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test ./internal/frontend/kafka/javatest -run '^$$' -bench PerfTools -benchtime 1x \
+	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test ./test/kafka/javatest -run '^$$' -bench PerfTools -benchtime 1x \
 		-baseline='$(abspath $(BASELINE))' $(ARGS)
 
 bench-peers: build ### Compare with River, NATS, RabbitMQ, Redis, DBOS, Absurd and a plain table. ARGS passes flags.
-	cd bench/peers && $(GO) run . -waggle ../../bin/waggle $(ARGS)
+	cd test/peers && $(GO) run . -waggle ../../bin/waggle $(ARGS)
 
 clean: ## Remove bin/, dist/ and the shared test servers. Data in .waggle is kept.
 	rm -rf bin dist "/dev/shm/waggle-pgtest-$$(id -u)"-*

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // ActivityReader reads traffic over time. *admin.Reader implements it.

@@ -8,8 +8,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/client"
-	"waggle/internal/feature"
-	"waggle/internal/feature/apikey"
+	"waggle/feature"
+	"waggle/feature/apikey"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"waggle/internal/feature/kv"
+	"waggle/feature/kv"
 )
 
 // An atomic request is refused if any of its objects has a field that would be ignored, even with Settings.StrictQueen.

@@ -9,7 +9,7 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/fault"
-	"waggle/internal/feature/audittrail"
+	"waggle/feature/audittrail"
 )
 
 func (s *Server) auditRoutes() []*route {

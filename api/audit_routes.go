@@ -7,8 +7,8 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/feature"
 	"waggle/internal/domain/audit"
-	"waggle/internal/feature"
 )
 
 // messagePaths are the busiest routes of the data plane, which are spared the allocations for an actor. Package

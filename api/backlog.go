@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"waggle/fault"
-	"waggle/internal/feature/connector/inbound"
+	"waggle/feature/connector/inbound"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/fairshare"
 	"waggle/internal/lib/textfile"

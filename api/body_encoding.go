@@ -8,7 +8,7 @@ import (
 	"io"
 	"net/http"
 
-	"waggle/internal/feature/connector/inbound"
+	"waggle/feature/connector/inbound"
 )
 
 var errBodyEncoding = errors.New(inbound.UnsupportedEncoding)

@@ -9,9 +9,9 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
+	"waggle/feature/pushitem"
 	"waggle/internal/domain/compact"
 	"waggle/internal/domain/payload"
-	"waggle/internal/feature/pushitem"
 )
 
 var (

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/feature"
+	"waggle/feature/connector/inbound"
 	"waggle/internal/domain/audit"
-	"waggle/internal/feature"
-	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/lib/budget"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/feature/connector/inbound"
+	"waggle/feature/connector/inbound"
 )
 
 // takingSources store every request.

@@ -10,9 +10,9 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
+	"waggle/feature/kv"
+	"waggle/feature/timer"
 	"waggle/internal/domain/copyinfo"
-	"waggle/internal/feature/kv"
-	"waggle/internal/feature/timer"
 )
 
 // importRequest is a valid import, with its items and operations decoded.

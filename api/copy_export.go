@@ -13,11 +13,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/job"
+	"waggle/feature/timer"
 	"waggle/internal/domain/copyinfo"
 	"waggle/internal/domain/payload"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/feature/job"
-	"waggle/internal/feature/timer"
 )
 
 // copyTimeout bounds an export or an import.

@@ -9,13 +9,13 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/feature"
+	"waggle/feature/job"
+	"waggle/feature/kv"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/copyinfo"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/feature"
-	"waggle/internal/feature/job"
-	"waggle/internal/feature/kv"
 )
 
 // importWork is POST /api/v1/copy.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // DeadLetterStore serves single dead letters. Its methods return nil for one that the tenant does not have.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 	"waggle/internal/domain/taskinfo"
 )
 

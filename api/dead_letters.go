@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"waggle/admin"
 	"waggle/api/jsonwire"
+	"waggle/feature/admin"
 )
 
 const (

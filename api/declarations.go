@@ -16,8 +16,8 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
+	"waggle/feature"
 	"waggle/internal/domain/grant"
-	"waggle/internal/feature"
 )
 
 const (

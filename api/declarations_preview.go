@@ -13,9 +13,9 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/fault"
+	"waggle/feature"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/ineffective"
-	"waggle/internal/feature"
 	"waggle/internal/lib/spelling"
 )
 

@@ -12,9 +12,9 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/client"
+	"waggle/feature"
+	"waggle/feature/cron"
 	"waggle/internal/domain/grant"
-	"waggle/internal/feature"
-	"waggle/internal/feature/cron"
 )
 
 // scheduleDefaults returns every setting of a schedule.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 // showDelivery is GET /api/v1/status/delivery: all that decides whether a group is given the messages of a queue. The queue

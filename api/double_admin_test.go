@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 // The routes for people are tested against a real database; see live_test.go. These only complete the double.

@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"waggle/admin"
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/feature/admin"
 	"waggle/pg/schema"
 )
 

@@ -8,11 +8,11 @@ import (
 	"net/http"
 
 	"waggle/broker"
+	"waggle/feature"
+	"waggle/feature/ephemeral"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/switches"
-	"waggle/internal/feature"
-	"waggle/internal/feature/ephemeral"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"waggle/internal/feature"
-	"waggle/internal/feature/ephemeral"
+	"waggle/feature"
+	"waggle/feature/ephemeral"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"waggle/broker"
-	"waggle/internal/feature"
-	"waggle/internal/feature/ephemeral"
+	"waggle/feature"
+	"waggle/feature/ephemeral"
 	"waggle/internal/lib/retry"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/feature"
+	"waggle/feature"
 )
 
 // features returns the routes of the optional parts that are present, by the name of their file in openapi/.

@@ -11,19 +11,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/feature"
-	"waggle/internal/feature/apikey"
-	"waggle/internal/feature/audittrail"
-	"waggle/internal/feature/compaction"
-	"waggle/internal/feature/cron"
-	"waggle/internal/feature/ephemeral"
-	"waggle/internal/feature/flow"
-	"waggle/internal/feature/freshness"
-	"waggle/internal/feature/job"
-	"waggle/internal/feature/kv"
-	"waggle/internal/feature/step"
-	"waggle/internal/feature/task"
-	"waggle/internal/feature/timer"
+	"waggle/feature"
+	"waggle/feature/apikey"
+	"waggle/feature/audittrail"
+	"waggle/feature/compaction"
+	"waggle/feature/cron"
+	"waggle/feature/ephemeral"
+	"waggle/feature/flow"
+	"waggle/feature/freshness"
+	"waggle/feature/job"
+	"waggle/feature/kv"
+	"waggle/feature/step"
+	"waggle/feature/task"
+	"waggle/feature/timer"
 )
 
 // withAllFeatures returns a server that lists every route but cannot serve any, and its OpenAPI document.

@@ -9,9 +9,9 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
+	"waggle/feature/flow"
+	"waggle/feature/job"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/feature/flow"
-	"waggle/internal/feature/job"
 )
 
 var (

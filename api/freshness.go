@@ -3,7 +3,7 @@ package api
 import (
 	"net/http"
 
-	"waggle/internal/feature/freshness"
+	"waggle/feature/freshness"
 )
 
 func (s *Server) freshnessRoutes() []*route {

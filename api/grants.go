@@ -9,8 +9,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/feature/timer"
 	"waggle/internal/domain/grant"
-	"waggle/internal/feature/timer"
 )
 
 // authorize applies the route's resource to a caller who has grants instead of a role. It responds and returns false

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 
 	"github.com/stretchr/testify/require"
 )

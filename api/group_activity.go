@@ -12,7 +12,7 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/feature/groupstats"
+	"waggle/feature/groupstats"
 )
 
 // groupActivityReader is implemented by groupstats.Reader.

@@ -19,8 +19,8 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/feature/workerfilter"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/feature/workerfilter"
 )
 
 // maxPerKey is the highest perKey of a pop. No response holds more messages.

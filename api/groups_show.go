@@ -10,9 +10,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 // defaultLagging is the age in seconds from which on GET /api/v1/consumer-groups/lagging shows a partition.

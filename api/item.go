@@ -6,7 +6,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/internal/feature/pushitem"
+	"waggle/feature/pushitem"
 	"waggle/internal/lib/jsonscan"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/internal/feature/job"
-	"waggle/internal/feature/joblist"
+	"waggle/feature/job"
+	"waggle/feature/joblist"
 	"waggle/internal/storage/objectread"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/feature"
+	"waggle/feature/job"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/feature"
-	"waggle/internal/feature/job"
 )
 
 const defaultStatusWaitMs = 30_000

@@ -10,8 +10,8 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/feature"
-	"waggle/internal/feature/compaction"
+	"waggle/feature"
+	"waggle/feature/compaction"
 )
 
 func (s *Server) keyRoutes() []*route {

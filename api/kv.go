@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"waggle/internal/feature/kv"
+	"waggle/feature/kv"
 )
 
 func (s *Server) kvRoutes() []*route {

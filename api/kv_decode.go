@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"waggle/internal/feature"
-	"waggle/internal/feature/kv"
+	"waggle/feature"
+	"waggle/feature/kv"
 )
 
 const (

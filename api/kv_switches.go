@@ -4,8 +4,8 @@ import (
 	"errors"
 	"net/http"
 
+	"waggle/feature"
 	"waggle/internal/domain/switches"
-	"waggle/internal/feature"
 )
 
 var kvTimerSwitches = map[string]switches.Set{

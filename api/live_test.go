@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"waggle/admin"
 	"waggle/api"
 	"waggle/broker"
 	"waggle/broker/wireid"
+	"waggle/feature/admin"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // slowReads answers when it is let.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"net/http"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // Mesh is what operators ask of the gossip between brokers, and tell it.

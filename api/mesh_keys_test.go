@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 func (d *double) MeshMembers(context.Context) ([]MeshMember, error) { return d.meshMembers, d.err }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/api/jsonwire"
+	"waggle/feature/admin"
 )
 
 // MessageFinder finds a message without its partition. It returns nil for one that the tenant does not have.

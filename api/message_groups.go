@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // MessageGroupReads is an optional part of MessageFinder. *admin.Reader implements it.

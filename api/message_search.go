@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/api/jsonwire"
+	"waggle/feature/admin"
 )
 
 // MessageSearchReads is an optional part of MessageFinder. *admin.Reader implements it.

@@ -9,10 +9,10 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
-	"waggle/admin"
 	"waggle/api/jsonwire"
 	"waggle/broker/segment"
 	"waggle/fault"
+	"waggle/feature/admin"
 )
 
 const (

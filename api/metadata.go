@@ -12,8 +12,8 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/feature/pushitem"
 	"waggle/internal/domain/payload"
-	"waggle/internal/feature/pushitem"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"waggle/internal/feature/pushitem"
+	"waggle/feature/pushitem"
 )
 
 const (

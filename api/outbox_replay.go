@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"waggle/client"
+	"waggle/feature"
 	"waggle/internal/domain/audit"
-	"waggle/internal/feature"
 )
 
 // replayingConnectors are Connectors whose outboxes can relay sent rows again.

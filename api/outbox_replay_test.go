@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api"
-	"waggle/internal/feature/connector"
-	"waggle/internal/feature/connector/host"
+	"waggle/feature/connector"
+	"waggle/feature/connector/host"
 	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 // Broker is the data plane. Its methods may be called from many requests at once.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 // TraceWriter takes what clients say of messages.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // StatisticsReads are sums and history.

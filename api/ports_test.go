@@ -1,8 +1,8 @@
 package api
 
 import (
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 // What stands behind the ports in a real broker.

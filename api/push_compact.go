@@ -12,9 +12,9 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/feature/pushitem"
 	"waggle/internal/domain/compact"
 	"waggle/internal/domain/payload"
-	"waggle/internal/feature/pushitem"
 )
 
 // jsonSpace is the white space that may surround a JSON value.

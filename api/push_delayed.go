@@ -8,9 +8,9 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/feature"
+	"waggle/feature/timer"
 	"waggle/internal/domain/compact"
-	"waggle/internal/feature"
-	"waggle/internal/feature/timer"
 )
 
 // errDelayOffline fails the delayed items on a broker that has started without its database, and only has a spool.

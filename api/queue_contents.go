@@ -8,8 +8,8 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 	"waggle/internal/domain/grant"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 	"waggle/internal/domain/queuesize"
 )
 

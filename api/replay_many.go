@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
 )

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 	"waggle/internal/domain/brief"
 	"waggle/internal/domain/queuesize"
 )

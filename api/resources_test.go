@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 var (

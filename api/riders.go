@@ -10,9 +10,9 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/feature"
-	"waggle/internal/feature/kv"
-	"waggle/internal/feature/timer"
+	"waggle/feature"
+	"waggle/feature/kv"
+	"waggle/feature/timer"
 )
 
 const maxRiderOperations = 64

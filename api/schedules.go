@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"waggle/broker"
-	"waggle/internal/feature/cron"
+	"waggle/feature/cron"
 )
 
 const (

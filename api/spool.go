@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/spool"
 	"waggle/internal/domain/audit"
-	"waggle/internal/feature/spool"
 )
 
 // Spool controls a broker's disk spool.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/spool"
 	"waggle/internal/domain/audit"
-	"waggle/internal/feature/spool"
 )
 
 // SpoolRegistry tracks the spool directories of all brokers.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // marshal answers 200 with a value whose fields stand in the contract's order, or the error of reading it.

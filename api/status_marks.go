@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // markReader is the optional part of Reads that says which queues stand out. Without it, its routes return 404.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // pendingReader is the optional part of ActivityReader. Without it, its route returns 404.

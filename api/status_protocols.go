@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 // kafkaReader is the optional part of Reads that lists the members of Kafka groups.

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // describeQueueStatus is GET /api/v1/status/queues/:queue. includePartitions is accepted and changes nothing.

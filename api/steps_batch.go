@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/job"
+	"waggle/feature/step"
 	"waggle/internal/domain/stepinfo"
-	"waggle/internal/feature/job"
-	"waggle/internal/feature/step"
 )
 
 const (

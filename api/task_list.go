@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/feature/groupstats"
+	"waggle/feature/job"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/feature/groupstats"
-	"waggle/internal/feature/job"
 )
 
 // taskReportRoute returns a route whose reads are expensive.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"strconv"
 
+	"waggle/feature"
+	"waggle/feature/job"
+	"waggle/feature/taskregistry"
 	"waggle/internal/domain/tally"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/feature"
-	"waggle/internal/feature/job"
-	"waggle/internal/feature/taskregistry"
 )
 
 const (

@@ -16,11 +16,11 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/fault"
+	"waggle/feature/job"
+	"waggle/feature/task"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/feature/job"
-	"waggle/internal/feature/task"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/admin"
+	"waggle/feature/admin"
 )
 
 // tenantRecorder implements the optional readers and the purger. It records the tenant of each call.

@@ -9,10 +9,10 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/feature"
+	"waggle/feature/timer"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/payload"
-	"waggle/internal/feature"
-	"waggle/internal/feature/timer"
 )
 
 const maxTimerPrefix, maxTimerQueues = 128, 100

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"waggle/feature"
+	"waggle/feature/timer"
 	"waggle/internal/domain/payload"
-	"waggle/internal/feature"
-	"waggle/internal/feature/timer"
 )
 
 const (

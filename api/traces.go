@@ -8,9 +8,9 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
-	"waggle/admin"
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/feature/admin"
 )
 
 const (

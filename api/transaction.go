@@ -13,9 +13,9 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/feature"
+	"waggle/feature/pushitem"
 	"waggle/internal/domain/grant"
-	"waggle/internal/feature"
-	"waggle/internal/feature/pushitem"
 )
 
 // maxOperations bounds the push items and acks of one transaction.

@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
-	"waggle/internal/feature/timer"
+	"waggle/feature/timer"
 )
 
 // transactionRequest is a transaction as it was sent. Operations includes the delayed items.

@@ -8,8 +8,8 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker/segment"
+	"waggle/feature/pushitem"
 	"waggle/internal/domain/payload"
-	"waggle/internal/feature/pushitem"
 )
 
 // wireInput is the decoded wire object of a push item. The zero value adds nothing to a message.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"waggle/internal/feature/pushitem"
+	"waggle/feature/pushitem"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )

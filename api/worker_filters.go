@@ -11,8 +11,8 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/fault"
+	"waggle/feature/workerfilter"
 	"waggle/internal/domain/grant"
-	"waggle/internal/feature/workerfilter"
 )
 
 // maxAnnouncementBytes leaves room for a filter in which every character is escaped.

@@ -8,7 +8,7 @@ import (
 
 	"waggle/broker/internal/manage"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/leasework"
+	"waggle/pg/leasework"
 )
 
 // Configure creates a queue or changes its options. They apply on every broker at once, because each append and claim

@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/admin"
 	"waggle/fault"
+	"waggle/feature/admin"
 	"waggle/internal/testkit/tiered"
 	"waggle/pg"
 )

@@ -12,9 +12,9 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/client"
-	"waggle/internal/feature"
-	"waggle/internal/feature/apikey"
-	"waggle/internal/feature/audittrail"
+	"waggle/feature"
+	"waggle/feature/apikey"
+	"waggle/feature/audittrail"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 	"waggle/pg/schema"

@@ -4,10 +4,10 @@ import (
 	"context"
 	"io"
 
+	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/feature/audittrail"
-	"waggle/internal/frontend/exists"
+	"waggle/feature/audittrail"
 )
 
 // maxAuditLimit bounds the entries that the command holds in memory.

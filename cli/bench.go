@@ -11,7 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"waggle/bench"
+	"waggle/cli/bench"
 )
 
 // BenchCmd groups the measurements.

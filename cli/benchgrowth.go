@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"waggle/bench"
+	"waggle/cli/bench"
 )
 
 // BenchGrowth measures how throughput changes with size.

@@ -12,12 +12,12 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/feature/connector"
-	"waggle/internal/feature/connector/amqp"
-	"waggle/internal/feature/connector/jsonata"
-	"waggle/internal/feature/connector/kafka"
-	"waggle/internal/feature/connector/nats"
-	"waggle/internal/feature/connector/s3"
+	"waggle/feature/connector"
+	"waggle/feature/connector/amqp"
+	"waggle/feature/connector/jsonata"
+	"waggle/feature/connector/kafka"
+	"waggle/feature/connector/nats"
+	"waggle/feature/connector/s3"
 	"waggle/internal/storage/usertable"
 	"waggle/node"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"waggle/internal/feature/connector"
+	"waggle/feature/connector"
 	"waggle/node"
 )
 

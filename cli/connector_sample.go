@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/internal/feature/connector"
-	"waggle/internal/feature/connector/host"
+	"waggle/feature/connector"
+	"waggle/feature/connector/host"
 	"waggle/internal/lib/jsonscan"
 	"waggle/internal/lib/textfile"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/cli"
-	"waggle/internal/feature/connector/host"
+	"waggle/feature/connector/host"
 )
 
 // sampleConnectors names variables and files that do not exist.

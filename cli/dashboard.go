@@ -6,9 +6,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/dashboard"
 	"waggle/cli/internal/why"
 	"waggle/client"
-	"waggle/internal/frontend/dashboard"
 	"waggle/node"
 )
 

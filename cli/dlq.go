@@ -5,10 +5,10 @@ import (
 	"io"
 	"slices"
 
+	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/frontend/exists"
 	"waggle/internal/lib/readable"
 )
 

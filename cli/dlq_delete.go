@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/frontend/exists"
 )
 
 // DLQDeleteCmd deletes dead letters.

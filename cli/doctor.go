@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"waggle/bench"
-	"waggle/doctor"
+	"waggle/cli/bench"
+	"waggle/cli/doctor"
 	"waggle/node"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/doctor"
+	"waggle/cli/doctor"
 	"waggle/pg/pgtest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"waggle/codes"
+	"waggle/cli/codes"
 	"waggle/internal/lib/yamlfile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/codes"
+	"waggle/cli/codes"
 )
 
 // ExplainCmd says what a code of the log or of an error means.

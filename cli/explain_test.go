@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/codes"
+	"waggle/cli/codes"
 )
 
 func TestExplain(t *testing.T) {

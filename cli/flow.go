@@ -9,12 +9,12 @@ import (
 	"strconv"
 	"strings"
 
+	"waggle/api/frontend/exists"
+	"waggle/api/frontend/taskhold"
 	"waggle/cli/internal/show"
 	"waggle/cli/internal/why"
 	"waggle/client"
 	"waggle/internal/domain/timeline"
-	"waggle/internal/frontend/exists"
-	"waggle/internal/frontend/taskhold"
 )
 
 // shownFailures is how many failed jobs `flow show` lists.

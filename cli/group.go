@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"time"
 
+	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/health"
-	"waggle/internal/frontend/exists"
 	"waggle/internal/lib/readable"
 )
 

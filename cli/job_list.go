@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/frontend/exists"
 	"waggle/internal/lib/readable"
 	"waggle/internal/lib/spelling"
 )

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"waggle/api/frontend/taskhold"
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/frontend/taskhold"
 	"waggle/internal/lib/readable"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/feature/apikey"
+	"waggle/feature/apikey"
 	"waggle/internal/lib/kubesecret"
 )
 

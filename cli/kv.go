@@ -7,9 +7,9 @@ import (
 	"io"
 	"time"
 
+	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/frontend/exists"
 	"waggle/internal/lib/readable"
 )
 

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/grpclog"
 
-	"waggle/internal/feature/audittrail"
+	"waggle/feature/audittrail"
 	"waggle/internal/lib/logbuffer"
 )
 

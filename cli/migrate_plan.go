@@ -10,8 +10,8 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/feature/upgrade"
 	"waggle/internal/domain/health"
-	"waggle/internal/feature/upgrade"
 	"waggle/internal/storage/compat"
 )
 

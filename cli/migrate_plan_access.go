@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/feature/upgrade"
+	"waggle/feature/upgrade"
 	"waggle/pg/schema"
 )
 

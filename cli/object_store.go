@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/internal/feature/connector"
-	"waggle/internal/feature/connector/s3"
+	"waggle/feature/connector"
+	"waggle/feature/connector/s3"
 	"waggle/internal/storage/objectstore"
 	"waggle/internal/storage/objectstore/dirstore"
 	"waggle/node"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"waggle/cli/internal/value"
+	"waggle/feature/tiering"
 	"waggle/internal/domain/health"
 	"waggle/internal/domain/queuesize"
-	"waggle/internal/feature/tiering"
 	"waggle/pg"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/bench"
-	"waggle/internal/feature/audittrail"
-	"waggle/internal/feature/tiering"
+	"waggle/cli/bench"
+	"waggle/feature/audittrail"
+	"waggle/feature/tiering"
 	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectstore"
 	"waggle/pg"

@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/cli/internal/show"
+	"waggle/feature/tiering"
 	"waggle/internal/domain/queuesize"
-	"waggle/internal/feature/tiering"
 	"waggle/pg"
 )
 

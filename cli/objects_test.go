@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/bench"
 	"waggle/broker"
+	"waggle/cli/bench"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/tiered"

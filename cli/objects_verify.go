@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/tiering"
 	"waggle/internal/domain/health"
-	"waggle/internal/feature/tiering"
 	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
-	"waggle/internal/feature/connector"
+	"waggle/feature/connector"
 )
 
 type outboxReplayCmd struct {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/codes"
+	"waggle/cli/codes"
 	"waggle/engine"
 	"waggle/internal/domain/health"
 	"waggle/internal/testkit"

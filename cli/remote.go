@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 
+	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/frontend/exists"
 )
 
 // Remote holds the flags of a command that sends a request and prints the response.

@@ -15,8 +15,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"waggle/internal/frontend/kafka"
-	"waggle/internal/frontend/sqs"
+	"waggle/api/kafka"
+	"waggle/api/sqs"
 	"waggle/internal/lib/hostport"
 	"waggle/node"
 	"waggle/pg/schema"

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io"
 
+	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/frontend/exists"
 )
 
 type timerCmd struct {

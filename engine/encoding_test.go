@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/cli/doctor"
 	"waggle/client"
-	"waggle/doctor"
 	"waggle/engine"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"

@@ -67,5 +67,5 @@ func TestTheEngineLinksNoDashboardOrConnectorDriver(t *testing.T) {
 	linked, err := exec.Command("go", "list", "-deps", "waggle/engine").Output()
 	require.NoError(t, err)
 	require.Contains(t, string(linked), "waggle/node\n")
-	require.NotRegexp(t, `frontend/(dashboard|sqs)|aws-sdk-go|smithy-go|franz-go|nats-io|amqp091`, string(linked))
+	require.NotRegexp(t, `api/(dashboard|sqs)|aws-sdk-go|smithy-go|franz-go|nats-io|amqp091`, string(linked))
 }

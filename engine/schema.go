@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature/audittrail"
+	"waggle/feature/audittrail"
 	"waggle/internal/storage/namespace"
 	"waggle/node"
 	"waggle/pg/schema"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/internal/feature/connector"
+	"waggle/feature/connector"
 	"waggle/internal/lib/browser"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature/groupstats"
-	"waggle/internal/feature/idle"
-	"waggle/internal/feature/taskstats"
-	"waggle/internal/feature/workerfilter"
+	"waggle/feature/groupstats"
+	"waggle/feature/idle"
+	"waggle/feature/taskstats"
+	"waggle/feature/workerfilter"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )

@@ -6,12 +6,12 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/broker"
 	"waggle/broker/wireid"
+	"waggle/feature/admin"
+	"waggle/feature/alert"
+	"waggle/feature/pushitem"
 	checks "waggle/internal/domain/health"
-	"waggle/internal/feature/alert"
-	"waggle/internal/feature/pushitem"
 	"waggle/leader"
 	"waggle/mesh"
 	"waggle/pg"

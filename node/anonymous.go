@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature/apikey"
-	"waggle/internal/feature/spool"
+	"waggle/feature/apikey"
+	"waggle/feature/spool"
 	"waggle/internal/lib/browser"
 	"waggle/internal/storage/migration"
 )

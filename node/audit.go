@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"waggle/feature/audittrail"
+	"waggle/feature/connector/host"
 	"waggle/internal/domain/audit"
-	"waggle/internal/feature/audittrail"
-	"waggle/internal/feature/connector/host"
 	"waggle/leader"
 	"waggle/pg"
 )

@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/segment"
-	"waggle/internal/feature/compaction"
-	"waggle/internal/feature/kafkatxn"
+	"waggle/feature/compaction"
+	"waggle/feature/kafkatxn"
 	"waggle/internal/storage/sweep"
 	"waggle/leader"
 	"waggle/pg"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"waggle/api/auth"
-	"waggle/internal/feature/submission"
+	"waggle/feature/submission"
 )
 
 // DashboardAPI serves this broker's routes to its dashboard, and has what the dashboard needs beside them.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/inprocess"
 	"waggle/broker"
 	"waggle/client"
-	"waggle/internal/frontend/inprocess"
 )
 
 // Handler serves the HTTP API of a started node. Without authentication, it needs Config.AllowAnonymous for the same

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"waggle/broker/seal"
-	spoolstore "waggle/internal/feature/spool/store"
+	spoolstore "waggle/feature/spool/store"
 	"waggle/internal/lib/textfile"
 )
 

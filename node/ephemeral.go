@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/feature/ephemeral"
+	"waggle/feature/ephemeral"
 	"waggle/internal/lib/retry"
 	"waggle/internal/storage/migration"
 	"waggle/mesh"

@@ -6,9 +6,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature/freshness"
-	"waggle/internal/feature/groupstats"
-	"waggle/internal/feature/taskstats"
+	"waggle/feature/freshness"
+	"waggle/feature/groupstats"
+	"waggle/feature/taskstats"
 )
 
 // startFreshness lets readers have the counts of jobs stored between two intervals.

@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/frontend"
+	"waggle/api/frontend"
 	"waggle/internal/lib/retry"
 )
 

@@ -11,13 +11,13 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/admin"
 	"waggle/api"
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/broker/wireid"
-	"waggle/internal/feature/groupstats"
-	"waggle/internal/feature/workerfilter"
+	"waggle/feature/admin"
+	"waggle/feature/groupstats"
+	"waggle/feature/workerfilter"
 )
 
 // refusalPatience is for the refusals that clients get when a start fails: a connection cut without an answer is an error to them.

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature/connector"
+	"waggle/feature/connector"
 	"waggle/internal/lib/retry"
 	"waggle/internal/storage/namespace"
 	"waggle/pg"

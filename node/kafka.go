@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/frontend"
+	"waggle/api/frontend"
 	"waggle/internal/storage/migration"
 )
 

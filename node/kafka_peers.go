@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature/kafkanode"
+	"waggle/feature/kafkanode"
 	"waggle/internal/lib/retry"
 	"waggle/mesh"
 	"waggle/pg"

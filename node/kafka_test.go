@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"waggle/internal/frontend/kafka"
-	"waggle/internal/frontend/kafka/kafkatest"
+	"waggle/api/kafka"
+	"waggle/api/kafka/kafkatest"
 	"waggle/internal/testkit"
 	"waggle/node"
 	"waggle/pg/pgtest"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/api"
+	"waggle/feature/admin"
 	"waggle/mesh"
 	"waggle/pg"
 )

@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature"
-	"waggle/internal/feature/directwrite"
+	"waggle/feature"
+	"waggle/feature/directwrite"
 	"waggle/internal/storage/objectread"
 	"waggle/internal/storage/objectref"
 	"waggle/internal/storage/objectstore"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"waggle/internal/feature/tiering"
+	"waggle/feature/tiering"
 	"waggle/leader"
 	"waggle/pg"
 )

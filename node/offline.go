@@ -20,8 +20,8 @@ import (
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/fault"
-	"waggle/internal/feature/connector/host"
-	"waggle/internal/feature/spool"
+	"waggle/feature/connector/host"
+	"waggle/feature/spool"
 	"waggle/internal/lib/retry"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/feature/peer"
+	"waggle/feature/peer"
 	"waggle/pg"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/api"
-	"waggle/doctor"
+	"waggle/cli/doctor"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/internal/testkit/releasetest"

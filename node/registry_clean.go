@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
-	"waggle/internal/changefeed"
-	jobstore "waggle/internal/feature/job/store"
+	jobstore "waggle/feature/job/store"
 	"waggle/pg"
+	"waggle/pg/changefeed"
 )
 
 // registryCleaner returns the batch of the job that deletes departed brokers and old change notices.

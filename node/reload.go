@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature/connector"
-	"waggle/internal/feature/connector/host"
+	"waggle/feature/connector"
+	"waggle/feature/connector/host"
 )
 
 // ConnectorReload lets a running broker take another connectors file. `waggle serve --connectors` sets it.

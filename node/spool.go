@@ -14,9 +14,9 @@ import (
 
 	"waggle/api"
 	"waggle/broker/seal"
+	"waggle/feature/connector/host"
+	"waggle/feature/spool"
 	"waggle/internal/domain/switches"
-	"waggle/internal/feature/connector/host"
-	"waggle/internal/feature/spool"
 	"waggle/internal/storage/pgconnect"
 )
 

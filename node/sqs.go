@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/frontend"
+	"waggle/api/frontend"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/secreturl"
 	"waggle/internal/storage/migration"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/frontend/sqs"
+	"waggle/api/sqs"
 	"waggle/internal/testkit"
 	"waggle/node"
 	"waggle/pg/pgtest"

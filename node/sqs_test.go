@@ -19,7 +19,7 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/frontend/sqs/sqstest"
+	"waggle/api/sqs/sqstest"
 	"waggle/internal/testkit"
 	"waggle/node"
 	"waggle/pg/pgtest"

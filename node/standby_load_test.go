@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/sqs/sqstest"
 	"waggle/client"
-	"waggle/internal/frontend/sqs/sqstest"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
 	"waggle/internal/testkit/ledger/kafkaledger"

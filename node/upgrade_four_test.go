@@ -16,7 +16,7 @@ import (
 
 	"waggle/client"
 	"waggle/client/task"
-	plans "waggle/internal/feature/upgrade"
+	plans "waggle/feature/upgrade"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
 	"waggle/pg/pgtest"

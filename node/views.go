@@ -6,10 +6,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/admin"
 	"waggle/api"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/feature/admin"
 	"waggle/mesh"
 	"waggle/pg"
 	"waggle/pg/schema"

@@ -11,7 +11,7 @@ import (
 )
 
 // collectMetrics is collect for a statement that also reads idle periods if the schema has them; see
-// internal/feature/idle.
+// feature/idle.
 func collectMetrics[T any](
 	ctx context.Context, d *DB, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any,
 ) ([]T, error) {

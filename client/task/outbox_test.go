@@ -17,7 +17,7 @@ import (
 	"waggle/client/task"
 	"waggle/engine"
 	"waggle/engine/enginetest"
-	"waggle/internal/feature/connector"
+	"waggle/feature/connector"
 	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/node"

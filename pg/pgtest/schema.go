@@ -13,7 +13,7 @@ import (
 
 // schemaVariable makes InSchema the default of every test database:
 //
-//	PGTEST_SCHEMA=other go test ./internal/feature/kv
+//	PGTEST_SCHEMA=other go test ./feature/kv
 const schemaVariable = "PGTEST_SCHEMA"
 
 // InSchema puts the installation into another schema. The database then has no schema waggle, so a statement that is

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/internal/frontend/kafka/kafkatest"
+	"waggle/api/kafka/kafkatest"
 )
 
 // exemptKafka belong to the data plane, or change no state.

@@ -14,7 +14,7 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
-	"waggle/internal/feature/audittrail"
+	"waggle/feature/audittrail"
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )

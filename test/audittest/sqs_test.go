@@ -7,8 +7,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/frontend/sqs/sqstest"
+	"waggle/api/sqs/protocol"
+	"waggle/api/sqs/sqstest"
 )
 
 // exemptSQS belong to the data plane, or change no state.

@@ -16,8 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/sqs/sqstest"
 	"waggle/client"
-	"waggle/internal/frontend/sqs/sqstest"
 )
 
 // access has a sequence's clients, one for each broker. They do not retry, so an error tells what can have happened.

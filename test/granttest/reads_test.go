@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/internal/frontend/kafka/kafkatest"
+	"waggle/api/kafka/kafkatest"
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
@@ -145,7 +145,7 @@ func httpReads(t *testing.T, s site) []string {
 
 // dashboardReads returns a request for every page in the dashboard's table of routes.
 func dashboardReads(t *testing.T) (requests []string) {
-	source, err := os.ReadFile(testkit.Path(t, "internal/frontend/dashboard/dashboard.go"))
+	source, err := os.ReadFile(testkit.Path(t, "api/dashboard/dashboard.go"))
 	require.NoError(t, err)
 
 	const query = "queue={q}&name={q}&namespace={q}&partition=p&partitionId={partition}&offset=0"

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"waggle/api/sqs/sqstest"
 	"waggle/client"
-	"waggle/internal/frontend/sqs/sqstest"
 	"waggle/internal/testkit"
 )
 

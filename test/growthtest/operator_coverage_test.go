@@ -98,7 +98,7 @@ func commandNames(t *testing.T) (names []string) {
 
 // pageNames reads the dashboard's table of pages. Its actions use the API's routes, which are covered as such.
 func pageNames(t *testing.T) (names []string) {
-	source, err := os.ReadFile("../../internal/frontend/dashboard/dashboard.go")
+	source, err := os.ReadFile("../../api/dashboard/dashboard.go")
 	require.NoError(t, err)
 	_, table, _ := strings.Cut(string(source), "var routes = []route{")
 	table, _, _ = strings.Cut(table, "\n}")

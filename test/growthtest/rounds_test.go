@@ -134,7 +134,9 @@ func loopNames(t *testing.T) (names []string) {
 		}
 		return err
 	}
-	require.NoError(t, filepath.WalkDir(testkit.Path(t, "internal"), search))
+	for _, folder := range []string{"api", "feature", "internal"} {
+		require.NoError(t, filepath.WalkDir(testkit.Path(t, folder), search))
+	}
 	require.NoError(t, filepath.WalkDir(testkit.Path(t, "node"), search))
 	return names
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/sqs/sqstest"
 	"waggle/client"
-	"waggle/internal/frontend/sqs/sqstest"
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )

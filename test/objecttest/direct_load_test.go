@@ -16,11 +16,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/frontend/kafka/javatest"
-	"waggle/internal/frontend/kafka/kafkatest"
+	"waggle/api/kafka/kafkatest"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/s3test"
 	"waggle/pg/pgtest"
+	"waggle/test/kafka/javatest"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"waggle/api/sqs/sqstest"
 	"waggle/broker/segment"
 	"waggle/client"
-	"waggle/internal/frontend/sqs/sqstest"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/storetest"
 	"waggle/pg/pgtest"

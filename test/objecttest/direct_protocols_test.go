@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"waggle/internal/frontend/sqs/sqstest"
+	"waggle/api/sqs/sqstest"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/s3test"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"waggle/internal/frontend/sqs/sqstest"
+	"waggle/api/sqs/sqstest"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/s3test"
 	"waggle/internal/testkit/tiered"

@@ -13,8 +13,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/feature/connector"
-	"waggle/internal/feature/connector/s3"
+	"waggle/feature/connector"
+	"waggle/feature/connector/s3"
 	"waggle/internal/storage/objectstore"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/s3test"

@@ -27,7 +27,7 @@ const (
 // The statements that change a transaction's planner.
 const (
 	jobSettings     = "pg/sql/cluster/leader_job_settings.sql"
-	tieringSettings = "internal/feature/tiering/store/settings.sql"
+	tieringSettings = "feature/tiering/store/settings.sql"
 	relaySettings   = outboxStore + "own_planner.sql"
 )
 

@@ -19,7 +19,7 @@ type template struct {
 }
 
 const (
-	outboxStore = "internal/feature/outbox/store/"
+	outboxStore = "feature/outbox/store/"
 	userTables  = "internal/storage/usertable/"
 	sequences   = "pg/internal/sequences/sql/"
 )
@@ -27,12 +27,12 @@ const (
 // templates apply in this order. A placeholder that is missing here fails the check.
 var templates = []template{
 	{"broker/internal/delivery/store/", "/*skip*/", []string{"", "skip locked"}},
-	{"internal/feature/timer/store/", "/*except*/", []string{"", "<due_except.sql>"}},
-	{"internal/feature/job/store/", "/*flows*/", []string{"", "<expire_flows.sql>"}},
-	{"internal/feature/job/store/", "/*copied*/", []string{"", "<has_copy.sql>"}},
+	{"feature/timer/store/", "/*except*/", []string{"", "<due_except.sql>"}},
+	{"feature/job/store/", "/*flows*/", []string{"", "<expire_flows.sql>"}},
+	{"feature/job/store/", "/*copied*/", []string{"", "<has_copy.sql>"}},
 	// The part is find_dropped.sql, which is also a statement of its own.
-	{"internal/feature/job/store/", "/*dropped*/", []string{"select $4::int::text"}},
-	{"internal/feature/joblist/store/", "/*picked*/", []string{
+	{"feature/job/store/", "/*dropped*/", []string{"select $4::int::text"}},
+	{"feature/joblist/store/", "/*picked*/", []string{
 		"<pick_few_timers.sql>", "<pick_tenant_timers.sql>", "<pick_dead_timers.sql>",
 	}},
 

@@ -19,40 +19,44 @@ import (
 // mayImport lists, for each folder, the folders that it may import. A line covers the packages below its folder that
 // have no line of their own, and those packages may import each other. Tests may import more.
 var mayImport = map[string][]string{
-	".":        {"cli"},
-	"cli":      {"node", "bench", "client", "codes", "doctor", "pg", "internal/frontend", "internal/feature"},
-	"engine":   {"node", "client", "pg", "internal/feature"},
+	".": {"cli"},
+	"cli": {
+		"node", "cli/bench", "client", "cli/codes", "cli/doctor", "pg", "feature",
+		frontend, webPages, kafka, sqs, inProcess,
+	},
+	"engine":   {"node", "client", "pg", "feature"},
 	"examples": {"engine", "client"},
 	// doctor examines a deployment from outside.
-	"doctor": {"client", "pg", "internal/feature"},
+	"cli/doctor": {"client", "pg", "feature"},
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
-	"bench": {"node", "engine", "client", "pg", "api", "broker"},
+	"cli/bench": {"node", "engine", "client", "pg", "api", "broker"},
+	// The comparison with other systems uses waggle as an application does.
+	"test/peers": {"node", "engine", "client", "cli/bench", "pg"},
 	"node": append(
-		[]string{
-			"api", "api/auth", "admin", "mesh", "leader", "pg", "client", "internal/frontend", "internal/feature",
-			changeFeed,
-		},
+		[]string{"api", "api/auth", "mesh", "leader", "pg", "client", frontend, inProcess, "feature", changeFeed},
 		dataPlane...,
 	),
-	// A front end checks tokens, and may keep the state of its protocol in a store package.
-	"internal/frontend": append([]string{"api", "api/auth", "client", "internal/feature", "pg"}, dataPlane...),
-	kafkaFixture:        {"internal/frontend", "internal/testkit"},
-	javaFixture:         {"internal/testkit", "pg", kafkaFixture},
-	sqsFixture:          {"internal/frontend", "internal/testkit", "internal/feature"},
-	tenantLedger:        {"client", "internal/testkit", kafkaFixture, sqsFixture},
+	// A front end checks tokens, and may keep the state of its protocol in a store package. api imports none of them.
+	frontend:     belowFrontEnds,
+	webPages:     append([]string{frontend, inProcess}, belowFrontEnds...),
+	kafka:        append([]string{frontend}, belowFrontEnds...),
+	sqs:          append([]string{frontend}, belowFrontEnds...),
+	inProcess:    belowFrontEnds,
+	kafkaFixture: {frontend, kafka, "internal/testkit"},
+	javaFixture:  {"internal/testkit", "pg", kafkaFixture},
+	sqsFixture:   {frontend, sqs, "internal/testkit", "feature"},
+	tenantLedger: {"client", "internal/testkit", kafkaFixture, sqsFixture},
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
 	"api": {
 		"api/auth",
 		"client",
-		"admin",
-		"internal/feature",
+		"feature",
 		"broker",
 		"broker/segment",
 		"broker/wireid",
 	},
-	"internal/feature": append([]string{"client", "pg", changeFeed, leaseWork}, dataPlane...),
-	"internal/testkit": append([]string{"client", "engine", "pg", "internal/feature"}, dataPlane...),
-	"admin":            {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"feature":          append([]string{"client", "pg", changeFeed, leaseWork}, dataPlane...),
+	"internal/testkit": append([]string{"client", "engine", "pg", "feature"}, dataPlane...),
 	"broker":           {"pg", changeFeed, leaseWork, "broker/seal", "broker/segment", "broker/wireid"},
 	changeFeed:         {"pg"},
 	leaseWork:          {"pg"},
@@ -62,9 +66,9 @@ var mayImport = map[string][]string{
 	"broker/segment": nil,
 	"broker/wireid":  nil,
 	"client":         nil,
-	"codes":          nil,
+	"cli/codes":      nil,
 	// The suite judges brokers from outside, ours among others.
-	"conformance":      nil,
+	"test/conformance": nil,
 	"leader":           nil,
 	"mesh":             nil,
 	"pg":               nil,
@@ -86,22 +90,32 @@ var mayImport = map[string][]string{
 	"deploy/test/kubernetes": nil,
 }
 
-const changeFeed, leaseWork = "internal/changefeed", "internal/leasework"
+const changeFeed, leaseWork = "pg/changefeed", "pg/leasework"
+
+const (
+	frontend  = "api/frontend"
+	webPages  = "api/dashboard"
+	kafka     = "api/kafka"
+	sqs       = "api/sqs"
+	inProcess = "api/inprocess"
+)
+
+var belowFrontEnds = append([]string{"api", "api/auth", "client", "feature", "pg"}, dataPlane...)
 
 const workloads = "test/workload"
 
 const explorer = "test/explorer"
 
-const kafkaFixture = "internal/frontend/kafka/kafkatest"
+const kafkaFixture = "api/kafka/kafkatest"
 
 // sqsFixture is the same for the SQS front end.
-const sqsFixture = "internal/frontend/sqs/sqstest"
+const sqsFixture = "api/sqs/sqstest"
 
 // portFixture imports nothing of ours, so the fixtures of every layer may use it.
 const portFixture = "internal/testkit/porttest"
 
 // javaFixture runs Java programs and Apache Kafka.
-const javaFixture = "internal/frontend/kafka/javatest"
+const javaFixture = "test/kafka/javatest"
 
 // tenantLedger is a workload that uses both fixtures.
 const tenantLedger = "internal/testkit/ledger/tenantledger"
@@ -236,14 +250,15 @@ func TestImportsAreJudgedByPath(t *testing.T) {
 		{"internal/domain/new", "internal/storage/objectref", true},
 		{"internal/lib/new", "pg", false},
 		{"internal/lib/new", "client", false},
-		{"internal/lib/new", "internal/feature", false},
-		{"internal/feature/new/store", "pg", true},
-		{"internal/feature/new", "api", false},
-		{"internal/feature/new", "api/jsonwire", false},
-		{"internal/feature/new", "internal/frontend/inprocess", false},
-		{"internal/frontend/new", "internal/feature/kv", true},
-		{"internal/frontend/new", "node", false},
-		{"broker", "internal/feature/kv", false},
+		{"internal/lib/new", "feature", false},
+		{"feature/new/store", "pg", true},
+		{"feature/new", "api", false},
+		{"feature/new", "api/jsonwire", false},
+		{"feature/new", "api/inprocess", false},
+		{"api/frontend/new", "feature/kv", true},
+		{"api/frontend/new", "node", false},
+		{"api", "api/kafka", false},
+		{"broker", "feature/kv", false},
 		{"cli", "internal/unsorted", false},
 	} {
 		from, _ := room(row.from)
@@ -340,7 +355,8 @@ func TestOnlyPgHoldsSQL(t *testing.T) {
 			return fs.SkipDir
 		}
 		folder, _ := room(path.Dir(name))
-		if err == nil && strings.HasSuffix(name, ".sql") && folder != "pg" && folder != "bench" &&
+		if err == nil && strings.HasSuffix(name, ".sql") && folder != "pg" && folder != "cli/bench" &&
+			folder != "test/peers" &&
 			path.Base(path.Dir(name)) != "store" && path.Dir(name) != "client/inbox/sql" {
 			t.Errorf("%s: SQL outside pg and the store packages", name)
 		}

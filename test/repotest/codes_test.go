@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/codes"
+	"waggle/cli/codes"
 )
 
 // operatorCode matches a code that stands alone, as in a log field, or at the start of an error's text.
@@ -32,7 +32,7 @@ func TestEveryWarningHasACodeThatIsExplained(t *testing.T) {
 			return err
 		case entry.IsDir() && name != "." && strings.HasPrefix(entry.Name(), "."):
 			return fs.SkipDir
-		case !strings.HasSuffix(name, ".go") || name == "codes/table.go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "test/"):
+		case !strings.HasSuffix(name, ".go") || name == "cli/codes/table.go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "test/"):
 			return nil
 		}
 		files := token.NewFileSet()

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"waggle/codes"
+	"waggle/cli/codes"
 	"waggle/internal/lib/spelling"
 	"waggle/test/runner/suites"
 )

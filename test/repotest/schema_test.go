@@ -20,7 +20,7 @@ import (
 // productFiles returns the text of the files with an extension that are part of the product, by path.
 func productFiles(t *testing.T, extension string) map[string]string {
 	t.Helper()
-	skipped := []string{"bench/peers", "deploy", "examples", "pg/pgtest", "internal/testkit", "test"}
+	skipped := []string{"test/peers", "deploy", "examples", "pg/pgtest", "internal/testkit", "test"}
 	files := map[string]string{}
 
 	err := filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
@@ -67,7 +67,7 @@ func TestGoCodeNamesNoTableOfTheDefaultSchema(t *testing.T) {
 	t.Parallel()
 	// These files pass their text through namespace.Name.SQL, or send it as a statement.
 	rewritten := []string{
-		"client/outbox/outbox.go", "codes/table.go", "pg/internal/pgsettings/check.go", "pg/schema/index.go",
+		"client/outbox/outbox.go", "cli/codes/table.go", "pg/internal/pgsettings/check.go", "pg/schema/index.go",
 		"pg/schema/leftovers.go", "pg/schema/locks.go", "pg/schema/print.go", "pg/schema/shape.go",
 	}
 

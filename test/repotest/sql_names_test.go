@@ -17,7 +17,7 @@ import (
 func TestEveryQueryHasAFileAndEveryFileIsUsed(t *testing.T) {
 	t.Parallel()
 	call := regexp.MustCompile(`\bsqlText\((.*?)\)`)
-	for _, folder := range []string{"pg/schema", "bench"} {
+	for _, folder := range []string{"pg/schema", "cli/bench"} {
 		used := map[string]bool{}
 		for _, text := range goSources(t, folder) {
 			for _, match := range call.FindAllStringSubmatch(text, -1) {

@@ -13,7 +13,7 @@ import (
 // core is what `make test` always runs. The slowest packages come first, so that both cores stay busy to the end.
 // The tests of pg would add a minute; those of broker and conformance run most of its statements.
 var core = []string{
-	"./broker", "./conformance", "./leader", "./mesh", "./client/task", "./api/auth",
+	"./broker", "./test/conformance", "./leader", "./mesh", "./client/task", "./api/auth",
 	"./broker/internal/commit", "./broker/internal/delivery", "./broker/internal/dispatch",
 	"./broker/internal/dispatch/readyset", "./broker/internal/ackrule", "./broker/segment", "./broker/seal",
 }
@@ -31,14 +31,17 @@ var scenarios = suites.Suite{
 
 // racePackages share the most memory between goroutines. FULL=1 runs them with the race detector.
 var racePackages = []string{
-	"./api", "./broker", "./broker/internal/...", "./client/...", "./internal/feature/directwrite",
+	"./api", "./broker", "./broker/internal/...", "./client/...", "./feature/directwrite",
 	"./internal/lib/...", "./internal/storage/objectread", "./leader", "./mesh/...",
 }
+
+// features are the packages of the first part of a full run.
+var features = []string{"./feature/...", "./api/...", "./internal/..."}
 
 // slowest are the packages that a full run starts first, so that none of them is left to run alone at the end.
 var slowest = []string{
 	"./node", "./cli", "./pg", "./broker", "./client/worker", "./test/repotest", "./test/browsertest",
-	"./internal/feature/connector/host", "./internal/feature/outbox",
+	"./feature/connector/host", "./feature/outbox",
 }
 
 // test is `make test`.
@@ -138,8 +141,8 @@ func fullPlan(chosen packageList, part string) (plan []suites.Suite, included pa
 		name, summary string
 		packages      packageList
 	}{
-		{"features", "the packages in internal", plain.only("./internal/...")},
-		{"system", "whole brokers, commands, the schema and the manual", plain.without("./internal/...")},
+		{"features", "the features, the other protocols and the libraries", plain.only(features...)},
+		{"system", "whole brokers, commands, the schema and the manual", plain.without(features...)},
 		{"race", "the data plane and the Go client, with the race detector", chosen.only(racePackages...)},
 	}
 

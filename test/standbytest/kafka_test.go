@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/internal/frontend/kafka/kafkatest"
+	"waggle/api/kafka/kafkatest"
 	"waggle/internal/testkit"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"waggle/api/sqs/sqstest"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/frontend/sqs/sqstest"
 	"waggle/internal/testkit"
 )
 

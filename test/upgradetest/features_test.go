@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/feature/upgrade"
+	"waggle/feature/upgrade"
 	"waggle/internal/storage/compat"
 	"waggle/internal/testkit"
 	"waggle/pg/schema"

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"waggle/internal/feature/upgrade"
+	"waggle/feature/upgrade"
 	"waggle/internal/testkit"
 )
 

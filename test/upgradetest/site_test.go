@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"waggle/internal/feature/upgrade"
+	"waggle/feature/upgrade"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/releasetest"
 	"waggle/internal/testkit/s3test"

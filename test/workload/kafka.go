@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"waggle/api/kafka/kafkatest"
 	"waggle/client"
-	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/testkit"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/sqs/sqstest"
 	"waggle/client"
-	"waggle/internal/frontend/sqs/sqstest"
 	"waggle/internal/testkit"
 )
 

@@ -12,8 +12,8 @@ import (
 	"waggle/broker/wireid"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/leasework"
 	"waggle/pg"
+	"waggle/pg/leasework"
 )
 
 // WithLease runs the call in a round of its job's group, which the context must be granted to consume.

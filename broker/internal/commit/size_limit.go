@@ -7,7 +7,7 @@ import (
 	"waggle/broker/internal/catalog"
 )
 
-// The leader marks a full queue in its options (internal/feature/sizelimit). Every append checks the queue's version,
+// The leader marks a full queue in its options (feature/sizelimit). Every append checks the queue's version,
 // so it finds the marker without a statement of its own. A refusal sends nothing that would find the marker gone, so
 // a cached queue that has one expires.
 

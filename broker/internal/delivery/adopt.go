@@ -7,8 +7,8 @@ import (
 
 	"waggle/broker/internal/download"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/leasework"
 	"waggle/internal/storage/objectread"
+	"waggle/pg/leasework"
 )
 
 // adoptionsPerRound leaves half of a round to other requests.

@@ -10,9 +10,9 @@ import (
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/download"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/leasework"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
+	"waggle/pg/leasework"
 )
 
 // A suspended job is a replay that is not due, so it is no open message and holds nothing. Package step stores and

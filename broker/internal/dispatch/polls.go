@@ -10,8 +10,8 @@ import (
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/dispatch/poller"
 	"waggle/broker/internal/dispatch/readyset"
-	"waggle/internal/changefeed"
 	"waggle/pg"
+	"waggle/pg/changefeed"
 )
 
 // maxCursorsPolled bounds the cursors that are read for one call of Appended. Claims find out about the others.

@@ -5,7 +5,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/leasework"
+	"waggle/pg/leasework"
 )
 
 // AdoptJobs applies adoptions in the group and partition of a place. The context is as for InspectJob.

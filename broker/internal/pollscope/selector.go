@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"waggle/internal/changefeed"
 	"waggle/pg"
+	"waggle/pg/changefeed"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"waggle/api/inprocess"
 	"waggle/cli/internal/queuecopy"
 	"waggle/client"
 	"waggle/engine"
-	"waggle/internal/frontend/inprocess"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )

@@ -1,4 +1,4 @@
-// Package memorykv is the key-value store of tests without a broker. It follows the rules of internal/feature/kv, which
+// Package memorykv is the key-value store of tests without a broker. It follows the rules of feature/kv, which
 // clients cannot import, because that would link the broker.
 package memorykv
 

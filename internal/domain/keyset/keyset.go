@@ -1,4 +1,4 @@
-// Package keyset holds a broker's copy of the API keys. internal/feature/apikey fills it, and api/auth reads it.
+// Package keyset holds a broker's copy of the API keys. feature/apikey fills it, and api/auth reads it.
 //
 // Finding a known key takes no lock and reads no database. Each secret has a context that ends when the secret expires
 // or leaves the set, for the requests and connections that outlast their authentication.

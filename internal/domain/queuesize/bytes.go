@@ -12,7 +12,7 @@ import (
 // MaxLimit is the highest value of the option maxBytes: 1 PiB, which every JSON library reads exactly.
 const MaxLimit = 1 << 50
 
-// The weights of Stored. A test in internal/feature/sizelimit compares them with the size of the table.
+// The weights of Stored. A test in feature/sizelimit compares them with the size of the table.
 const (
 	// SegmentOverhead is the fixed part of a row, and its two index entries.
 	SegmentOverhead = 150

@@ -1,7 +1,7 @@
 // Package stamps selects the form of a statement that writes a deadline.
 //
 // A deadline that was computed from a duration is stored with a stamp: the server's time at that moment. Package
-// internal/feature/clock uses it to end the wait on time after the clock has been set back. Brokers also run on schemas
+// feature/clock uses it to end the wait on time after the clock has been set back. Brokers also run on schemas
 // without the stamp columns, so statements name them in comments of the form /*stamp ... stamp*/.
 package stamps
 

@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/feature"
+	"waggle/feature/flow"
+	"waggle/feature/job"
+	"waggle/feature/step"
+	"waggle/feature/timer"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/stepinfo"
-	"waggle/internal/feature"
-	"waggle/internal/feature/flow"
-	"waggle/internal/feature/job"
-	"waggle/internal/feature/step"
-	"waggle/internal/feature/timer"
 	"waggle/internal/testkit/featuretest"
 )
 

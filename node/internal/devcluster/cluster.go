@@ -20,7 +20,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/feature/connector"
+	"waggle/feature/connector"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 	"waggle/pg/local"

@@ -9,7 +9,7 @@
 -- Locks segment rows, which only the jobs records and compaction write besides, log_start, then cursors in (partition, group) order; a cursor that
 -- somebody holds is skipped: claims go past log_start by themselves. Answers a row for each partition that was locked.
 -- stored_bytes has no table name, as in count_messages.sql. The last column is for release_objects.sql.
--- While append times lie in the future, a segment ages from its sighting; see internal/feature/sizelimit/sighting.
+-- While append times lie in the future, a segment ages from its sighting; see feature/sizelimit/sighting.
 with clock as materialized (
   select clock_timestamp() as now
 ), part as materialized (

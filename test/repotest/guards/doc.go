@@ -5,10 +5,10 @@
 //
 //	# testdata/kv.yaml
 //	- name: a scan reads another tenant's keys
-//	  file: internal/feature/kv/store/scan.sql
+//	  file: feature/kv/store/scan.sql
 //	  old: tenant_id = $1
 //	  new: $1::uuid is not null
-//	  package: internal/feature/kv
+//	  package: feature/kv
 //	  test: TestTenantsAreIsolated
 //
 // The text in old must occur exactly once in the file. `make test FULL=1` checks that, and that the test exists.

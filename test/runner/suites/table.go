@@ -57,7 +57,7 @@ func All(o Options) []Suite {
 		Summary: "The connectors with RabbitMQ, SeaweedFS and webhook libraries",
 		Setup:   []string{postgres, "deploy/dev/ensure-rabbitmq.sh", seaweedFS, "deploy/dev/ensure-webhook-signers.sh"},
 		Steps: []Step{{
-			Packages:  []string{"./internal/feature/connector/..."},
+			Packages:  []string{"./feature/connector/..."},
 			Variables: []string{"WAGGLE_TEST_CONNECTORS=1", "WAGGLE_TEST_LONG=1"},
 			Flags:     []string{"-timeout=20m", named("TestReal.*", "Test.*APeerRestart", "TestRabbitMQ.*")},
 			Verbose:   true,
@@ -134,7 +134,7 @@ func All(o Options) []Suite {
 		Summary: "Real Kafka clients, the snippets of their guide, and franz-go's own tests",
 		Setup:   []string{postgres, "deploy/dev/ensure-kafka-clients.sh"},
 		Steps: []Step{{
-			Packages:  []string{"./internal/frontend/kafka/e2e"},
+			Packages:  []string{"./test/kafka/e2e"},
 			Variables: []string{"WAGGLE_TEST_KAFKA=1"},
 			Flags: []string{"-timeout=30m", "-parallel=6", named(
 				"TestRealClients", "TestLibrdkafka.*", "TestTheDocumentedSnippetsRun", "TestFranzGoIntegrationSuite",
@@ -149,12 +149,12 @@ func All(o Options) []Suite {
 		// Selected tests install only what they use.
 		Setup: []string{postgres, `[ -n "$ONLY" ] || deploy/dev/ensure-kafka-java.sh`},
 		Steps: []Step{{
-			Packages:  []string{"./internal/frontend/kafka/javatest/...", "./internal/frontend/kafka/difftest"},
+			Packages:  []string{"./test/kafka/javatest/...", "./test/kafka/difftest"},
 			Variables: []string{"WAGGLE_TEST_KAFKA_JAVA=1"},
 			Flags:     []string{"-timeout=60m", "-p=1", "-run=" + o.Only},
 			Verbose:   true,
 		}},
-		Owns: []string{"./internal/frontend/kafka/javatest"},
+		Owns: []string{"./test/kafka/javatest"},
 	}, {
 		Name:    "kubernetes",
 		Summary: "The manifests in a local cluster of three nodes. Needs root on Debian",
@@ -210,13 +210,13 @@ func All(o Options) []Suite {
 		}},
 	}, {
 		Name:    "modules",
-		Summary: "The separate modules deploy/kubernetes and bench/peers",
+		Summary: "The separate modules deploy/kubernetes and test/peers",
 		Setup:   []string{postgres},
 		Steps: []Step{
 			{Command: "$GO -C deploy/kubernetes vet ."},
 			{Command: "$GO -C deploy/kubernetes test ."},
-			{Command: "$GO -C bench/peers vet ./..."},
-			{Command: "$GO -C bench/peers test -run 'TestTheLedger|TestTheTable|TestTheProxy|TestJobFlags' ./..."},
+			{Command: "$GO -C test/peers vet ./..."},
+			{Command: "$GO -C test/peers test -run 'TestTheLedger|TestTheTable|TestTheProxy|TestJobFlags' ./..."},
 		},
 	}, {
 		Name:    "net",
@@ -304,7 +304,7 @@ func All(o Options) []Suite {
 		Usual:   3 * time.Minute,
 		Setup:   []string{postgres, "deploy/dev/ensure-sqs-clients.sh"},
 		Steps: []Step{{
-			Packages:  []string{"./internal/frontend/sqs/e2e"},
+			Packages:  []string{"./test/sqs/e2e"},
 			Variables: []string{"WAGGLE_TEST_SQS=1"},
 			Flags: []string{
 				"-timeout=30m", "-parallel=6",
@@ -318,8 +318,8 @@ func All(o Options) []Suite {
 		Usual:   time.Duration(o.Count) * 95 * time.Minute,
 		Setup:   []string{postgres},
 		Steps: []Step{{
-			Packages: o.packagesOr(`./broker/... ./node ./api ./internal/frontend/... ./internal/feature/...
-				./client/... ./engine/... ./cli ./leader ./conformance ./bench ./test/browsertest`),
+			Packages: o.packagesOr(`./broker/... ./node ./api/... ./feature/...
+				./client/... ./engine/... ./cli ./leader ./test/conformance ./cli/bench ./test/browsertest`),
 			Flags: []string{
 				"-p=1", "-shuffle=on", fmt.Sprintf("-count=%d", o.Count), fmt.Sprintf("-timeout=%dh", o.Count),
 				fmt.Sprintf("-exec='%s/deploy/dev/with-cpu-load.sh' %d", o.Root, o.Load),
@@ -364,7 +364,7 @@ func onEachInstallation(o Options) []Step {
 	var steps []Step
 	for _, folder := range installations {
 		steps = append(steps, Step{
-			Packages:  o.packagesOr("./pg/... ./broker/... ./conformance"),
+			Packages:  o.packagesOr("./pg/... ./broker/... ./test/conformance"),
 			Variables: []string{"PG=" + folder},
 			Flags:     []string{"-timeout=20m", "-p=2"},
 			Wrapper:   `deploy/dev/each-postgres.sh "$PG"`,

@@ -11,9 +11,9 @@ import (
 
 	"waggle/broker/internal/process"
 	"waggle/broker/internal/safepoint"
-	"waggle/internal/changefeed"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
+	"waggle/pg/changefeed"
 )
 
 // Target takes what the polls find. Only the polling goroutine calls it.

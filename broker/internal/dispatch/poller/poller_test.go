@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/fixture"
-	"waggle/internal/changefeed"
 	"waggle/internal/testkit"
 	"waggle/pg"
+	"waggle/pg/changefeed"
 	"waggle/pg/pgtest"
 )
 

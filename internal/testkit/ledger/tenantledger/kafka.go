@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"waggle/internal/frontend/kafka/kafkatest"
+	"waggle/api/kafka/kafkatest"
 )
 
 // dialKafka returns a connection that sends each request once, to one listener. Its versions identify topics by name.

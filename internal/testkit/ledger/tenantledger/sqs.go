@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 
-	"waggle/internal/frontend/sqs/sqstest"
+	"waggle/api/sqs/sqstest"
 )
 
 func newSQSClient(t testing.TB, endpoint, token string) *sqs.Client {

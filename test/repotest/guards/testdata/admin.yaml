@@ -16,28 +16,28 @@
   file: pg/sql/admin/list_paused.sql
   old: "q.tenant = $1"
   new: "$1::uuid is not null"
-  package: internal/frontend/dashboard
+  package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 
 - name: dead letters of other tenants are counted
   file: pg/sql/admin/dead_letters_by_queue.sql
   old: "q.tenant = $1"
   new: "$1::uuid is not null"
-  package: internal/frontend/dashboard
+  package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 
 - name: another tenant's Kafka members are listed
   file: pg/sql/kafka/kafka_member_list.sql
   old: "k.tenant = $1"
   new: "$1::uuid is not null"
-  package: internal/frontend/dashboard
+  package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 
 - name: another tenant's SQS messages are counted
   file: api/status_protocols.go
   old: "CountSQSMessages(x.r.Context(), x.tenant,"
   new: "CountSQSMessages(x.r.Context(), broker.DefaultTenant,"
-  package: internal/frontend/dashboard
+  package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 
 - name: a search covers another tenant's partitions
@@ -58,14 +58,14 @@
   file: pg/sql/admin/message_places.sql
   old: q.tenant = $1
   new: $1::uuid is not null
-  package: admin
+  package: feature/admin
   test: TestSearchesAndGroupStatesStayWithinTheTenantAndTheirLimits
 
 - name: open messages are listed for another tenant
   file: pg/sql/admin/open_view_group.sql
   old: q.tenant = $1
   new: $1::uuid is not null
-  package: admin
+  package: feature/admin
   test: TestOpenMessagesStayWithinTheTenantAndGroup
 
 - name: retry and dead-letter ignore the tenant of the request
@@ -79,7 +79,7 @@
   file: pg/sql/admin/describe_group.sql
   old: where q.tenant = $1
   new: where $1::uuid is not null
-  package: admin
+  package: feature/admin
   test: TestOpenMessagesStayWithinTheTenantAndGroup
 
 - name: a bulk replay ignores the tenant of the request
@@ -90,7 +90,7 @@
   test: TestBulkReplaySelectsDeadLetters
 
 - name: pending replays are counted for another tenant
-  file: admin/replays.go
+  file: feature/admin/replays.go
   old: f.Tenant = &tenant
   new: _ = tenant
   package: api
@@ -111,17 +111,17 @@
   test: TestExportAndApply
 
 - name: the trail shows other tenants
-  file: internal/feature/audittrail/store/list.sql
+  file: feature/audittrail/store/list.sql
   old: "w.tenant = $1::uuid"
   new: "$1::uuid is not null"
-  package: internal/feature/audittrail
+  package: feature/audittrail
   test: TestTrail
 
 - name: the trail always shows the cluster
-  file: internal/feature/audittrail/store/list.sql
+  file: feature/audittrail/store/list.sql
   old: "and $2::boolean"
   new: "and $2::boolean is not null"
-  package: internal/feature/audittrail
+  package: feature/audittrail
   test: TestTrail
 
 - name: a tenant's admin sees changes to the cluster
@@ -139,38 +139,38 @@
   test: TestEveryChangeIsAudited
 
 - name: a tenant reads the activity of another's group
-  file: internal/feature/groupstats/store/find_group.sql
+  file: feature/groupstats/store/find_group.sql
   old: "q.tenant = any (array[$1::uuid])"
   new: "$1::uuid is not null"
-  package: internal/feature/groupstats
+  package: feature/groupstats
   test: TestActivityIsStoredAndExpires
 
 - name: Kafka members are workers of another tenant's queue
-  file: internal/feature/groupstats/store/kafka_members.sql
+  file: feature/groupstats/store/kafka_members.sql
   old: " and q.tenant = any (array[i.tenant])"
   new: ""
-  package: internal/feature/groupstats
+  package: feature/groupstats
   test: TestEveryWayToConsumeIsCounted
 
 - name: pending counts and searches reach other tenants
-  file: admin/pending.go
+  file: feature/admin/pending.go
   old: "r.db.ListQueues(ctx, tenant, given(name))"
   new: "r.db.ListAllQueues(ctx)"
-  package: internal/frontend/dashboard
+  package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 
 - name: the size of another tenant's queue is read
   file: pg/sql/stats/size_list.sql
   old: "tenant = $4::uuid"
   new: "$4::uuid is not null"
-  package: internal/feature/sizelimit
+  package: feature/sizelimit
   test: TestAFullQueueRefusesOnEveryBrokerUntilItHasRoom
 
 - name: a tenant reads the worker filters of another's group
-  file: internal/feature/workerfilter/store/find.sql
+  file: feature/workerfilter/store/find.sql
   old: "q.tenant = any (array[$1::uuid])"
   new: "$1::uuid is not null"
-  package: internal/feature/workerfilter
+  package: feature/workerfilter
   test: TestAnnouncementsAreSharedBoundedAndExpire
 
 - name: a key announces a filter in a group that it cannot consume

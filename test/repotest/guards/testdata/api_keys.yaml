@@ -1,43 +1,43 @@
 - name: a tenant lists other tenants' API keys
-  file: internal/feature/apikey/store/list.sql
+  file: feature/apikey/store/list.sql
   old: "or tenant = $1"
   new: "or true"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestATenantsAdminReachesOnlyItsKeys
 
 - name: a tenant lists operator keys
-  file: internal/feature/apikey/store/list.sql
+  file: feature/apikey/store/list.sql
   old: "or not operator"
   new: "or true"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestATenantsAdminReachesOnlyItsKeys
 
 - name: a tenant changes another tenant's API key
-  file: internal/feature/apikey/store/get.sql
+  file: feature/apikey/store/get.sql
   old: "tenant = $1"
   new: "(tenant = $1 or true)"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestATenantsAdminReachesOnlyItsKeys
 
 - name: a tenant changes an operator key
-  file: internal/feature/apikey/admin.go
+  file: feature/apikey/admin.go
   old: " || key.Operator && !a.scope.Cluster"
   new: ""
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestATenantsAdminReachesOnlyItsKeys
 
 - name: a tenant creates an operator key
-  file: internal/feature/apikey/rules.go
+  file: feature/apikey/rules.go
   old: "request.Operator && !scope.Cluster"
   new: "false"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestATenantsAdminReachesOnlyItsKeys
 
 - name: a tenant's admin key is an operator key
-  file: internal/feature/apikey/rules.go
+  file: feature/apikey/rules.go
   old: "scope.Cluster && request.Role"
   new: "request.Role"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestATenantsAdminReachesOnlyItsKeys
 
 - name: a revocation leaves the validity open
@@ -58,7 +58,7 @@
   file: api/auth/tenant.go
   old: "!id.IsKey() && "
   new: ""
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestKeysInACluster
 
 - name: a skipped path covers API keys
@@ -72,56 +72,56 @@
   file: api/api_keys.go
   old: "!scope.Cluster && tenant != scope.Tenant"
   new: "false"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestKeysInACluster
 
 - name: a proxy's tenant manages all API keys
   file: api/api_keys.go
   old: " && !x.server.settings.Tenancy"
   new: ""
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestKeysInACluster
 
 - name: a tenant's API key reads the cluster
   file: api/authenticate_tenant.go
   old: "!hasTenants && tenant == broker.DefaultTenant"
   new: "(true || !hasTenants && tenant == broker.DefaultTenant)"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestKeysInACluster
 
 - name: the default tenant's API key changes the cluster
   file: api/authenticate_tenant.go
   old: " && auth.LevelOf(x.r.Method, x.path) == auth.ReadOnly"
   new: ""
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestKeysInACluster
 
 - name: a long poll outlasts its API key
   file: api/authenticate_validity.go
   old: "x.identity.Validity, cancel"
   new: "x.identity.Validity, func() {}"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestKeysInACluster
 
 - name: a rotation extends a secret
-  file: internal/feature/apikey/rules.go
+  file: feature/apikey/rules.go
   old: "secret.Until.After(overlapEnd)"
   new: "true"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestARotationExtendsNoSecret
 
 - name: the poll ignores an earlier version of the API keys
-  file: internal/feature/apikey/service.go
+  file: feature/apikey/service.go
   old: "*loaded == mark"
   new: "loaded.Version >= mark.Version"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestThePollFollowsARestore
 
 - name: an upload outlasts its API key
   file: api/body.go
   old: "err == nil && x.keyHasEnded()"
   new: "false"
-  package: internal/feature/apikey
+  package: feature/apikey
   test: TestKeysInACluster
 
 - name: the end of an API key drops consumed messages

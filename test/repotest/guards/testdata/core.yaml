@@ -2,21 +2,21 @@
   file: pg/sql/consume/find_dead_letter.sql
   old: q.tenant = $2::uuid
   new: $2::uuid is not null
-  package: admin
+  package: feature/admin
   test: TestLookupsStayWithinTheTenant
 
 - name: a message of another tenant is found by ID
   file: pg/sql/admin/message_places.sql
   old: q.tenant = $1
   new: $1::uuid is not null
-  package: admin
+  package: feature/admin
   test: TestLookupsStayWithinTheTenant
 
 - name: a version scan reads the partitions of another tenant
   file: pg/sql/admin/versions_positions.sql
   old: where queue_id = $1 and id >= $2
   new: where id >= $2
-  package: admin
+  package: feature/admin
   test: TestLookupsStayWithinTheTenant
 
 - name: a purge empties the queues of other tenants

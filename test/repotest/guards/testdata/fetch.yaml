@@ -2,35 +2,35 @@
   file: pg/sql/log/read_logs.sql
   old: q.tenant = any (array[$1::uuid]) and q.name = i.queue order by q.tenant
   new: $1::uuid is not null and q.name = i.queue
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestFetch
 
 - name: offsets are those of another tenant's queue
   file: pg/sql/log/log_ends.sql
   old: q.tenant = any (array[i.tenant]) and q.name = i.queue order by q.tenant
   new: q.name = i.queue
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestFetch
 
 - name: a fetch needs no role
-  file: internal/frontend/kafka/fetch.go
+  file: api/kafka/fetch.go
   old: "c.allows(auth.ReadOnly"
   new: "c.allows(auth.Public"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge
 
 - name: listing offsets needs no role
-  file: internal/frontend/kafka/list_offsets.go
+  file: api/kafka/list_offsets.go
   old: "c.allows(auth.ReadOnly"
   new: "c.allows(auth.Public"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge
 
 - name: deleting records needs no admin role
-  file: internal/frontend/kafka/delete_records.go
+  file: api/kafka/delete_records.go
   old: "c.allows(auth.Admin"
   new: "c.allows(auth.ReadWrite"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge
 
 - name: records are deleted in another history of the database
@@ -48,8 +48,8 @@
   test: TestRetentionKeepsTheRowThatHoldsTheLogStart
 
 - name: a hold is granted to a stale holder
-  file: internal/feature/connector/archive/store/hold.sql
+  file: feature/connector/archive/store/hold.sql
   old: "and holder = $3"
   new: "and $3::uuid is not null"
-  package: internal/feature/connector/archive
+  package: feature/connector/archive
   test: TestAStaleHolderDoesNotReplaceACutObject

@@ -1,26 +1,26 @@
 - name: "admin dead_letters skips Inspect of row Queue"
-  file: admin/dead_letters.go
+  file: feature/admin/dead_letters.go
   old: "grant.Require(ctx, grant.ToInspect(row.Queue)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToInspect(row.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "admin dead_letters skips Manage of letter Queue"
-  file: admin/dead_letters.go
+  file: feature/admin/dead_letters.go
   old: "grant.Require(ctx, grant.ToManage(letter.Queue)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(letter.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "admin messages skips Inspect of row Queue"
-  file: admin/messages.go
+  file: feature/admin/messages.go
   old: "grant.Require(ctx, grant.ToInspect(row.Queue)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToInspect(row.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "admin traces skips Inspect of rows Queue"
-  file: admin/traces.go
+  file: feature/admin/traces.go
   old: "grant.Require(ctx, grant.ToInspect(rows[0].Queue)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToInspect(rows[0].Queue)"
   package: test/granttest
@@ -76,63 +76,63 @@
   test: TestEveryRouteNeedsItsGrant
 
 - name: "cron cron skips Manage of d Message Queue"
-  file: internal/feature/cron/cron.go
+  file: feature/cron/cron.go
   old: "grant.Require(ctx, grant.ToManage(d.Message.Queue)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(d.Message.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "cron cron skips Inspect of schedule Queue"
-  file: internal/feature/cron/cron.go
+  file: feature/cron/cron.go
   old: "grant.RequireStored(ctx, grant.ToInspect(schedule.Queue)"
   new: "grant.RequireStored(grant.With(ctx, grant.All()), grant.ToInspect(schedule.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "cron cron skips Manage of message Queue"
-  file: internal/feature/cron/cron.go
+  file: feature/cron/cron.go
   old: "grant.Require(ctx, grant.ToManage(message.Queue)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(message.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "cron store list lists every queue"
-  file: internal/feature/cron/store/list.sql
+  file: feature/cron/store/list.sql
   old: "is null or queue like any"
   new: "is null or true or queue like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "cron store store skips Manage of previous"
-  file: internal/feature/cron/cron.go
+  file: feature/cron/cron.go
   old: "grant.RequireStored(ctx, grant.ToManage(old.Queue)"
   new: "grant.RequireStored(grant.With(ctx, grant.All()), grant.ToManage(old.Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "cron store store skips Manage of queues"
-  file: internal/feature/cron/store/store.go
+  file: feature/cron/store/store.go
   old: "grant.RequireStored(ctx, grant.ToManage(found[0].Queue)"
   new: "grant.RequireStored(grant.With(ctx, grant.All()), grant.ToManage(found[0].Queue)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "kv kv skips UseKV of operations i Namespace"
-  file: internal/feature/kv/kv.go
+  file: feature/kv/kv.go
   old: "grant.Require(ctx, grant.ToUseKV(operations[i].Namespace)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToUseKV(operations[i].Namespace)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "timer store count_dead lists every queue"
-  file: internal/feature/timer/store/count_dead.sql
+  file: feature/timer/store/count_dead.sql
   old: "is null or queue like any"
   new: "is null or true or queue like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "timer store queues lists every queue"
-  file: internal/feature/timer/store/queues.sql
+  file: feature/timer/store/queues.sql
   old: "is null or queue like any"
   new: "is null or true or queue like any"
   package: test/granttest
@@ -314,7 +314,7 @@
   test: TestGrantsConfineATeam
 
 - name: "a concurrent schedule is taken over"
-  file: internal/feature/cron/cron.go
+  file: feature/cron/cron.go
   old: "case old == nil && !created:"
   new: "case false:"
   package: test/granttest
@@ -342,196 +342,196 @@
   test: TestAGrantMeetsExactlyItsNeeds
 
 - name: an undeclared Kafka request gets grants
-  file: internal/frontend/kafka/grants.go
+  file: api/kafka/grants.go
   old: "resources[key] == undeclared"
   new: "false"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestAnUndeclaredRequestTypeIsClosedToGrants
 
 - name: any grant allows every topic
-  file: internal/frontend/kafka/grants.go
+  file: api/kafka/grants.go
   old: "c.grants.Allows(need)"
   new: "!c.grants.Empty()"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsCoverEveryRequest
 
 - name: Metadata lists the topics of other teams
-  file: internal/frontend/kafka/metadata.go
+  file: api/kafka/metadata.go
   old: "!c.sees(topic.Name)"
   new: "false"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepTopicsAndProducersApart
 
 - name: a topic ID reveals its name
-  file: internal/frontend/kafka/metadata.go
+  file: api/kafka/metadata.go
   old: " && c.sees(details.Name)"
   new: ""
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepTopicsAndProducersApart
 
 - name: any grant deletes a topic by ID
-  file: internal/frontend/kafka/topic_delete.go
+  file: api/kafka/topic_delete.go
   old: "grant.ToManage(topic.Name)"
   new: "grant.ToSee(topic.Name)"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepTopicsAndProducersApart
 
 - name: a producer chooses the settings of a topic
-  file: internal/frontend/kafka/topic_create.go
+  file: api/kafka/topic_create.go
   old: "hasDefaults && s"
   new: "hasDefaults || s"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepTopicsAndProducersApart
 
 - name: subscriptions do not protect a group
-  file: internal/frontend/kafka/group/permit.go
+  file: api/kafka/group/permit.go
   old: "m.Subscription"
   new: "m.Assignment"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: offsets do not protect a group
-  file: internal/frontend/kafka/group/permit.go
+  file: api/kafka/group/permit.go
   old: "len(g.Topics) > 0"
   new: "false"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: an HTTP group opens the Kafka group of its name
-  file: internal/frontend/kafka/group/store/read_group.sql
+  file: api/kafka/group/store/read_group.sql
   old: "nulls last"
   new: "nulls first"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: a commit skips the check of its group
-  file: internal/frontend/kafka/group/offsets.go
+  file: api/kafka/group/offsets.go
   old: "permit == nil"
   new: "true"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: a heartbeat skips the check of its member
-  file: internal/frontend/kafka/group/heartbeat.go
+  file: api/kafka/group/heartbeat.go
   old: "permit != nil"
   new: "false"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: a leader assigns any topic
-  file: internal/frontend/kafka/group/consumer.go
+  file: api/kafka/group/consumer.go
   old: "checkTopics(key.Name, topics...)"
   new: "checkTopics(key.Name)"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: one team deletes a shared group
-  file: internal/frontend/kafka/group/admin.go
+  file: api/kafka/group/admin.go
   old: "checkTopics(key.Name, tx.Topics...)"
   new: "checkTopics(key.Name)"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: any consumer joins a group without topics
   file: internal/domain/grant/named_group.go
   old: "granted.group != \"*\""
   new: "true"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: a change in one queue evicts the members of another
   file: pg/sql/kafka/kafka_evict_groups.sql
   old: "> 6"
   new: "< 0"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepGroupsApart
 
 - name: teams share transactional IDs
-  file: internal/frontend/kafka/transaction_scope.go
+  file: api/kafka/transaction_scope.go
   old: "subjectEscaper.Replace(c.subject)"
   new: "\"\""
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsCoverEveryRequest
 
 - name: teams list the transactions of others
-  file: internal/frontend/kafka/transaction_admin.go
+  file: api/kafka/transaction_admin.go
   old: "!own && "
   new: "!own && false && "
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsCoverEveryRequest
 
 - name: teams share producer IDs
-  file: internal/frontend/kafka/produce/session.go
+  file: api/kafka/produce/session.go
   old: "b.ProducerScope == \"\""
   new: "true"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestGrantsKeepTopicsAndProducersApart
 
 - name: a revoked key keeps its connection
-  file: internal/frontend/kafka/sasl_revocation.go
+  file: api/kafka/sasl_revocation.go
   old: "c.stopReading(&closeError{reason: closedAuthentication})"
   new: ""
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestARevocationEndsConnectionsAndTheirLongPolls
 
 - name: a revoked key has its queued requests served
-  file: internal/frontend/kafka/sasl_revocation.go
+  file: api/kafka/sasl_revocation.go
   old: "validity.Err() != nil"
   new: "false"
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestARevocationEndsConnectionsAndTheirLongPolls
 
 - name: a Kafka key leaves its tenant
-  file: internal/frontend/kafka/sasl_credentials.go
+  file: api/kafka/sasl_credentials.go
   old: " && !identity.IsKey()"
   new: ""
-  package: internal/frontend/kafka
+  package: api/kafka
   test: TestAnAPIKeySelectsItsTenantWithoutATenantClaim
 
 - name: any grant allows every SQS action
-  file: internal/frontend/sqs/action/grants.go
+  file: api/sqs/action/grants.go
   old: "return c.check(level, r.need(r.name))"
   new: "return nil"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestGrantsCoverEveryAction
 
 - name: SQS lists the queues of other teams
-  file: internal/frontend/sqs/action/queue_list.go
+  file: api/sqs/action/queue_list.go
   old: "!access.Allows("
   new: "false && !access.Allows("
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestGrantsCoverEveryAction
 
 - name: a redrive policy needs no grant to send
-  file: internal/frontend/sqs/action/queue_redrive.go
+  file: api/sqs/action/queue_redrive.go
   old: "grant.ToProduce"
   new: "grant.ToSee"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestGrantsApplyToEveryQueueThatAnActionTouches
 
 - name: a producer chooses the attributes of a queue
-  file: internal/frontend/sqs/action/grants.go
+  file: api/sqs/action/grants.go
   old: "chosen > 0"
   new: "chosen < 0"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestGrantsApplyToEveryQueueThatAnActionTouches
 
 - name: an SQS key leaves its tenant
-  file: internal/frontend/sqs/access/access.go
+  file: api/sqs/access/access.go
   old: " || identity.IsKey()"
   new: ""
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestAPIKeysAsSessionTokens
 
 - name: a revoked key keeps its long poll
-  file: internal/frontend/sqs/request.go
+  file: api/sqs/request.go
   old: "AfterFunc(caller.Validity, cancel)"
   new: "AfterFunc(ctx, cancel)"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestAPIKeysAsSessionTokens
 
 - name: pending replays of all queues are listed as lagging
-  file: admin/replays.go
+  file: feature/admin/replays.go
   old: 'grant.From(ctx)'
   new: 'grant.All()'
   package: test/granttest

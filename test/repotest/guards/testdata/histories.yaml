@@ -69,17 +69,17 @@
   test: TestNoCallTrustsRowIDsFromBeforeARestore
 
 - name: a delayed message is stored in another history
-  file: internal/feature/timer/held.go
+  file: feature/timer/held.go
   old: "r.history != pg.HistoryOf(ctx) || "
   new: ""
-  package: internal/feature/timer
+  package: feature/timer
   test: TestHoldRefusesAQueueFromBeforeARestore
 
 - name: a Kafka commit keeps its queue IDs
-  file: internal/frontend/kafka/group/offsets.go
+  file: api/kafka/group/offsets.go
   old: "c.db.Reloading(ctx, func(ctx context.Context) error { return c.commit(ctx, request) })"
   new: "c.commit(ctx, request)"
-  package: internal/frontend/kafka/group
+  package: api/kafka/group
   test: TestACommitTrustsNoQueueIDFromBeforeARestore
 
 - name: a segment of a past history is cached
@@ -111,7 +111,7 @@
   test: TestNoTermBeginsInAnotherCluster
 
 - name: pushes are spooled for a cluster that is gone
-  file: internal/feature/spool/push.go
+  file: feature/spool/push.go
   old: "ClusterError(); err != nil"
   new: "ClusterError(); false"
   package: node

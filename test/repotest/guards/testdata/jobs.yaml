@@ -1,83 +1,83 @@
 - name: a name finds another tenant's queue
-  file: internal/feature/job/store/find_scope.sql
+  file: feature/job/store/find_scope.sql
   old: "q.tenant = any (array[$1::uuid]) and "
   new: ""
-  package: internal/feature/job
+  package: feature/job
   test: TestTenantsDoNotReachEachOthersJobs
 
 - name: a name finds another tenant's timer
-  file: internal/feature/job/store/find_scope.sql
+  file: feature/job/store/find_scope.sql
   old: "t.tenant = $1 and "
   new: ""
-  package: internal/feature/job
+  package: feature/job
   test: TestTenantsDoNotReachEachOthersJobs
 
 - name: a name finds another tenant's cancelled timer
-  file: internal/feature/job/store/find_scope.sql
+  file: feature/job/store/find_scope.sql
   old: "c.tenant = $1 and "
   new: ""
-  package: internal/feature/job
+  package: feature/job
   test: TestTenantsDoNotReachEachOthersJobs
 
 - name: a cancellation deletes another tenant's timer
-  file: internal/feature/job/store/cancel_timer.sql
+  file: feature/job/store/cancel_timer.sql
   old: "t.tenant = $1"
   new: "$1::uuid is not null"
-  package: internal/feature/job
+  package: feature/job
   test: TestTenantsDoNotReachEachOthersJobs
 
 - name: a result needs no lease
   file: broker/internal/delivery/ack.go
   old: " || ack.Lease == uuid.Nil && ack.OneOf == nil"
   new: ""
-  package: internal/feature/job
+  package: feature/job
   test: TestOnlyTheLeaseHolderWritesAResult
 
 - name: a message ID finds another tenant's job
-  file: internal/feature/job/store/find_deferred.sql
+  file: feature/job/store/find_deferred.sql
   old: "d.tenant = $1 and "
   new: ""
-  package: internal/feature/job
+  package: feature/job
   test: TestOnlyItsOwnCancellationEndsADelayedJob
 
 - name: a cancel ends another tenant's delayed job
-  file: internal/feature/timer/store/end_push.sql
+  file: feature/timer/store/end_push.sql
   old: "t.tenant = $1"
   new: "$1::uuid is not null"
-  package: internal/feature/job
+  package: feature/job
   test: TestOnlyItsOwnCancellationEndsADelayedJob
 
 - name: a cancel ends another subject's delayed job
-  file: internal/feature/timer/store/end_push.sql
+  file: feature/timer/store/end_push.sql
   old: "(not $4"
   new: "(true or not $4"
-  package: internal/feature/job
+  package: feature/job
   test: TestOnlyItsOwnCancellationEndsADelayedJob
 
 - name: a cancel reveals another tenant's timer
-  file: internal/feature/timer/store/is_foreign.sql
+  file: feature/timer/store/is_foreign.sql
   old: "tenant = $1"
   new: "$1::uuid is not null"
-  package: internal/feature/job
+  package: feature/job
   test: TestOnlyItsOwnCancellationEndsADelayedJob
 
 - name: a cancel reveals a timer that its caller cannot read
-  file: internal/feature/timer/request.go
+  file: feature/timer/request.go
   old: " && r.operations[i].SeesOthers"
   new: ""
-  package: internal/feature/job
+  package: feature/job
   test: TestOnlyItsOwnCancellationEndsADelayedJob
 
 - name: cancellations are counted for another tenant
   file: pg/sql/admin/cancelled_counts.sql
   old: "q.tenant = $1"
   new: "$1::uuid is not null"
-  package: admin
+  package: feature/admin
   test: TestCancelledMessagesAreNotPending
 
 - name: an ID leads to another queue
-  file: internal/feature/job/store/find_slot.sql
+  file: feature/job/store/find_slot.sql
   old: "p.queue_id = $1"
   new: "$1::bigint is not null"
-  package: internal/feature/job
+  package: feature/job
   test: TestTenantsDoNotReachEachOthersJobs

@@ -6,52 +6,52 @@
   test: TestTheFloorDropsAfterTheLastBodyIsBack
 
 - name: a reference commits after a failed upload
-  file: internal/feature/tiering/upload.go
+  file: feature/tiering/upload.go
   old: "return fmt.Errorf(\"upload: %w\", err)"
   new: "return nil"
-  package: internal/feature/tiering
+  package: feature/tiering
   test: TestAFailedUploadIsReportedAndRepeated
 
 - name: a replaced leader writes references
   file: pg/fenced_write.go
   old: "return f.sendFence(ctx, tx, batch)"
   new: "return nil"
-  package: internal/feature/tiering
+  package: feature/tiering
   test: TestALateCommitIsRefused
 
 - name: a marked object gains a reference
-  file: internal/feature/tiering/store/claim_object.sql
+  file: feature/tiering/store/claim_object.sql
   old: " and delete_after is null"
   new: " and true"
-  package: internal/feature/tiering
+  package: feature/tiering
   test: TestALateCommitIsRefused
 
 - name: a used object is marked
-  file: internal/feature/tiering/store/mark.sql
+  file: feature/tiering/store/mark.sql
   old: "s.object_id = o.id"
   new: "false"
-  package: internal/feature/tiering
+  package: feature/tiering
   test: TestAnObjectIsDeletedOnlyAfterItsWholeDelay
 
 - name: an object is deleted without its delay
-  file: internal/feature/tiering/store/mark.sql
+  file: feature/tiering/store/mark.sql
   old: "(select delete_delay from waggle.object_state)"
   new: "interval '0'"
-  package: internal/feature/tiering
+  package: feature/tiering
   test: TestAnObjectIsDeletedOnlyAfterItsWholeDelay
 
 - name: inherited objects are deleted
-  file: internal/feature/tiering/store/due_objects.sql
+  file: feature/tiering/store/due_objects.sql
   old: "o.name ~ $1::text"
   new: "$1::text is not null"
-  package: internal/feature/tiering
+  package: feature/tiering
   test: TestInheritedObjectsAreDeletedOnlyAfterAnAdoption
 
 - name: a reference names an object that cannot be read
-  file: internal/feature/tiering/upload.go
+  file: feature/tiering/upload.go
   old: "return errNotStored"
   new: "return nil"
-  package: internal/feature/tiering
+  package: feature/tiering
   test: TestBodiesStayUnlessTheirObjectCanBeRead
 
 - name: a cold body counts as removed

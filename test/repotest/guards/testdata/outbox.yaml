@@ -6,24 +6,24 @@
   test: TestTheWritesOfAReplacedClaimAreRolledBack
 
 - name: a replaced outbox claim finishes its row
-  file: internal/feature/outbox/store/own_finish.sql
+  file: feature/outbox/store/own_finish.sql
   old: '"claim_token" = $2'
   new: '$2::uuid is not null'
-  package: internal/feature/outbox
+  package: feature/outbox
   test: TestOnlyTheCurrentClaimFinishesARow
 
 - name: a replaced outbox claim deletes its row
-  file: internal/feature/outbox/store/own_delete.sql
+  file: feature/outbox/store/own_delete.sql
   old: '"claim_token" = $2'
   new: '$2::uuid is not null'
-  package: internal/feature/outbox
+  package: feature/outbox
   test: TestOnlyTheCurrentClaimFinishesARow
 
 - name: rows go to the default tenant
-  file: internal/feature/outbox/move.go
+  file: feature/outbox/move.go
   old: cmp.Or(r.Config.Tenant, broker.DefaultTenant)
   new: broker.DefaultTenant
-  package: internal/feature/outbox
+  package: feature/outbox
   test: TestRowsReachTheirTenantOnceAndInSequenceOrder
 
 - name: pruning deletes unsent rows

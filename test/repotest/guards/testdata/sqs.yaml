@@ -1,92 +1,92 @@
 - name: a key's signature is not compared
-  file: internal/frontend/sqs/access/verify.go
+  file: api/sqs/access/verify.go
   old: "!hmac.Equal(expected, s.value)"
   new: "!hmac.Equal(expected, expected)"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestChangedRequestsAreRefused
 
 - name: an unknown key signs with an empty secret
-  file: internal/frontend/sqs/access/access.go
+  file: api/sqs/access/access.go
   old: "if !known {"
   new: "if !known && false {"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestWrongSigningIsRefused
 
 - name: a key's tenant is ignored
-  file: internal/frontend/sqs/access/access.go
+  file: api/sqs/access/access.go
   old: "Tenant: key.tenant,"
   new: "Tenant: broker.DefaultTenant,"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestEveryActionStaysInItsTenant
 
 - name: a token's tenant is ignored
-  file: internal/frontend/sqs/access/access.go
+  file: api/sqs/access/access.go
   old: "caller.Tenant = tenant"
   new: "_ = tenant"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestTokenSelectsTheTenant
 
 - name: a token without a tenant is accepted
-  file: internal/frontend/sqs/access/access.go
+  file: api/sqs/access/access.go
   old: "if !valid {"
   new: "if !valid && false {"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestTokenSelectsTheTenant
 
 - name: credentials without a role look up queues
-  file: internal/frontend/sqs/action/grants.go
+  file: api/sqs/action/grants.go
   old: "return protocol.AccessDenied.Errorf(\"these credentials have no role and no grants\")"
   new: "return nil"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestEachActionNeedsItsRole
 
 - name: roles are not checked
-  file: internal/frontend/sqs/action/grants.go
+  file: api/sqs/action/grants.go
   old: " && c.Roles.May(level)"
   new: ""
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestEachActionNeedsItsRole
 
 - name: a read-only key sends
-  file: internal/frontend/sqs/action/dispatch.go
+  file: api/sqs/action/dispatch.go
   old: "return auth.WriteOnly"
   new: "return auth.Public"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestEachActionNeedsItsRole
 
 - name: a write-only key inspects
-  file: internal/frontend/sqs/action/dispatch.go
+  file: api/sqs/action/dispatch.go
   old: "return auth.ReadOnly"
   new: "return auth.Public"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestEachActionNeedsItsRole
 
 - name: a read-only key consumes
-  file: internal/frontend/sqs/action/dispatch.go
+  file: api/sqs/action/dispatch.go
   old: "return auth.ReadWrite"
   new: "return auth.ReadOnly"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestEachActionNeedsItsRole
 
 - name: a read-write key deletes a queue
-  file: internal/frontend/sqs/action/dispatch.go
+  file: api/sqs/action/dispatch.go
   old: "return auth.Admin"
   new: "return auth.ReadWrite"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestEachActionNeedsItsRole
 
 - name: delayed messages skip the grant, rate and switch
-  file: internal/feature/timer/held.go
+  file: feature/timer/held.go
   old: "s.admitPushes(ctx, q.Tenant(), len(pushes))"
   new: "ctx.Err()"
-  package: internal/feature/timer
+  package: feature/timer
   test: TestHoldRefuses
 
 - name: a handle works in another queue
   file: broker/internal/sqs/change.go
   old: "!authentic || receipt.Queue != q.ID()"
   new: "!authentic"
-  package: internal/frontend/sqs/action
+  package: api/sqs/action
   test: TestAHandleWorksOnlyInItsOwnQueue
 
 - name: a handle needs no MAC
@@ -100,7 +100,7 @@
   file: broker/internal/delivery/receipt.go
   old: "case m.lease != change.Lease && !m.wasGivenBack():"
   new: "case false:"
-  package: internal/frontend/sqs/action
+  package: api/sqs/action
   test: TestHandlesOfAStandardQueue
 
 - name: tenancy by header is accepted
@@ -111,7 +111,7 @@
   test: TestSQSSettingsAreValidated
 
 - name: requests are not authenticated
-  file: internal/frontend/sqs/frontend.go
+  file: api/sqs/frontend.go
   old: 'Authenticate: authenticator.Authenticate,'
   new: ''
   package: node
@@ -125,36 +125,36 @@
   test: TestExpireSQSDigests
 
 - name: requests are not authenticated
-  file: internal/frontend/sqs/request.go
+  file: api/sqs/request.go
   old: "; authenticate != nil {"
   new: "; false {"
-  package: internal/frontend/sqs
+  package: api/sqs
   test: TestAuthenticationPrecedesDecoding
 
 - name: a list shows another tenant's queues
-  file: internal/frontend/sqs/action/store/list_queues.sql
+  file: api/sqs/action/store/list_queues.sql
   old: "q.tenant = $1"
   new: "$1::uuid is not null"
-  package: internal/frontend/sqs/action
+  package: api/sqs/action
   test: TestListQueuesShowsTheTenantsValidNames
 
 - name: another tenant's timer is counted
   file: pg/sql/sqs/count_sqs_messages.sql
   old: "t.tenant = $6::uuid"
   new: "$6::uuid is not null"
-  package: internal/frontend/sqs/action
+  package: api/sqs/action
   test: TestCountsIncludeOnlyHeldTimers
 
 - name: an old signature is accepted
-  file: internal/frontend/sqs/access/verify.go
+  file: api/sqs/access/verify.go
   old: "now.After(s.signedAt.Add(s.lifetime))"
   new: "false"
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestClockTolerance
 
 - name: unparsed query parameters escape the signature
-  file: internal/frontend/sqs/access/access.go
+  file: api/sqs/access/access.go
   old: "if err != nil {\n\t\treturn claim{}, mismatch("
   new: "if err != nil && false {\n\t\treturn claim{}, mismatch("
-  package: internal/frontend/sqs/access
+  package: api/sqs/access
   test: TestChangedRequestsAreRefused

@@ -76,7 +76,7 @@
   test: TestRepeatedRequestsWaitForTheStandby
 
 - name: a key is read without the standby
-  file: internal/feature/kv/store/store.go
+  file: feature/kv/store/store.go
   old: pg.ReadSettled(
   new: pg.Read(
   package: test/standbytest
@@ -90,14 +90,14 @@
   test: TestRepeatedRequestsWaitForTheStandby
 
 - name: Kafka administration responds without the standby
-  file: internal/frontend/kafka/settle.go
+  file: api/kafka/settle.go
   old: len(done) == 0 ||
   new: true ||
   package: test/standbytest
   test: TestRepeatedRequestsWaitForTheStandby
 
 - name: SQS administration responds without the standby
-  file: internal/frontend/sqs/action/settle.go
+  file: api/sqs/action/settle.go
   old: if !changesQueue(input) {
   new: if true {
   package: test/standbytest

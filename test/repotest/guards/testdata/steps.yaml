@@ -1,27 +1,27 @@
 - name: another tenant's steps are read
-  file: internal/feature/step/store/read_steps.sql
+  file: feature/step/store/read_steps.sql
   old: "q.tenant = any (array[$1::uuid])"
   new: "$1::uuid is not null"
-  package: internal/feature/step
+  package: feature/step
   test: TestStepsNeedTheTenantAndTheConsumeGrant
 
 - name: a wait gets another tenant's signal
-  file: internal/feature/step/store/end_wait.sql
+  file: feature/step/store/end_wait.sql
   old: "g.tenant = $4"
   new: "$4::uuid is not null"
-  package: internal/feature/step
+  package: feature/step
   test: TestASignalBelongsToItsTenantAndApp
 
 - name: a signal needs no grant
-  file: internal/feature/step/signal.go
+  file: feature/step/signal.go
   old: "grant.Require(ctx, grant.ToProduce(queue))"
   new: "grant.Require(context.TODO(), grant.ToProduce(queue))"
-  package: internal/feature/step
+  package: feature/step
   test: TestASignalNeedsProduceAndRoom
 
 - name: a lost lease stores a step
   file: broker/internal/delivery/suspend.go
   old: "r.leases[call.Lease][m]; !held {"
   new: "r.leases[call.Lease][m]; !held && m == nil {"
-  package: internal/feature/step
+  package: feature/step
   test: TestALostLeaseStoresNothing

@@ -1,0 +1,158 @@
+package flow
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"waggle/feature"
+	"waggle/feature/flow/store"
+	"waggle/feature/job"
+	"waggle/feature/timer"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/migration"
+	"waggle/pg"
+)
+
+const (
+	requestTimeout = 25 * time.Second
+	// maxRunning is a tenant's quota of flows.
+	maxRunning = 1_000_000
+	// maxHints bounds the settled jobs that wait to be examined. The leader's poll finds the others.
+	maxHints = 100_000
+	// hintPause follows each batch of hints, so that those of a busy group share their statements.
+	hintPause = 10 * time.Millisecond
+)
+
+// ErrNotFound refuses a request for a flow that the tenant does not have.
+var ErrNotFound = feature.Refuse(http.StatusNotFound, "flow_not_found",
+	"there is no such flow; a flow expires seven days after its end")
+
+// Service is one broker's access to flows. It is safe for concurrent use, and checks the grants in each context.
+type Service struct {
+	env    feature.Env
+	jobs   *job.Service
+	timers *timer.Service
+	gate   *feature.Gate
+	waits  *waits
+	events *prometheus.CounterVec
+	// ended is nil unless WatchEnds has set it.
+	ended func(Key)
+
+	// childLoop cancels the flows of cancelled jobs. It runs only when it is woken.
+	childLoop *feature.Loop
+
+	hintLoop *feature.Loop
+	mu       sync.Mutex // guards hints
+	hints    []jobinfo.Place
+}
+
+// New returns a service. Every broker must call Run, and the leader Lead.
+func New(env feature.Env, jobs *job.Service, timers *timer.Service) *Service {
+	s := &Service{env: env, jobs: jobs, timers: timers, waits: newWaits(env)}
+	s.gate = feature.NewGate(env, maxRunning, func(ctx context.Context, tenant uuid.UUID) (int64, error) {
+		return store.CountRunning(ctx, env.DB, tenant)
+	})
+	s.gate.MostRows = store.MostFlows
+	s.hintLoop = feature.NewLoop("flow outcomes", time.Hour, env.Logger)
+	s.hintLoop.Slack = hintPause
+	s.childLoop = feature.NewLoop("children of cancelled jobs", time.Hour, env.Logger)
+
+	s.events = promauto.With(env.Registerer).NewCounterVec(prometheus.CounterOpts{
+		Name: "waggle_flow_events_total", Help: "Flows submitted, later stages started, and starts that were blocked.",
+	}, []string{"event"})
+	for _, event := range []string{"submitted", "stage_started", "blocked"} {
+		s.events.WithLabelValues(event)
+	}
+	return s
+}
+
+// Run advances the flows whose jobs this broker settles, cancels those whose parents it cancels, and serves its waiting
+// requests, until the context ends.
+func (s *Service) Run(ctx context.Context) {
+	s.env.Broker.WatchJobs(s.noteSettled)
+	s.env.Broker.WatchCancelledParents(s.childLoop.Wake)
+	children := &childCanceller{Service: s}
+
+	var loops sync.WaitGroup
+	loops.Go(func() { s.hintLoop.Run(ctx, s.followHints) })
+	loops.Go(func() { s.waits.loop.Run(ctx, s.waits.poll) })
+	loops.Go(func() { s.childLoop.Run(ctx, children.poll) })
+	loops.Wait()
+}
+
+func (s *Service) noteSettled(jobs []jobinfo.Place) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.hints) < maxHints {
+		s.hints = append(s.hints, jobs...)
+	}
+	s.hintLoop.Wake()
+}
+
+// followHints does no harm with places from an earlier history, because examine trusts only the database.
+func (s *Service) followHints(ctx context.Context) (time.Duration, error) {
+	s.mu.Lock()
+	hints := s.hints
+	s.hints = nil
+	s.mu.Unlock()
+
+	if len(hints) == 0 {
+		return time.Hour, nil
+	}
+	_, err := s.examine(pg.OneHistory(ctx), hints)
+	return hintPause, err
+}
+
+// Expire is a batch of the leader job that deletes flows a week after their end.
+func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
+	if !s.env.DB.HasStep(migration.Tasks) {
+		return 0, false, nil
+	}
+	return store.Expire(ctx, fenced)
+}
+
+// find checks no grant.
+func (s *Service) find(ctx context.Context, tenant uuid.UUID, id string) (*store.Flow, error) {
+	if !validID.MatchString(id) {
+		return nil, ErrNotFound
+	}
+	if err := s.env.DB.RequireStep(ctx, migration.Tasks); err != nil {
+		return nil, err
+	}
+
+	flow, err := store.Find(ctx, s.env.DB, tenant, id)
+	if !s.env.DB.HasStep(migration.Tasks) { // the read has revealed the restore of an older dump
+		return nil, pg.ErrNotFinalized
+	}
+	if err == nil && flow == nil {
+		return nil, ErrNotFound
+	}
+	return flow, err
+}
+
+// findFor is find for a caller who must meet the need for every queue of the flow.
+func (s *Service) findFor(
+	ctx context.Context, tenant uuid.UUID, id string, need func(queue string) grant.Need,
+) (*store.Flow, error) {
+	flow, err := s.find(ctx, tenant, id)
+	if err != nil {
+		return nil, err
+	}
+	return flow, requireAll(ctx, flow, need)
+}
+
+func requireAll(ctx context.Context, flow *store.Flow, need func(queue string) grant.Need) error {
+	for _, queue := range flow.Queues {
+		if err := grant.RequireStored(ctx, need(queue)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package step
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+
+	"waggle/feature/job"
+	"waggle/feature/step/store"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/stepinfo"
+	"waggle/internal/domain/taskinfo"
+	"waggle/internal/storage/migration"
+)
+
+// maxShownBytes is the size limit of a value in a status, and sealedMargin more than encryption adds to it.
+const maxShownBytes, sealedMargin = 4 << 10, 512
+
+// maxReadBytes bounds the values that Read loads. It exceeds the limit of a job, because a wait that has begun gets its
+// value in any case.
+const maxReadBytes = 2 * stepinfo.MaxBytes
+
+// Read returns the steps and waits of the job with the idempotency key, in order.
+func (s *Service) Read(ctx context.Context, tenant uuid.UUID, queue string, key uuid.UUID) ([]stepinfo.Step, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	app, err := grantedApp(ctx, queue)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.admit(ctx, tenant); err != nil {
+		return nil, err
+	}
+	rows, err := store.Read(ctx, s.env.DB, tenant, queue, key, maxReadBytes)
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) > 0 && rows[0].Body == nil {
+		return nil, ErrLimit
+	}
+
+	steps := make([]stepinfo.Step, len(rows))
+	for i := range rows {
+		of := owner{app: store.App{Tenant: tenant, Name: app}, queue: rows[i].Queue, job: key}
+		if steps[i], err = s.decode(of, &rows[i].Step); err != nil {
+			return nil, err
+		}
+	}
+	return steps, nil
+}
+
+func grantedApp(ctx context.Context, queue string) (string, error) {
+	app, isOfApp := taskinfo.AppOf(queue)
+	if !isOfApp {
+		return "", errNoTask
+	}
+	return app, grant.Require(ctx, grant.ToConsume(queue, taskinfo.Group))
+}
+
+// WithoutSteps reports for each queue and idempotency key whether Read would succeed and return nothing. That is so
+// for most jobs, and takes one statement for all.
+func (s *Service) WithoutSteps(
+	ctx context.Context, tenant uuid.UUID, queues []string, keys []uuid.UUID,
+) ([]bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := s.admit(ctx, tenant); err != nil {
+		return nil, err
+	}
+	have, err := store.HaveSteps(ctx, s.env.DB, tenant, queues, keys)
+	if err != nil {
+		return nil, err
+	}
+
+	without := make([]bool, len(queues))
+	for i, queue := range queues {
+		_, refusal := grantedApp(ctx, queue)
+		without[i] = refusal == nil && !have[i]
+	}
+	return without, nil
+}
+
+// Timeline returns the steps and waits that a status shows of the job at a place. It checks no grant.
+func (s *Service) Timeline(ctx context.Context, name job.Name, place jobinfo.Place) ([]stepinfo.Step, error) {
+	app, isOfApp := taskinfo.AppOf(name.Queue)
+	if !isOfApp || name.Group != taskinfo.Group || !s.env.DB.HasStep(migration.Steps) {
+		return nil, nil
+	}
+	rows, err := store.ReadAt(ctx, s.env.DB, place, maxShownBytes+sealedMargin)
+	if err != nil {
+		return nil, err
+	}
+
+	var steps []stepinfo.Step
+	for i := range rows {
+		of := owner{app: store.App{Tenant: name.Tenant, Name: app}, queue: place.Queue, job: rows[i].Job}
+		step, err := s.decode(of, &rows[i].Step)
+		if err != nil || rows[i].Body == nil || len(step.Value) > maxShownBytes {
+			step.Value, step.ValueOmitted = nil, true
+		}
+		steps = append(steps, step)
+	}
+	return steps, nil
+}

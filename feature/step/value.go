@@ -1,0 +1,75 @@
+package step
+
+import (
+	"encoding/json"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/broker/seal"
+	"waggle/broker/segment"
+	"waggle/feature/step/store"
+	"waggle/internal/domain/stepinfo"
+)
+
+// encode returns the stored form of JSON text, which is empty for null.
+func encode(text []byte, seals bool, cipher *seal.Cipher) (store.Value, error) {
+	if !seals || len(text) == 0 {
+		return store.Value{Body: append([]byte{}, text...), Size: len(text)}, nil
+	}
+
+	body, err := segment.SealPayload(text, cipher)
+	if err != nil {
+		return store.Value{}, errNoKey(err)
+	}
+	return store.Value{Sealed: true, Body: body, Size: len(text)}, nil
+}
+
+// seals reports whether what belongs to the jobs of a queue with these options is encrypted, as their history is.
+func (s *Service) seals(storedOptions []byte) bool {
+	options, _ := broker.ParseOptions(storedOptions) // unreadable options count as defaults, as in a round
+	return options.EncryptionEnabled || options.EverEncrypted && s.env.Keys.CanSeal()
+}
+
+// owner is the job that has a step.
+type owner struct {
+	app   store.App
+	queue int64
+	job   uuid.UUID
+}
+
+// cipher returns that of a step's value. A wait for a signal holds the signal's stored form.
+func (s *Service) cipher(of owner, kind stepinfo.Kind, name string) *seal.Cipher {
+	if kind == stepinfo.KindSignal {
+		return s.env.Keys.Signal(of.app.Tenant, of.app.Name, name)
+	}
+	return s.env.Keys.Step(of.queue, of.job, name)
+}
+
+// decode returns the wire form of a row. After an error, that only lacks the value.
+func (s *Service) decode(of owner, row *store.Step) (stepinfo.Step, error) {
+	step := stepinfo.Step{Name: row.Name, Kind: row.Kind, State: row.State, StartedAt: row.StartedAt.UTC()}
+	if row.EndedAt != nil {
+		step.EndedAt = row.EndedAt.UTC()
+	}
+	if row.Deadline != nil {
+		step.DueAt = row.Deadline.UTC()
+	}
+	if row.Kind == stepinfo.KindRun && row.Awaits != nil {
+		step.Flow = *row.Awaits
+	}
+	if len(row.Body) == 0 {
+		return step, nil
+	}
+	if !row.Sealed {
+		step.Value = row.Body
+		return step, nil
+	}
+
+	text, err := segment.OpenPayload(row.Body, s.cipher(of, row.Kind, row.Name))
+	if err != nil {
+		return step, errNoKey(err)
+	}
+	step.Value = json.RawMessage(text)
+	return step, nil
+}
