@@ -183,13 +183,14 @@ func serveError(err error) error {
 	var gate *schema.GateError
 	var stranger *schema.StrangerError
 	var shape *schema.ShapeError
+	var blocked *schema.BlockedError
 	var address *node.AddressError
 	var database *node.DatabaseError
 	var refused *node.ConfigError
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &gate), errors.As(err, &stranger), errors.As(err, &shape):
+	case errors.As(err, &gate), errors.As(err, &stranger), errors.As(err, &shape), errors.As(err, &blocked):
 		return Fail(ExitGate, err)
 	case errors.As(err, &address):
 		return Fail(ExitAddress, err)

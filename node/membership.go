@@ -161,7 +161,7 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 	}
 	if err == nil && !heard.Registered {
 		n.logger.Warn("registry row was gone, registering again", zap.String("code", "WG0101"))
-		err = n.register(ctx)
+		err = n.registerAgain(ctx)
 	}
 	if err == nil && n.keyUnannounced.Load() {
 		err = n.announceKey(ctx)
@@ -185,6 +185,14 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 		n.reportWrite(failures, err)
 	}
 	return nil
+}
+
+// registerAgain follows a restore, which can also have lowered the floor.
+func (n *Node) registerAgain(ctx context.Context) error {
+	if err := schema.LockOutEarlier(ctx, n.db.Pool()); err != nil {
+		return err
+	}
+	return n.register(ctx)
 }
 
 // leaveCluster is called when the database turns out to have another cluster ID: it holds another cluster's dump, or is

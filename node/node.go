@@ -258,6 +258,8 @@ func (n *Node) openDatabase(ctx context.Context) error {
 		switch {
 		case errors.As(err, &stranger):
 			return stranger
+		case errors.As(err, new(*schema.BlockedError)):
+			return err
 		case err != nil:
 			return &DatabaseError{fmt.Errorf("apply schema: %w", err)}
 		}
@@ -299,8 +301,15 @@ func (n *Node) checkGate(ctx context.Context) error {
 	if err != nil {
 		return &DatabaseError{err}
 	}
-	err = schema.Check(n.build, state)
-	n.refusedByGate(err)
+	if err := schema.Check(n.build, state); err != nil {
+		n.refusedByGate(err)
+		return err
+	}
+
+	err = schema.LockOutEarlier(ctx, n.db.Pool())
+	if err != nil && !errors.As(err, new(*schema.BlockedError)) {
+		return &DatabaseError{err}
+	}
 	return err
 }
 

@@ -74,6 +74,12 @@ var table = []Code{
 		Look:    `select a.pid, a.usename, a.application_name, clock_timestamp() - a.xact_start as open_for, left(a.query, 200) as query from pg_locks l join pg_stat_activity a on a.pid = l.pid where l.relation = 'waggle.gate'::regclass and l.granted`,
 	},
 	{
+		ID: "WG0028", Text: `is blocked by live brokers`,
+		Meaning: "A broker runs whose release is too old to share a cluster with this build (exit code 3).",
+		Remedy:  "Stop the brokers that the error names, or first upgrade them to the release that it names.",
+		Look:    `waggle migrate plan`,
+	},
+	{
 		ID:      "WG0031",
 		Text:    `cannot push to an encrypted queue without a key: set --encryption-key or --encryption-keys-file`,
 		Meaning: "A queue has `encryptionEnabled` set, but this broker has no encryption key. The pushed messages are not stored.",

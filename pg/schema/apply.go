@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -105,9 +107,11 @@ func (s Statement) short() string {
 	return string(text)
 }
 
-// Apply migrates the database at url. An empty database gets every system step and is finalized. Any other gets the pending
-// additive steps, up to the first that raises the floor or is held back. Concurrent calls are safe. If a step is pending, url must
-// bypass any transaction pooler. Typed errors: *UnfitError, *PoolerError, *BusyError, *StatementError.
+// Apply migrates the database at url. An empty database gets every system step and is finalized. Any other gets the
+// required steps, and then the additive ones up to the first that raises the floor. A hold stops it. Concurrent calls
+// are safe. If a step is pending, url must bypass any transaction pooler.
+//
+// Typed errors: *UnfitError, *PoolerError, *BusyError, *StatementError, *BlockedError.
 func Apply(ctx context.Context, url string, options Options) (Result, error) {
 	options.fill()
 	conn, err := connect(ctx, url)
@@ -191,31 +195,61 @@ func (a *applier) applyDue(ctx context.Context) (Result, error) {
 	if at.empty {
 		return a.create(ctx, due(a.options.Steps, at))
 	}
-	result := Result{Before: at.current, After: at.current}
-	for _, step := range due(a.options.Steps, at) {
-		if err := a.apply(ctx, step); err != nil {
-			return result, err
+	steps := due(a.options.Steps, at)
+	if at.registry && slices.ContainsFunc(steps, isRequired) {
+		if err := checkWindow(ctx, a.conn); err != nil {
+			return Result{Before: at.current, After: at.current}, err
 		}
-		result.After = step.Version
-		result.Applied = append(result.Applied, step)
 	}
-	return result, nil
+	done, err := a.advance(ctx, steps, at)
+	return done.Result, err
 }
 
-// due returns the system steps to apply without finalize. It stops at a hold, and before a step that raises the floor unless the
-// database is empty or an interrupted finalize has already raised it.
+// due returns the system steps to apply without finalize. It stops at a hold. It also stops before a step that raises
+// the floor, unless that is required, the database is empty, or an interrupted finalize has already raised the floor.
 func due(steps []Step, at place) []Step {
 	var result []Step
 	for _, step := range steps {
 		if step.Scope != System || step.Version <= at.current {
 			continue
 		}
-		if step.RaisesFloor && step.Version > at.floor && !at.empty || at.hold != nil && step.Version > *at.hold {
+		needsFinalize := step.RaisesFloor && step.Version > at.floor && !step.Required && !at.empty
+		isHeld := at.hold != nil && step.Version > *at.hold
+		if needsFinalize || isHeld {
 			break
 		}
 		result = append(result, step)
 	}
 	return result
+}
+
+// advance raises the floors of system steps, and applies those that are pending. The error is a *BlockedError, and
+// nothing has changed, if that would lock out a live broker.
+func (a *applier) advance(ctx context.Context, steps []Step, at place) (Finalized, error) {
+	done := Finalized{Before: at.current, After: at.current, Floor: at.floor}
+	if floor := floorAt(steps, math.MaxInt); at.registry && floor > at.floor {
+		if err := blockedBy(ctx, a.conn, floor); err != nil {
+			return done, err
+		}
+	}
+
+	for _, step := range steps {
+		if step.RaisesFloor && step.Version > done.Floor {
+			if err := a.raiseFloor(ctx, step.Version); err != nil {
+				return done, err
+			}
+			done.Floor = step.Version
+		}
+		if step.Version <= at.current {
+			continue
+		}
+		if err := a.apply(ctx, step); err != nil {
+			return done, err
+		}
+		done.After = step.Version
+		done.Applied = append(done.Applied, step)
+	}
+	return done, nil
 }
 
 func (a *applier) apply(ctx context.Context, step Step) error {

@@ -7,11 +7,11 @@ import (
 
 // What this build needs and knows. BuildKnows is the number of its last system step; a test holds the two together.
 const (
-	// BuildNeeds is the lowest step that this build's SQL runs on.
-	BuildNeeds = 10
+	// BuildNeeds is the lowest step that this build's SQL runs on. It is also the lowest floor; see window.go.
+	BuildNeeds = 27
 	// BuildStarts is the step that a start of this build brings an existing, never finalized database to: the last one before
-	// the first that raises the floor. An empty database goes to BuildKnows.
-	BuildStarts = 10
+	// the first after BuildNeeds that raises the floor. An empty database goes to BuildKnows.
+	BuildStarts = 28
 	// BuildKnows is the highest step that this build contains.
 	BuildKnows = 34
 	// RecordNeeds is the lowest record format that this build can read.

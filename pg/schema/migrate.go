@@ -210,10 +210,10 @@ func (m *Migration) status(ctx context.Context, q rowsQuerier, build Build) (*St
 	if at.current == 0 {
 		return status, nil
 	}
-	if status.Brokers, err = m.members(ctx, q); err != nil {
+	if status.Brokers, err = liveMembers(ctx, q); err != nil {
 		return nil, err
 	}
-	aim := m.floorAt(m.last())
+	aim := floorAt(m.options.Steps, m.last())
 	for i := range status.Brokers {
 		status.Brokers[i].Blocks = status.Brokers[i].Knows < aim
 	}
@@ -278,8 +278,7 @@ func (m *Migration) lock(ctx context.Context) (a *applier, at place, err error) 
 	return a, at, err
 }
 
-// Up lifts a hold and applies additive steps up to target, zero for all that a boot would apply. On an empty database it also
-// applies the steps that raise the floor.
+// Up lifts a hold and applies the steps that Apply would, up to target unless that is zero.
 func (m *Migration) Up(ctx context.Context, target int) (Result, error) {
 	if err := m.checkTarget(target); err != nil {
 		return Result{}, err
@@ -333,8 +332,8 @@ func (m *Migration) Finalize(ctx context.Context, target int, dryRun bool) (Fina
 		return done, err
 	}
 	if dryRun {
-		done.Floor = max(at.floor, m.floorAt(target))
-		return done, m.blockedBy(ctx, m.conn, done.Floor)
+		done.Floor = max(at.floor, floorAt(m.options.Steps, target))
+		return done, blockedBy(ctx, m.conn, done.Floor)
 	}
 	a, at, err := m.lock(ctx)
 	if err != nil {
@@ -346,47 +345,8 @@ func (m *Migration) Finalize(ctx context.Context, target int, dryRun bool) (Fina
 	if err := at.heldBelow(target); err != nil {
 		return done, err
 	}
-	// Before anything is applied, so that a blocked call changes nothing.
-	if err := m.blockedBy(ctx, m.conn, m.floorAt(target)); err != nil {
-		return done, err
-	}
-	for _, step := range upTo(m.options.Steps, target) {
-		if step.Scope != System {
-			continue
-		}
-		if step.RaisesFloor && step.Version > done.Floor {
-			if err := m.raiseFloor(ctx, a, step.Version); err != nil {
-				return done, err
-			}
-			done.Floor = step.Version
-		}
-		if step.Version <= at.current {
-			continue
-		}
-		if err := a.apply(ctx, step); err != nil {
-			return done, err
-		}
-		done.After = step.Version
-		done.Applied = append(done.Applied, step)
-	}
-	return done, nil
-}
-
-// raiseFloor shuts out all builds that do not know the step. A writer of an older build that is in the middle of a
-// transaction is waited for; whoever begins one after this finds the floor in it.
-func (m *Migration) raiseFloor(ctx context.Context, a *applier, floor int) error {
-	err := m.underGateLock(ctx, a, func(tx pgx.Tx) error {
-		if err := m.blockedBy(ctx, tx, floor); err != nil {
-			return err
-		}
-		_, err := tx.Exec(ctx, sqlText("gate_raise"), floor)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("raise floor to step %d: %w", floor, err)
-	}
-	m.options.Logger.Info("minimum compatible version raised", zap.Int("step", floor))
-	return nil
+	steps := slices.DeleteFunc(upTo(m.options.Steps, target), func(s Step) bool { return s.Scope != System })
+	return a.advance(ctx, steps, at)
 }
 
 // Down takes the schema back to target and keeps it there until Up: first no build that needs more is admitted any more,
@@ -429,7 +389,7 @@ func (m *Migration) Down(ctx context.Context, target int, accepted ...string) (R
 	if _, err := sequences.Advance(ctx, m.conn); err != nil { // pending replays become dead letters, which need IDs
 		return result, err
 	}
-	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
+	err = a.underGateLock(ctx, func(tx pgx.Tx) error {
 		if err := m.needMore(ctx, tx, target, nil); err != nil {
 			return err
 		}
@@ -464,7 +424,7 @@ func (m *Migration) Down(ctx context.Context, target int, accepted ...string) (R
 			result.Applied = append(result.Applied, step)
 		}
 	}
-	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
+	err = a.underGateLock(ctx, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, sqlText("gate_lower"), m.floorAfterDown(at.floor, target))
 		return err
 	})
@@ -498,8 +458,8 @@ func (m *Migration) last() (last int) {
 }
 
 // floorAt is the floor that the steps up to target ask for.
-func (m *Migration) floorAt(target int) (floor int) {
-	for _, step := range m.options.Steps {
+func floorAt(steps []Step, target int) (floor int) {
+	for _, step := range steps {
 		if step.Scope == System && step.RaisesFloor && step.Version <= target {
 			floor = max(floor, step.Version)
 		}
@@ -513,7 +473,7 @@ func (m *Migration) floorAfterDown(floor, target int) int {
 	if floor <= target && slices.ContainsFunc(compat.Features, hasRaisedIt) {
 		return floor
 	}
-	return max(m.floorAt(target), 1)
+	return max(floorAt(m.options.Steps, target), 1)
 }
 
 func (m *Migration) checkTarget(target int) error {
@@ -527,7 +487,7 @@ func upTo(steps []Step, target int) []Step {
 	return slices.DeleteFunc(slices.Clone(steps), func(s Step) bool { return s.Version > target })
 }
 
-func (m *Migration) members(ctx context.Context, q rowsQuerier) ([]Member, error) {
+func liveMembers(ctx context.Context, q rowsQuerier) ([]Member, error) {
 	scan := func(row pgx.CollectableRow) (b Member, err error) {
 		return b, row.Scan(&b.Name, &b.Version, &b.Needs, &b.Knows, &b.RecordKnows, &b.SeenAgo, &b.HTTP)
 	}
@@ -539,8 +499,8 @@ func (m *Migration) members(ctx context.Context, q rowsQuerier) ([]Member, error
 }
 
 // blockedBy is a *BlockedError when a live broker does not know the floor.
-func (m *Migration) blockedBy(ctx context.Context, q rowsQuerier, floor int) error {
-	members, err := m.members(ctx, q)
+func blockedBy(ctx context.Context, q rowsQuerier, floor int) error {
+	members, err := liveMembers(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -553,7 +513,7 @@ func (m *Migration) blockedBy(ctx context.Context, q rowsQuerier, floor int) err
 
 // needMore is a *BlockedError when a live broker needs more than the step target.
 func (m *Migration) needMore(ctx context.Context, q rowsQuerier, target int, anyway error) error {
-	members, err := m.members(ctx, q)
+	members, err := liveMembers(ctx, q)
 	if err != nil {
 		return err
 	}

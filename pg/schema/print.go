@@ -3,6 +3,7 @@ package schema
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 
 	leftovers "waggle/internal/storage/leftover/store"
@@ -91,8 +92,12 @@ func (b *script) create(steps []Step, build string, hasSchema bool, lockKey int3
 
 // upgrade writes the steps as short transactions that can run beside traffic.
 func (b *script) upgrade(steps []Step, build string) {
+	lastFloor := floorAt(steps, math.MaxInt)
 	for _, step := range steps {
 		fmt.Fprintf(b, "\n-- %s\n", step.File)
+		if step.RaisesFloor {
+			b.statement(fmt.Sprintf(sqlText("script_floor"), step.Version, lastFloor, int(LiveWithin.Seconds())))
+		}
 		for _, group := range grouped(step.Statements) {
 			if len(group) == 1 {
 				b.statement(group[0].Text)

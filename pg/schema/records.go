@@ -39,7 +39,7 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 	if err != nil {
 		return nil, err
 	}
-	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
+	err = a.underGateLock(ctx, func(tx pgx.Tx) error {
 		missing, err := collect(ctx, tx, pgx.RowTo[string], sqlText("records_missing"), queues.Tenant, queues.Names)
 		if err != nil {
 			return fmt.Errorf("find queues: %w", err)
@@ -94,7 +94,7 @@ func (m *Migration) SetRecordFormat(ctx context.Context, format int, dryRun bool
 	if err != nil {
 		return err
 	}
-	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
+	err = a.underGateLock(ctx, func(tx pgx.Tx) error {
 		if err := m.recordsBlocked(ctx, tx, format); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (m *Migration) checkFormat(ctx context.Context, format int) error {
 
 // recordsBlocked is a *BlockedError when a live broker does not know the format.
 func (m *Migration) recordsBlocked(ctx context.Context, q rowsQuerier, format int) error {
-	members, err := m.members(ctx, q)
+	members, err := liveMembers(ctx, q)
 	if err != nil {
 		return err
 	}

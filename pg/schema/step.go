@@ -29,7 +29,9 @@ type Step struct {
 	File    string
 	// RaisesFloor says that builds which do not know the step must not run once it is in force.
 	RaisesFloor bool
-	Statements  []Statement
+	// Required says that this build cannot run without the step, so a start applies it even if it raises the floor.
+	Required   bool
+	Statements []Statement
 	// Down undoes the step, last change first; nil when it cannot be undone. Its statements may be repeated as well.
 	Down []Statement
 }
@@ -50,6 +52,7 @@ func Steps() []Step {
 	if err != nil {
 		panic(err) // a test reads them
 	}
+	markRequired(steps)
 	return steps
 }
 

@@ -15,7 +15,7 @@ func TestBuildConstantsMatchTheSteps(t *testing.T) {
 	floor, starts := 0, 0
 	for _, step := range schema.Steps() {
 		last[step.Scope] = step
-		if step.Scope == schema.System && step.RaisesFloor {
+		if step.Scope == schema.System && step.RaisesFloor && !step.Required {
 			floor = step.Version
 		}
 		if step.Scope == schema.System && floor == 0 {
