@@ -84,6 +84,9 @@ func (d *DB) recognise(ctx context.Context, conn *pgx.Conn) error {
 
 // versionAfterMove returns the schema version of a new history, and otherwise zero. A restore can take migrations back
 // and leave their tables, which nothing may use until the next heartbeat.
+//
+// A broker that has started refuses a history that is too old for this build. The error wraps a *schema.GateError,
+// with which the next heartbeat ends the broker. A new start migrates the database.
 func (d *DB) versionAfterMove(ctx context.Context, conn *pgx.Conn, reached server) (int, error) {
 	known := d.newestServer()
 	if !known.mark.Installed() || !reached.mark.Installed() || reached.continues(known) {
@@ -92,6 +95,14 @@ func (d *DB) versionAfterMove(ctx context.Context, conn *pgx.Conn, reached serve
 
 	version, err := schema.Current(ctx, conn)
 	if err != nil {
+		return 0, fmt.Errorf("%w: %w", errUnprepared, err)
+	}
+	if hasJoined := d.cluster.Load() != nil; !hasJoined {
+		return version, nil
+	}
+
+	build := schema.Releases[len(schema.Releases)-1].Build
+	if err := schema.Check(build, schema.State{Current: version}); err != nil {
 		return 0, fmt.Errorf("%w: %w", errUnprepared, err)
 	}
 	return version, nil
