@@ -63,7 +63,8 @@ func appendMember(dst []byte, m *Member) []byte {
 
 // showSchema is GET /api/v1/cluster/schema. The JSON names are those of `waggle migrate status --output json`.
 func (s *Server) showSchema(x *exchange) {
-	status, err := s.parts.Cluster.Schema(x.briefIfAsked())
+	query := parseQuery(x.r.URL.RawQuery)
+	status, err := s.parts.Cluster.Schema(x.r.Context(), query.looseFlag("brief"))
 	if err != nil {
 		x.failBroker("schema not read", err)
 		return

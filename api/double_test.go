@@ -182,6 +182,10 @@ func (d *double) Queues(_ context.Context, tenant uuid.UUID) ([]admin.QueueSumma
 	return d.queues, d.err
 }
 
+func (d *double) BriefQueues(ctx context.Context, tenant uuid.UUID, _ string) ([]admin.QueueSummary, error) {
+	return d.Queues(ctx, tenant)
+}
+
 func (d *double) Queue(_ context.Context, tenant uuid.UUID, name string) (*admin.QueueDetail, error) {
 	d.tenant, d.looked = tenant, name
 	return d.queue, d.err
@@ -196,7 +200,7 @@ func (d *double) View() ClusterView { return d.view }
 
 func (d *double) Leader() *Leader { return d.leader }
 
-func (d *double) Schema(context.Context) (*admin.SchemaStatus, error) {
+func (d *double) Schema(context.Context, bool) (*admin.SchemaStatus, error) {
 	return &admin.SchemaStatus{
 		Build: schema.BuildStatus{Pending: []int{}, PendingFinalize: []int{}}, Brokers: []schema.Member{}, Queues: []schema.QueueFormat{},
 	}, d.err

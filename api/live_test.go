@@ -99,7 +99,7 @@ func (nobody) Leader() *api.Leader                { return nil }
 func (nobody) Database(context.Context) error     { return nil }
 func (nobody) Readiness() api.Readiness           { return api.Readiness{Ready: true} }
 
-func (nobody) Schema(context.Context) (*admin.SchemaStatus, error) {
+func (nobody) Schema(context.Context, bool) (*admin.SchemaStatus, error) {
 	hold := 9
 	return &admin.SchemaStatus{
 		Database: schema.DatabaseStatus{Current: 9, Floor: 1, RecordFloor: 2, RecordFormat: 2, Hold: &hold},

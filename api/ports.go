@@ -57,6 +57,7 @@ type Reads interface {
 	MessageReads
 
 	Queues(ctx context.Context, tenant uuid.UUID) ([]admin.QueueSummary, error)
+	BriefQueues(ctx context.Context, tenant uuid.UUID, near string) ([]admin.QueueSummary, error)
 	// Queue answers nil without an error when there is no such queue.
 	Queue(ctx context.Context, tenant uuid.UUID, name string) (*admin.QueueDetail, error)
 	DeadLetters(ctx context.Context, tenant uuid.UUID, filter admin.DeadLetterFilter) ([]admin.DeadLetter, error)
@@ -71,7 +72,8 @@ type Cluster interface {
 	// Exchange is nil for a broker that talks to no other.
 	Exchange() *Exchange
 	Mesh() MeshStatus
-	Schema(ctx context.Context) (*admin.SchemaStatus, error)
+	// Schema leaves out the queues if brief is set.
+	Schema(ctx context.Context, brief bool) (*admin.SchemaStatus, error)
 	LeaderControl
 }
 

@@ -265,7 +265,7 @@ func (l *live) requireUnfinished(group string, pending, leased float64) {
 	}
 	require.Equal(l, pending, listed[group])
 
-	lags, _, err := l.db.MeasureLag(l.Context(), 10)
+	lags, _, err := l.db.MeasureLag(l.Context(), nil, 10)
 	require.NoError(l, err)
 	for i := range lags {
 		require.Equal(l, lags[i].Records > 0, lags[i].Seconds > 0, "a replay has an age")

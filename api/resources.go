@@ -1,30 +1,25 @@
 package api
 
 import (
-	"context"
 	"net/http"
 	"strconv"
 
 	"go.uber.org/zap"
 
 	"waggle/feature/admin"
-	"waggle/internal/domain/brief"
 	"waggle/internal/domain/queuesize"
 )
-
-// briefIfAsked returns the request's context, marked if the request has brief=true.
-func (x *exchange) briefIfAsked() context.Context {
-	query := parseQuery(x.r.URL.RawQuery)
-	if query.looseFlag("brief") {
-		return brief.Near(x.r.Context(), query.loose("near"))
-	}
-	return x.r.Context()
-}
 
 // listQueues is GET /api/v1/resources/queues. Its parameter stats=cached changes nothing: the numbers are always those of
 // the last statistics pass.
 func (s *Server) listQueues(x *exchange) {
-	queues, err := s.parts.Reads.Queues(x.briefIfAsked(), x.tenant)
+	var queues []admin.QueueSummary
+	var err error
+	if query := parseQuery(x.r.URL.RawQuery); query.looseFlag("brief") {
+		queues, err = s.parts.Reads.BriefQueues(x.r.Context(), x.tenant, query.loose("near"))
+	} else {
+		queues, err = s.parts.Reads.Queues(x.r.Context(), x.tenant)
+	}
 	if err != nil {
 		x.failBroker("list queues failed", err)
 		return

@@ -124,7 +124,7 @@ func TestTheLimitOnManyReplaysIsExactDespiteGapsInTheirIDs(t *testing.T) {
 	queue := int64(j.number("select id from waggle.queue"))
 	letters, err := db.ReplayLetters(t.Context(), queue, []int64{1, 2, 3}, 1<<20)
 	require.NoError(t, err)
-	result, err := db.ReplayForGroups(t.Context(), queue, letters, 602)
+	result, err := db.ReplayForGroups(t.Context(), queue, letters, 602, nil)
 	require.NoError(t, err)
 	require.Equal(t, 2, result.Replayed)
 	require.True(t, result.Full)

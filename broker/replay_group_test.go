@@ -460,7 +460,7 @@ func TestAGroupHasALimitedNumberOfReplays(t *testing.T) {
 	letters, err = db.ReplayLetters(t.Context(), queue, ids, 1<<20)
 	require.NoError(t, err)
 
-	result, err := db.ReplayForGroups(t.Context(), queue, letters, 1)
+	result, err := db.ReplayForGroups(t.Context(), queue, letters, 1, nil)
 	require.NoError(t, err)
 	require.Equal(t, 1, result.Replayed)
 	require.True(t, result.Full)
@@ -519,7 +519,7 @@ func TestAPollFindsAReplayThatNoBrokerAnnounced(t *testing.T) {
 		queue := int64(j.number("select id from waggle.queue"))
 		letters, err := db.ReplayLetters(t.Context(), queue, []int64{1}, 1<<20)
 		require.NoError(t, err)
-		_, err = db.ReplayForGroups(t.Context(), queue, letters, 1)
+		_, err = db.ReplayForGroups(t.Context(), queue, letters, 1, nil)
 		require.NoError(t, err)
 		waiting(0)
 	})

@@ -24,7 +24,7 @@ func TestSuspendedJobsAreNotPartOfTheLimitOfPendingReplays(t *testing.T) {
 			ID:        int64(j.number("select min(id) from waggle.dead_letter")),
 			Partition: int64(j.number("select id from waggle.partition")), Group: "workers",
 		}
-		result, err := j.brokers[0].db.ReplayForGroups(t.Context(), queue, []pg.ReplayLetter{letter}, limit)
+		result, err := j.brokers[0].db.ReplayForGroups(t.Context(), queue, []pg.ReplayLetter{letter}, limit, nil)
 		require.NoError(t, err)
 		return result.Full
 	}

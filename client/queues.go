@@ -8,8 +8,6 @@ import (
 	"net/url"
 	"strconv"
 	"time"
-
-	"waggle/internal/domain/brief"
 )
 
 // Configuration creates a queue or changes its options.
@@ -156,15 +154,29 @@ func (c *Client) Queues(ctx context.Context) ([]QueueSummary, error) {
 	var got struct {
 		Queues []QueueSummary `json:"queues"`
 	}
-	path := "/api/v1/resources/queues"
-	if brief.Wanted(ctx) {
-		path += "?brief=true"
-	}
-	if name := brief.NearName(ctx); name != "" {
-		path += "&near=" + url.QueryEscape(name)
-	}
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
+	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/resources/queues"}, &got)
 	return got.Queues, err
+}
+
+// QueueNames lists the names of the tenant's queues, which costs the broker less than Queues. If near is not empty, it
+// lists only the names around that one, in alphabetical order.
+func (c *Client) QueueNames(ctx context.Context, near string) ([]string, error) {
+	var got struct {
+		Queues []QueueSummary `json:"queues"`
+	}
+	path := "/api/v1/resources/queues?brief=true"
+	if near != "" {
+		path += "&near=" + url.QueryEscape(near)
+	}
+	if _, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got); err != nil {
+		return nil, err
+	}
+
+	names := make([]string, len(got.Queues))
+	for i := range got.Queues {
+		names[i] = got.Queues[i].Name
+	}
+	return names, nil
 }
 
 // Queue describes one queue; an unknown one is an *Error with status 404.

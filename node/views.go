@@ -10,6 +10,7 @@ import (
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/feature/admin"
+	"waggle/internal/domain/brief"
 	"waggle/mesh"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -64,7 +65,10 @@ func (c *cluster) Leader() *api.Leader {
 }
 
 // Schema implements api.Cluster.
-func (c *cluster) Schema(ctx context.Context) (*admin.SchemaStatus, error) {
+func (c *cluster) Schema(ctx context.Context, isBrief bool) (*admin.SchemaStatus, error) {
+	if isBrief {
+		ctx = brief.With(ctx)
+	}
 	status, err := schema.ReadStatus(ctx, c.db.General(), c.build)
 	return status, unavailable(err)
 }

@@ -6,12 +6,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"waggle/internal/domain/brief"
 	"waggle/internal/domain/grant"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-	"waggle/internal/storage/queuescope"
 )
 
 // ListedQueue is a queue row as people see it.
@@ -32,12 +30,20 @@ func (d *DB) ListQueues(ctx context.Context, tenant uuid.UUID, name *string) ([]
 	if name == nil { // the caller has authorized a queue that it names
 		granted = grant.Inspectable(ctx)
 	}
-	near := brief.NearName(ctx)
-	if name == nil && near != "" && utf8.ValidString(near) && !strings.Contains(near, "\x00") {
-		return collect(ctx, d.pool, "list_queues_near", pgx.RowToStructByPos[ListedQueue],
-			[16]byte(tenant), near, granted, brief.Neighbours)
-	}
 	return collect(ctx, d.pool, "list_queues", pgx.RowToStructByPos[ListedQueue], [16]byte(tenant), name, granted)
+}
+
+// QueueNeighbours is how many queues ListQueuesNear returns before a name, and from it on.
+const QueueNeighbours = 25
+
+// ListQueuesNear returns the tenant's queues around a name, in alphabetical order. It is ListQueues for a name that is
+// empty or that PostgreSQL cannot store.
+func (d *DB) ListQueuesNear(ctx context.Context, tenant uuid.UUID, near string) ([]ListedQueue, error) {
+	if near == "" || !utf8.ValidString(near) || strings.Contains(near, "\x00") {
+		return d.ListQueues(ctx, tenant, nil)
+	}
+	return collect(ctx, d.pool, "list_queues_near", pgx.RowToStructByPos[ListedQueue],
+		[16]byte(tenant), near, grant.Inspectable(ctx), QueueNeighbours)
 }
 
 // ListAllQueues returns the queues of all tenants, newest first.
@@ -133,9 +139,10 @@ type GroupLag struct {
 	Seconds float64
 }
 
-// MeasureLag returns the groups that are furthest behind, at most limit, and how many groups there are.
-func (d *DB) MeasureLag(ctx context.Context, limit int) (lags []GroupLag, groups int, err error) {
-	lags, groups, err = measureLag(ctx, d.pool, limit)
+// MeasureLag returns the groups that are furthest behind, at most limit, and how many groups there are. It measures the
+// queues with these IDs, or all for nil. Pending replays count in any queue.
+func (d *DB) MeasureLag(ctx context.Context, queues []int64, limit int) (lags []GroupLag, groups int, err error) {
+	lags, groups, err = measureLag(ctx, d.pool, queues, limit)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -145,10 +152,10 @@ func (d *DB) MeasureLag(ctx context.Context, limit int) (lags []GroupLag, groups
 	return lags, max(groups, len(lags)), err
 }
 
-func measureLag(ctx context.Context, db querier, limit int) (lags []GroupLag, groups int, err error) {
+func measureLag(ctx context.Context, db querier, queues []int64, limit int) (lags []GroupLag, groups int, err error) {
 	lags, err = collect(ctx, db, "measure_lag", func(row pgx.CollectableRow) (l GroupLag, err error) {
 		err = row.Scan((*[16]byte)(&l.Tenant), &l.Queue, &l.Group, &l.Records, &l.Seconds, &groups)
 		return l, err
-	}, limit, queuescope.Of(ctx))
+	}, limit, queues)
 	return lags, groups, err
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/storage/queuescope"
 )
 
 // CrowdedGroup is a group with key or message delivery that has many open messages.
@@ -23,14 +22,14 @@ type CrowdedGroup struct {
 
 // CrowdedGroups returns up to limit groups that have at least that many open messages, the fullest first. A maxOpen
 // below the default lowers the number in proportion. A higher one does not raise it, because a broker may lack the
-// memory for it.
-func (d *DB) CrowdedGroups(ctx context.Context, open int64, limit int) ([]CrowdedGroup, error) {
+// memory for it. It reads the queues with these IDs, or all for nil.
+func (d *DB) CrowdedGroups(ctx context.Context, queues []int64, open int64, limit int) ([]CrowdedGroup, error) {
 	return collect(ctx, d.pool, "examine_open", pgx.RowToStructByPos[CrowdedGroup], open, limit, jobinfo.DefaultMaxOpen,
-		queuescope.Of(ctx))
+		queues)
 }
 
-// CrowdedGroups is DB.CrowdedGroups.
+// CrowdedGroups is DB.CrowdedGroups for all queues.
 func (e *Examination) CrowdedGroups(ctx context.Context, open int64, limit int) ([]CrowdedGroup, error) {
 	return collect(ctx, e.conn, "examine_open", pgx.RowToStructByPos[CrowdedGroup], open, limit, jobinfo.DefaultMaxOpen,
-		queuescope.Of(ctx))
+		nil)
 }

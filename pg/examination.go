@@ -244,7 +244,7 @@ func (e *Examination) Brokers(ctx context.Context) ([]Broker, error) {
 
 // Lag returns the groups that are furthest behind.
 func (e *Examination) Lag(ctx context.Context, limit int) ([]GroupLag, error) {
-	lags, _, err := measureLag(ctx, e.conn, limit)
+	lags, _, err := measureLag(ctx, e.conn, nil, limit)
 	if err != nil {
 		return nil, err
 	}

@@ -12,13 +12,14 @@ import (
 
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/queuesize"
-	"waggle/internal/storage/queuescope"
 )
 
 // SizeQuery selects the queues of QueueSizes.
 type SizeQuery struct {
 	// Only, if set, is the one queue to read.
 	Only *QueueName
+	// Among, if not nil, has the IDs of the queues to choose from.
+	Among []int64
 	// Limit bounds the queues. Those near their maxBytes come first, and then the largest.
 	Limit int
 	// Growth and Holders, if set, select the queues that get those figures, which cost more.
@@ -49,7 +50,7 @@ func queueSizes(ctx context.Context, db querier, query SizeQuery) ([]*queuesize.
 		tenant, name = &query.Only.Tenant, &query.Only.Name
 	}
 	rows, err := collect(ctx, db, "size_list", pgx.RowToStructByPos[row],
-		queuesize.Weights(tenant, name, queuesize.NearlyFullShare, query.Limit, queuescope.Of(ctx))...)
+		queuesize.Weights(tenant, name, queuesize.NearlyFullShare, query.Limit, query.Among)...)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,6 @@ import (
 
 	"waggle/internal/domain/audit"
 	"waggle/internal/storage/migration"
-	"waggle/internal/storage/replayhook"
 )
 
 // LetterFilter selects dead letters of one queue.
@@ -91,9 +90,14 @@ type GroupReplays struct {
 	Full, Kafka bool
 }
 
+// ReplayHook runs under the locks of the groups, just before the dead letters with these IDs become replays. Some of
+// them may be gone. It runs again if the transaction is retried, and its error rolls that back.
+type ReplayHook func(ctx context.Context, tx Tx, letters []int64) error
+
 // ReplayForGroups turns dead letters of one queue into replays for their own groups, in order and in one transaction.
-// A group gets no more than maxPending. It needs schema step 16.
-func (d *DB) ReplayForGroups(ctx context.Context, queue int64, letters []ReplayLetter, maxPending int,
+// A group gets no more than maxPending. before may be nil.
+func (d *DB) ReplayForGroups(
+	ctx context.Context, queue int64, letters []ReplayLetter, maxPending int, before ReplayHook,
 ) (result GroupReplays, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) error {
 		targets, err := d.lockReplayTargets(ctx, tx, queue, letters, maxPending)
@@ -121,8 +125,10 @@ func (d *DB) ReplayForGroups(ctx context.Context, queue int64, letters []ReplayL
 			hashes = append(hashes, int64(l.KeyHash))
 		}
 
-		if err := replayhook.Run(ctx, tx, ids); err != nil {
-			return err
+		if before != nil {
+			if err := before(ctx, tx, ids); err != nil {
+				return err
+			}
 		}
 		if err := tx.QueryRow(ctx, statement("replay_move"), ids, hashes).Scan(&result.Replayed); err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/domain/brief"
 	"waggle/pg"
 )
 
@@ -126,11 +125,11 @@ func TestAListNearANameHasItsNeighboursInTheTenant(t *testing.T) {
 	b.exec(insert, b.tenant, "")
 	b.exec(insert, uuid.New(), "-foreign")
 
-	queues, err := b.reader.Queues(brief.Near(t.Context(), "200"), b.tenant)
+	queues, err := b.reader.BriefQueues(t.Context(), b.tenant, "200")
 	require.NoError(t, err)
-	require.Len(t, queues, 2*brief.Neighbours)
+	require.Len(t, queues, 2*pg.QueueNeighbours)
 	for i, q := range queues {
-		require.Equal(t, fmt.Sprint(200-brief.Neighbours+i), q.Name)
+		require.Equal(t, fmt.Sprint(200-pg.QueueNeighbours+i), q.Name)
 	}
 }
 
@@ -220,7 +219,7 @@ func TestABriefListHasNamesButNoCounters(t *testing.T) {
 	b.partition(b.queue("q"), "p")
 	require.EqualValues(t, 1, b.only("q").Partitions)
 
-	queues, err := b.reader.Queues(brief.With(t.Context()), b.tenant)
+	queues, err := b.reader.BriefQueues(t.Context(), b.tenant, "")
 	require.NoError(t, err)
 	require.Equal(t, "q", queues[0].Name)
 	require.Zero(t, queues[0].Partitions)

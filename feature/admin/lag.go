@@ -13,7 +13,7 @@ import (
 
 // MeasureLag asks for the groups that are furthest behind, at most limit, and for the number of all groups. It is a
 // method of *pg.DB.
-type MeasureLag func(ctx context.Context, limit int) (lags []pg.GroupLag, groups int, err error)
+type MeasureLag func(ctx context.Context, queues []int64, limit int) (lags []pg.GroupLag, groups int, err error)
 
 const (
 	// lagInterval is the least time between two passes over the database, and lagShare how many times as long as it took a pass is over
@@ -150,7 +150,7 @@ func (c *LagCollector) refresh() <-chan struct{} {
 }
 
 func (c *LagCollector) pass(ctx context.Context, begun time.Time) {
-	lags, groups, err := c.measure(ctx, lagSeries)
+	lags, groups, err := c.measure(ctx, nil, lagSeries)
 	var due []float64
 	if err == nil {
 		due, err = c.measureDue(ctx, lags)

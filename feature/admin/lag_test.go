@@ -36,7 +36,7 @@ func TestLagIsMeasuredAtMostEveryHalfMinuteAndOnlyForScrapes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var passes atomic.Int64
-		c := NewLagCollector(func(_ context.Context, limit int) ([]pg.GroupLag, int, error) {
+		c := NewLagCollector(func(_ context.Context, _ []int64, limit int) ([]pg.GroupLag, int, error) {
 			require.Equal(t, lagSeries, limit)
 			n := passes.Add(1)
 			return []pg.GroupLag{{Tenant: uuid.Max, Queue: "bills", Group: "ledger", Records: n, Seconds: 1.5}}, 3, nil
@@ -67,7 +67,7 @@ func TestASlowPassDelaysNoScrapeAndRunsOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var passes atomic.Int64
-		c := NewLagCollector(func(ctx context.Context, _ int) ([]pg.GroupLag, int, error) {
+		c := NewLagCollector(func(ctx context.Context, _ []int64, _ int) ([]pg.GroupLag, int, error) {
 			passes.Add(1)
 			time.Sleep(10 * time.Second)
 			return []pg.GroupLag{{Queue: "q", Group: "g"}}, 1, nil
@@ -87,7 +87,7 @@ func TestAFailedPassKeepsTheLastFiguresAndWaitsItsTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var passes atomic.Int64
-		c := NewLagCollector(func(context.Context, int) ([]pg.GroupLag, int, error) {
+		c := NewLagCollector(func(context.Context, []int64, int) ([]pg.GroupLag, int, error) {
 			if passes.Add(1) > 1 {
 				return nil, 0, errors.New("database is away")
 			}
@@ -108,7 +108,7 @@ func TestAFailedPassKeepsTheLastFiguresAndWaitsItsTurn(t *testing.T) {
 func TestCloseEndsAPass(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := NewLagCollector(func(ctx context.Context, _ int) ([]pg.GroupLag, int, error) {
+		c := NewLagCollector(func(ctx context.Context, _ []int64, _ int) ([]pg.GroupLag, int, error) {
 			<-ctx.Done()
 			return nil, 0, ctx.Err()
 		}, zap.NewNop())

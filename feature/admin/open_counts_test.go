@@ -26,7 +26,7 @@ func (j jobs) requireLag(unfinished, leased int64) {
 	j.Helper()
 	ctx := j.Context()
 
-	lags, _, err := j.db.MeasureLag(ctx, 10)
+	lags, _, err := j.db.MeasureLag(ctx, nil, 10)
 	require.NoError(j, err)
 	require.Equal(j, unfinished, lags[0].Records)
 

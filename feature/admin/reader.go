@@ -11,7 +11,6 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
-	"waggle/internal/domain/brief"
 	"waggle/internal/domain/queuesize"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
@@ -107,6 +106,27 @@ type PartitionDetail struct {
 	Newest    time.Time
 }
 
+// BriefQueues is Queues without the numbers, which cost the most. If near is not empty, it lists only the queues around
+// that name, in alphabetical order.
+func (r *Reader) BriefQueues(ctx context.Context, tenant uuid.UUID, near string) ([]QueueSummary, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	rows, err := r.db.ListQueuesNear(ctx, tenant, near)
+	if err != nil {
+		return nil, failed("list queues", err)
+	}
+	return r.uncounted(rows), nil
+}
+
+func (r *Reader) uncounted(rows []pg.ListedQueue) []QueueSummary {
+	queues := make([]QueueSummary, len(rows))
+	for i := range rows {
+		queues[i].QueueIdentity = r.identify(&rows[i])
+		queues[i].MaxBytes = queuesize.PolicyOf(rows[i].Options).MaxBytes
+	}
+	return queues
+}
+
 // Queues lists the queues of a tenant, newest first, with the numbers of the last statistics pass.
 func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
@@ -116,15 +136,10 @@ func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, 
 		return nil, failed("list queues", err)
 	}
 
+	queues := r.uncounted(rows)
 	ids := make([]int64, len(rows))
-	queues := make([]QueueSummary, len(rows))
 	for i := range rows {
 		ids[i] = rows[i].ID
-		queues[i].QueueIdentity = r.identify(&rows[i])
-		queues[i].MaxBytes = queuesize.PolicyOf(rows[i].Options).MaxBytes
-	}
-	if brief.Wanted(ctx) {
-		return queues, nil
 	}
 
 	counted, err := r.db.QueueCounts(ctx, ids)

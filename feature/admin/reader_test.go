@@ -357,7 +357,7 @@ func TestLagIsMeasuredPerQueueAndGroup(t *testing.T) {
 	pinned := b.group(queue, "pinned", false)
 	b.cursor(first, pinned, -1, nil, 0)
 
-	lags, groups, err := b.db.MeasureLag(t.Context(), 10)
+	lags, groups, err := b.db.MeasureLag(t.Context(), nil, 10)
 	require.NoError(t, err)
 	require.Equal(t, 3, groups)
 	records := map[string]int64{}
@@ -372,14 +372,14 @@ func TestLagIsMeasuredPerQueueAndGroup(t *testing.T) {
 	require.InDelta(t, 3600, seconds["pinned"], 30)
 	require.Zero(t, seconds["done"])
 
-	lags, groups, err = b.db.MeasureLag(t.Context(), 1)
+	lags, groups, err = b.db.MeasureLag(t.Context(), nil, 1)
 	require.NoError(t, err)
 	require.Equal(t, 3, groups)
 	require.Len(t, lags, 1)
 	require.Equal(t, "pinned", lags[0].Group, "the one furthest behind is kept")
 
 	b.exec(`update waggle.queue set options = '{"delayedProcessing": 3000, "windowBuffer": 10}' where id = $1`, queue)
-	lags, _, err = b.db.MeasureLag(t.Context(), 1)
+	lags, _, err = b.db.MeasureLag(t.Context(), nil, 1)
 	require.NoError(t, err)
 	require.InDelta(t, 600, lags[0].Seconds, 30, "what the queue holds back is nobody's lag")
 }

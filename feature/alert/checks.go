@@ -34,11 +34,11 @@ func (s Settings) carriesAlerts(tenant uuid.UUID, queue string) bool {
 }
 
 func (j *Job) checkLag(ctx context.Context, settings Settings, _ *state) (map[string]*observation, error) {
-	ctx, err := j.lagging.scope(ctx, j.service.env.DB, groupPage)
+	queues, err := j.lagging.scope(ctx, j.service.env.DB, groupPage)
 	if err != nil {
 		return nil, err
 	}
-	lags, groups, err := j.service.env.DB.MeasureLag(ctx, maxListed)
+	lags, groups, err := j.service.env.DB.MeasureLag(ctx, queues, maxListed)
 	if err != nil {
 		return nil, err
 	}

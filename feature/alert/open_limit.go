@@ -15,11 +15,11 @@ import (
 // checkOpenLimit finds the groups in which maxOpen has stopped a partition.
 func (j *Job) checkOpenLimit(ctx context.Context, settings Settings, s *state) (map[string]*observation, error) {
 	env := j.service.env
-	ctx, err := j.crowded.scope(ctx, env.DB, groupPage)
+	queues, err := j.crowded.scope(ctx, env.DB, groupPage)
 	if err != nil {
 		return nil, err
 	}
-	groups, err := env.DB.CrowdedGroups(ctx, broker.MaxReadAhead, maxListed)
+	groups, err := env.DB.CrowdedGroups(ctx, queues, broker.MaxReadAhead, maxListed)
 	if err != nil {
 		return nil, err
 	}

@@ -13,12 +13,13 @@ import (
 
 // checkSizes finds the queues that are near their limit, and those that only grow.
 func (j *Job) checkSizes(ctx context.Context, _ Settings, _ *state) (map[string]*observation, error) {
-	ctx, err := j.large.scope(ctx, j.service.env.DB, sizePage)
+	queues, err := j.large.scope(ctx, j.service.env.DB, sizePage)
 	if err != nil {
 		return nil, err
 	}
 	mayGrowFast := func(r *queuesize.Report) bool { return r.Policy.Unbounded() && r.StoredBytes >= health.FastGrowth }
-	reports, err := j.service.env.DB.QueueSizes(ctx, pg.SizeQuery{Limit: maxListed, Growth: mayGrowFast})
+	query := pg.SizeQuery{Among: queues, Limit: maxListed, Growth: mayGrowFast}
+	reports, err := j.service.env.DB.QueueSizes(ctx, query)
 	if err != nil {
 		return nil, err
 	}

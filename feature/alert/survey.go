@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"waggle/feature/alert/store"
-	"waggle/internal/storage/queuescope"
 	"waggle/pg"
 )
 
@@ -20,10 +19,10 @@ type survey struct {
 	suspects []pg.QueueName
 }
 
-// scope returns the context for the next run.
-func (s *survey) scope(ctx context.Context, db *pg.DB, page int) (context.Context, error) {
+// scope returns the IDs of the queues for the next run, or nil for all.
+func (s *survey) scope(ctx context.Context, db *pg.DB, page int) ([]int64, error) {
 	if !s.started {
-		return ctx, nil
+		return nil, nil
 	}
 
 	next, err := store.SurveyQueues(ctx, db, s.afterID, page, s.suspects)
@@ -31,7 +30,7 @@ func (s *survey) scope(ctx context.Context, db *pg.DB, page int) (context.Contex
 		return nil, err
 	}
 	s.afterID = next.Last
-	return queuescope.With(ctx, next.Queues), nil
+	return next.Queues, nil
 }
 
 // finish ends a successful run. The next one covers the suspects, so no alert ends because its queue was left out.

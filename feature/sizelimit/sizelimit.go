@@ -25,7 +25,6 @@ import (
 	"waggle/feature/sizelimit/sighting"
 	"waggle/feature/sizelimit/store"
 	"waggle/internal/storage/migration"
-	"waggle/internal/storage/queuescope"
 	"waggle/pg"
 )
 
@@ -126,10 +125,12 @@ func (s *Service) Step(ctx context.Context, fenced *pg.Fenced) (time.Duration, e
 
 // due is store.Due for the queues that may have work, so that a step costs nothing for each idle one.
 func (s *Service) due(ctx context.Context, changes store.Changes) (mark, drop []store.Queue, err error) {
+	var among []int64
 	if last := s.lastDue.Swap(nil); last != nil {
-		ctx = queuescope.With(ctx, append(changes.Queues, *last...))
+		among = changes.Queues
+		among = append(among, *last...)
 	}
-	mark, drop, err = store.Due(ctx, s.env.DB)
+	mark, drop, err = store.Due(ctx, s.env.DB, among)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -125,7 +125,7 @@ func TestOutdatedDecisionsChangeNothing(t *testing.T) {
 	f.push(0, "1")
 	f.step()
 	f.configure(rejectAt(1))
-	mark, _, err := store.Due(t.Context(), f.Env.DB)
+	mark, _, err := store.Due(t.Context(), f.Env.DB, nil)
 	require.NoError(t, err)
 	require.Len(t, mark, 1)
 
@@ -172,7 +172,7 @@ func TestOneReadFindsTheOldestOfABusyPartitionAmongQuietOnes(t *testing.T) {
 		from p, generate_series(0, case name when '0' then 900 else 0 end) n order by n`)
 	f.step()
 	f.configure(options{"maxBytes": 1})
-	_, drop, err := store.Due(t.Context(), f.Env.DB)
+	_, drop, err := store.Due(t.Context(), f.Env.DB, nil)
 	require.NoError(t, err)
 
 	prefixes, err := store.Oldest(t.Context(), f.Env.DB, drop[0])

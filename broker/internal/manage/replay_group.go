@@ -286,17 +286,18 @@ func (svc *Service) makeReplays(
 			restarted[l.ID] = metadata
 		}
 	}
+	var before pg.ReplayHook
 	if len(restarted) > 0 {
 		plan, err := svc.planRestart(ctx, queue, restarted)
 		if err != nil {
 			return 0, err
 		}
-		ctx = plan.inGroupReplays(ctx)
+		before = plan.forgetSteps
 	}
 
 	var result pg.GroupReplays
 	err := svc.slots.ForQueue(ctx, svc.activities.Of(queue), func() (err error) {
-		result, err = svc.db.ReplayForGroups(ctx, queue, letters, MaxPendingReplays)
+		result, err = svc.db.ReplayForGroups(ctx, queue, letters, MaxPendingReplays, before)
 		return err
 	})
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/manage/store"
@@ -16,7 +15,6 @@ import (
 	"waggle/internal/domain/stepinfo"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/storage/migration"
-	"waggle/internal/storage/replayhook"
 	"waggle/pg"
 )
 
@@ -98,13 +96,6 @@ func (r *restart) beforeCopy(ctx context.Context, tx pg.Tx, letter int64) error 
 		return err
 	}
 	return r.forgetSteps(ctx, tx, []int64{letter})
-}
-
-// inGroupReplays returns a context in which replays with the scope group carry out the restart.
-func (r *restart) inGroupReplays(ctx context.Context) context.Context {
-	return replayhook.With(ctx, func(ctx context.Context, tx pgx.Tx, letters []int64) error {
-		return r.forgetSteps(ctx, tx, letters)
-	})
 }
 
 func (r *restart) forgetSteps(ctx context.Context, tx pg.Tx, letters []int64) error {

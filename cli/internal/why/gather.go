@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/domain/brief"
 )
 
 // otherTimeout is short: from where this command runs, the brokers' own addresses may not be reachable.
@@ -29,7 +28,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 		switch refused.Code {
 		case "queue_not_found":
 			facts.missing = missingQueue
-			facts.names, err = otherQueues(brief.With(ctx), cl, asked.Queue)
+			facts.names, err = otherQueues(ctx, cl, asked.Queue, "")
 			return facts, err
 		case "partition_not_found":
 			facts.missing = missingPartition
@@ -78,7 +77,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 		}
 	}
 	if asked.Partition == "" && facts.isEmpty() {
-		if facts.queues, err = otherQueues(brief.Near(ctx, asked.Queue), cl, asked.Queue); err != nil {
+		if facts.queues, err = otherQueues(ctx, cl, asked.Queue, asked.Queue); err != nil {
 			return nil, err
 		}
 	}
@@ -98,14 +97,15 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 	return facts, nil
 }
 
-func otherQueues(ctx context.Context, cl *client.Client, than string) (names []string, err error) {
-	queues, err := cl.Queues(ctx)
+// otherQueues lists the names of the queues except one: all of them, or those around near.
+func otherQueues(ctx context.Context, cl *client.Client, than, near string) (names []string, err error) {
+	queues, err := cl.QueueNames(ctx, near)
 	if err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}
-	for _, q := range queues {
-		if q.Name != than {
-			names = append(names, q.Name)
+	for _, name := range queues {
+		if name != than {
+			names = append(names, name)
 		}
 	}
 	return names, nil

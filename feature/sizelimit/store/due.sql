@@ -1,7 +1,7 @@
 -- Due: up to $4 queues whose marker is wrong, or that must drop messages, in that order and otherwise at random. Nothing is
 -- dropped while the job retention is switched off. $1 to $3 are queuesize.Weights. Locks nothing.
 -- suspended_bytes has no table name, so that it is 0 before its migration.
--- $5 limits the queues; see package queuescope.
+-- $5 has the IDs of the queues to read, or is null for all.
 -- scans queue: only without $5, and its index holds only the queues with a limit
 select q.id, q.tenant, q.name, q.version, q.options, z.stored
 from (

@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/queuesize"
-	"waggle/internal/storage/queuescope"
 	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
@@ -64,9 +63,10 @@ func Outdated(ctx context.Context, db *pg.DB, walk bool, touchedFrom, afterQueue
 	return rows[0], true, err
 }
 
-// Due returns the queues whose marker is wrong, and those that must drop messages.
-func Due(ctx context.Context, db *pg.DB) (mark, drop []Queue, err error) {
-	queues, err := pg.Read(ctx, db, scanQueue, sql("due"), queuesize.Weights(maxDue, queuescope.Of(ctx))...)
+// Due returns the queues whose marker is wrong, and those that must drop messages. It reads the queues with the IDs
+// in among, or all for nil.
+func Due(ctx context.Context, db *pg.DB, among []int64) (mark, drop []Queue, err error) {
+	queues, err := pg.Read(ctx, db, scanQueue, sql("due"), queuesize.Weights(maxDue, among)...)
 	for _, q := range queues {
 		if q.Policy.Drops() {
 			drop = append(drop, q)

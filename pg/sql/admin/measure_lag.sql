@@ -1,7 +1,7 @@
 -- MeasureLag: for every queue and group, how many records the group has still to consume and for how many seconds
 -- the oldest of them could have been given out: a queue may hold messages back (delayedProcessing, windowBuffer). The $1 groups longest behind, each row with the number of all. One pass over partitions and
 -- cursors with two index probes a partition: meant for every half minute. Locks nothing.
--- $2 limits the queues; see package queuescope.
+-- $2 has the IDs of the queues to read, or is null for all.
 --
 -- A group without a cursor in a partition has yet to read all of it, unless it is one that only pops single
 -- partitions: then that partition is none of its business.

@@ -1,7 +1,7 @@
 -- CrowdedGroups: up to $2 groups with key or message delivery that have at least $1 open messages, or proportionally fewer if their
 -- maxOpen is below the default $3, the fullest first. Each comes with the partition that has the most waiting messages among those
 -- with open and unread ones. Reads the cursors of these groups only, and runs before schema step 16. Locks nothing.
--- $4 limits the queues; see package queuescope.
+-- $4 has the IDs of the queues to read, or is null for all.
 -- scans cursor: without $4, the result ranks every group
 -- scans partition: likewise
 with groups as materialized (

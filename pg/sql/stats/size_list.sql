@@ -1,7 +1,7 @@
 -- QueueSizes: the queue $5 of tenant $4, or else $7 queues: first those that have reached the share $6 of their limit, then the
 -- largest. $1 to $3 are queuesize.Weights. Locks nothing.
 -- suspended_bytes has no table name, so that it is 0 before its migration. It is kept only for a queue with a limit.
--- $8 limits the queues; see package queuescope.
+-- $8 has the IDs of the queues to read, or is null for all.
 -- scans queue: without a name it ranks all queues
 -- scans queue_stat: likewise
 select q.id, q.tenant::text, q.name, q.options, z.stored, coalesce(q.messages, 0),
