@@ -16,6 +16,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/pg"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 // bundle is a database of its own with a reader on it.
@@ -30,7 +31,8 @@ type bundle struct {
 func setup(t *testing.T) *bundle {
 	t.Parallel()
 	database := pgtest.New(t)
-	db, err := pg.Open(t.Context(), pg.Config{URL: database.URL, MaxConns: 8, ApplicationName: "admin test", Knows: pg.Knows{System: 1, Record: 1}})
+	knows := pg.Knows{System: schema.BuildKnows, Record: schema.RecordKnows}
+	db, err := pg.Open(t.Context(), pg.Config{URL: database.URL, MaxConns: 8, ApplicationName: "admin test", Knows: knows})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	ids, err := wireid.NewCodec([]byte("test"))
