@@ -128,7 +128,7 @@ func (c *AckCmd) argumentLines(ctx context.Context, cl *client.Client) []*ackLin
 
 // leasesMessagesEverywhere reports whether the group is known to have key or message delivery on all its queues.
 func leasesMessagesEverywhere(ctx context.Context, cl *client.Client, group string) bool {
-	queues, err := cl.Group(ctx, cmp.Or(group, client.QueueModeGroup))
+	queues, err := cl.Admin().Group(ctx, cmp.Or(group, client.QueueModeGroup))
 	if err != nil {
 		return false
 	}

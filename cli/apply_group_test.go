@@ -14,11 +14,11 @@ import (
 func (q jobQueue) previewRate() (apply func()) {
 	d := client.Declaration{Kind: client.DeclaredGroup, Queue: q.name, Name: "g"}
 	d.Settings = map[string]json.RawMessage{"ratePerSecond": json.RawMessage("100")}
-	preview, err := q.client.PreviewDeclaration(q.Context(), d, 0)
+	preview, err := q.client.Admin().PreviewDeclaration(q.Context(), d, 0)
 	require.NoError(q, err)
 	require.True(q, preview.Exists)
 
-	return func() { require.NoError(q, q.client.ApplyDeclaration(q.Context(), d, preview)) }
+	return func() { require.NoError(q, q.client.Admin().ApplyDeclaration(q.Context(), d, preview)) }
 }
 
 func TestAGroupThatIsDeletedDuringApplyStartsAtTheOldestMessage(t *testing.T) {

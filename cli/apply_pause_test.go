@@ -18,11 +18,11 @@ func TestApplyResumesAScheduleOnlyIfTheFileSaysSo(t *testing.T) {
 	isPausedAfter := func(settings, commandAfterPreview string) bool {
 		d := client.Declaration{Kind: client.DeclaredSchedule, Name: "s"}
 		require.NoError(t, json.Unmarshal([]byte(settings), &d.Settings))
-		preview, err := q.client.PreviewDeclaration(t.Context(), d, 0)
+		preview, err := q.client.Admin().PreviewDeclaration(t.Context(), d, 0)
 		require.NoError(t, err)
 
 		q.run(ExitDone, "", commandAfterPreview)
-		require.NoError(t, q.client.ApplyDeclaration(t.Context(), d, preview))
+		require.NoError(t, q.client.Admin().ApplyDeclaration(t.Context(), d, preview))
 		schedule, err := q.client.Schedule(t.Context(), "s")
 		require.NoError(t, err)
 		return schedule.Paused

@@ -19,7 +19,7 @@ func aFilePausesAndResumesTasks(s tenantSite) {
 
 	_, err := s.client.DeclareApp(s.Context(), "shop")
 	require.NoError(s, err)
-	_, err = s.client.PauseTask(s.Context(), "shop", "send.mail")
+	_, err = s.client.Admin().PauseTask(s.Context(), "shop", "send.mail")
 	require.NoError(s, err)
 	for mistake, finding := range map[string]string{
 		"other: {paused: 3}": "true or false", "other: {limit: {}}": "in the task's code",

@@ -123,7 +123,7 @@ func anExportRecreatesEverything(s tenantSite) {
 
 	other := s.another()
 	require.Equal(s, "queues: {}\n", other.do("export").stdout)
-	groups, err := other.client.Declarations(s.Context(), client.DeclaredGroup)
+	groups, err := other.client.Admin().Declarations(s.Context(), client.DeclaredGroup)
 	require.NoError(s, err)
 	require.Empty(s, groups)
 

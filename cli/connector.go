@@ -60,7 +60,8 @@ type connectorListCmd struct{ Remote }
 
 // Run implements the command.
 func (c *connectorListCmd) Run(ctx context.Context, s *Session) error {
-	return request(&c.Remote, s, func(cl *client.Client) (client.Connectors, error) { return cl.Connectors(ctx) }, func(w io.Writer, list client.Connectors) {
+	read := func(cl *client.Client) (client.Connectors, error) { return cl.Admin().Connectors(ctx) }
+	return request(&c.Remote, s, read, func(w io.Writer, list client.Connectors) {
 		rows := [][]string{
 			{"KIND", "NAME", "TYPE", "QUEUE OR TABLE", "MESSAGES HERE", "DUPLICATES", "FILTERED", "BACKLOG", "ERROR"},
 		}
@@ -123,7 +124,7 @@ type outboxFailedCmd struct {
 // Run implements the command.
 func (c *outboxFailedCmd) Run(ctx context.Context, s *Session) error {
 	return request(&c.Remote, s, func(cl *client.Client) ([]client.FailedOutboxRow, error) {
-		return cl.FailedOutboxRows(ctx, c.Name)
+		return cl.Admin().FailedOutboxRows(ctx, c.Name)
 	}, func(w io.Writer, rows []client.FailedOutboxRow) {
 		pageTable(w, client.Page[client.FailedOutboxRow]{Rows: rows}, []string{"ID", "TOPIC", "ERROR"}, func(r client.FailedOutboxRow) []string {
 			return []string{r.ID, show.OrDash(r.Topic), r.Error}
@@ -139,7 +140,7 @@ type outboxRetryCmd struct {
 // Run implements the command.
 func (c *outboxRetryCmd) Run(ctx context.Context, s *Session) error {
 	return request(&c.Outbox.Remote, s, func(cl *client.Client) (map[string]int64, error) {
-		retried, err := cl.RetryOutbox(ctx, c.Outbox.Name, c.ID)
+		retried, err := cl.Admin().RetryOutbox(ctx, c.Outbox.Name, c.ID)
 		return map[string]int64{"retried": retried}, err
 	}, writeOutcome)
 }

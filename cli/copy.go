@@ -161,10 +161,10 @@ func (c *copyCmd) finish(ctx context.Context, s *Session) error {
 
 // checkSpools fails if a source broker holds acknowledged messages that the copy cannot see.
 func (c *copyCmd) checkSpools(ctx context.Context) error {
-	summary := func(cl *client.Client, ctx context.Context) (client.SpoolStatus, error) {
+	summary := func(admin *client.Admin, ctx context.Context) (client.SpoolStatus, error) {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
-		cluster, err := cl.Cluster(ctx)
+		cluster, err := admin.Cluster(ctx)
 		return *cmp.Or(cluster.Spool, &client.SpoolStatus{}), err
 	}
 	orphans, orphansErr := askOrphans(ctx, c.source)

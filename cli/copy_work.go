@@ -75,7 +75,7 @@ func (c *copyCmd) eachQueue(ctx context.Context, do func(*queuecopy.Queue, conte
 // checkOthers fails if --all would miss timers, because their queue does not exist yet.
 func (c *copyCmd) checkOthers(ctx context.Context) error {
 	for after := ""; c.All; {
-		page, err := c.source.TimerQueues(ctx, after, 0)
+		page, err := c.source.Admin().TimerQueues(ctx, after, 0)
 		if queuecopy.LacksTimers(err) {
 			return nil
 		}

@@ -77,10 +77,10 @@ func (c *DLQDeleteCmd) deleteAll(ctx context.Context, cl *client.Client, s *Sess
 	}
 
 	if countedAt.IsZero() {
-		deleted, err := cl.DeleteDeadLetters(ctx, c.Queue, c.Group)
+		deleted, err := cl.Admin().DeleteDeadLetters(ctx, c.Queue, c.Group)
 		return deleted, named("delete dead letters", err)
 	}
-	deleted, err := cl.DeleteDeadLettersBefore(ctx, c.Queue, c.Group, countedAt)
+	deleted, err := cl.Admin().DeleteDeadLettersBefore(ctx, c.Queue, c.Group, countedAt)
 	if errors.Is(err, client.ErrUnsupported) {
 		return 0, fmt.Errorf("nothing was deleted; --yes deletes all, also those that have just arrived: %w", err)
 	}
@@ -110,7 +110,7 @@ func (c *DLQDeleteCmd) deleteMatches(ctx context.Context, cl *client.Client, s *
 	}
 
 	for _, id := range ids {
-		err := cl.DeleteDeadLetter(ctx, id)
+		err := cl.Admin().DeleteDeadLetter(ctx, id)
 		if err == nil {
 			deleted++
 		} else if !errors.Is(err, client.ErrNotFound) {

@@ -346,7 +346,7 @@ func (a *replayAudience) warn(ctx context.Context, queue, failed string) {
 }
 
 func (a *replayAudience) groupsOf(ctx context.Context, queue string) (names []string, err error) {
-	groups, err := a.client.QueueGroups(ctx, queue)
+	groups, err := a.client.Admin().QueueGroups(ctx, queue)
 	for i := range groups {
 		names = append(names, show.Group(groups[i].Name))
 	}

@@ -40,7 +40,7 @@ func searchLetters(
 ) error {
 	var unreadable int64
 	for wantsMore := true; wantsMore; {
-		found, err := cl.SearchDeadLetters(ctx, search)
+		found, err := cl.Admin().SearchDeadLetters(ctx, search)
 		if search.Task == "" && errors.Is(err, client.ErrUnsupported) {
 			return fmt.Errorf("--contains needs a broker of release 0.5.0 or later: %w", err)
 		}

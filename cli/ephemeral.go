@@ -72,7 +72,7 @@ type ephemeralListCmd struct{ Remote }
 // Run implements the command.
 func (c *ephemeralListCmd) Run(ctx context.Context, s *Session) error {
 	return request(&c.Remote, s, func(cl *client.Client) ([]client.EphemeralSummary, error) {
-		return cl.EphemeralQueues(ctx)
+		return cl.Admin().EphemeralQueues(ctx)
 	}, func(w io.Writer, queues []client.EphemeralSummary) {
 		rows := [][]string{{"QUEUE", "TIER", "DEPTH", "BYTES", "PARTITIONS", "GROUPS", "DROPPED"}}
 		for _, q := range queues {

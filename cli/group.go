@@ -43,7 +43,7 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 	var pausedQueues []string
 	var allPaused bool
 	send := func(cl *client.Client) ([]client.GroupSummary, error) {
-		groups, err := cl.QueueGroups(ctx, c.Queue)
+		groups, err := cl.Admin().QueueGroups(ctx, c.Queue)
 		if err != nil {
 			return nil, named("list groups", err)
 		}
@@ -52,7 +52,7 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 		}
 
 		if c.Output.Output != "json" {
-			pausedQueues, allPaused, err = cl.PausedQueues(ctx)
+			pausedQueues, allPaused, err = cl.Admin().PausedQueues(ctx)
 		}
 		if errors.Is(err, client.ErrUnsupported) { // brokers up to 0.3.0 cannot tell
 			return groups, nil
@@ -110,7 +110,7 @@ type GroupLaggingCmd struct {
 // Run implements the command.
 func (c *GroupLaggingCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) ([]client.LaggingPartition, error) {
-		lagging, err := cl.Lagging(ctx, c.MinLag)
+		lagging, err := cl.Admin().Lagging(ctx, c.MinLag)
 		return orEmpty(lagging), named("list lagging partitions", err)
 	}
 	return request(c, s, send, func(w io.Writer, lagging []client.LaggingPartition) {
@@ -132,7 +132,7 @@ type GroupDescribeCmd struct {
 // Run implements the command; a group that nobody knows is a failure.
 func (c *GroupDescribeCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) (map[string]client.GroupQueue, error) {
-		queues, err := cl.Group(ctx, c.Group)
+		queues, err := cl.Admin().Group(ctx, c.Group)
 		if err == nil && len(queues) == 0 {
 			return nil, fmt.Errorf("group %q not found; run `waggle group list` to list groups", c.Group)
 		}

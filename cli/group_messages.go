@@ -36,7 +36,7 @@ func (c *GroupMessagesCmd) Run(ctx context.Context, s *Session) error {
 	}
 
 	send := func(cl *client.Client) (*client.OpenMessagePage, error) {
-		page, err := cl.OpenMessages(ctx, client.OpenMessageQuery{
+		page, err := cl.Admin().OpenMessages(ctx, client.OpenMessageQuery{
 			Queue: c.Queue, Group: c.Group, Partition: c.Partition, State: state, After: c.After, Limit: c.Limit,
 		})
 		return page, named("list open messages", err)
@@ -105,7 +105,7 @@ type OpenMessageFlags struct {
 	Offset    int64  `env:"-" required:"" help:"The message's offset, as shown by group messages."`
 }
 
-type openMessageAction func(*client.Client, context.Context, client.OpenMessageRef) error
+type openMessageAction func(*client.Admin, context.Context, client.OpenMessageRef) error
 
 // apply runs the action, which doing names in errors and done in the output.
 func (f *OpenMessageFlags) apply(ctx context.Context, s *Session, act openMessageAction, doing, done string) error {
@@ -121,7 +121,7 @@ func (f *OpenMessageFlags) apply(ctx context.Context, s *Session, act openMessag
 	}
 	send := func(cl *client.Client) (result, error) {
 		ref := client.OpenMessageRef{Queue: f.Queue, Group: f.Group, Partition: f.Partition, Offset: f.Offset}
-		err := act(cl, ctx, ref)
+		err := act(cl.Admin(), ctx, ref)
 		return result{f.Queue, f.Group, f.Partition, f.Offset}, named(doing+" message", err)
 	}
 	return request(f, s, send, func(w io.Writer, _ result) {
@@ -134,7 +134,7 @@ type GroupRetryCmd struct{ OpenMessageFlags }
 
 // Run implements the command.
 func (c *GroupRetryCmd) Run(ctx context.Context, s *Session) error {
-	return c.apply(ctx, s, (*client.Client).RetryOpenMessage, "retry", "ended the retry delay of")
+	return c.apply(ctx, s, (*client.Admin).RetryOpenMessage, "retry", "ended the retry delay of")
 }
 
 // GroupDeadLetterCmd dead-letters an open message.
@@ -142,5 +142,5 @@ type GroupDeadLetterCmd struct{ OpenMessageFlags }
 
 // Run implements the command.
 func (c *GroupDeadLetterCmd) Run(ctx context.Context, s *Session) error {
-	return c.apply(ctx, s, (*client.Client).DeadLetterOpenMessage, "dead-letter", "dead-lettered")
+	return c.apply(ctx, s, (*client.Admin).DeadLetterOpenMessage, "dead-letter", "dead-lettered")
 }

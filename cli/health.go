@@ -41,7 +41,7 @@ func (c *HealthCmd) Run(ctx context.Context, s *Session) error {
 	var lines []line
 	rows := [][]string{{"URL", "STATUS", "DATABASE", "VERSION", "ERROR"}}
 	healthy := true
-	for _, h := range cl.Health(ctx) {
+	for _, h := range cl.Admin().Health(ctx) {
 		l := line{Health: h}
 		if h.Err != nil {
 			healthy = false
@@ -77,7 +77,7 @@ func (c *HealthCmd) ready(ctx context.Context) error {
 	if err != nil {
 		return Fail(ExitUsage, fmt.Errorf("--listen: %w", err))
 	}
-	return cl.Ready(ctx)
+	return cl.Admin().Ready(ctx)
 }
 
 // localAddress is where a broker that listens on address is reached from its own machine.

@@ -113,7 +113,9 @@ func (c *jobStatusCmd) read(ctx context.Context, job namedJob) (*client.JobStatu
 }
 
 func holdsOf(ctx context.Context, cl *client.Client) *taskhold.Finder {
-	return taskhold.New(func(app string) (client.TaskList, error) { return cl.Tasks(ctx, client.TaskQuery{App: app}) })
+	return taskhold.New(func(app string) (client.TaskList, error) {
+		return cl.Admin().Tasks(ctx, client.TaskQuery{App: app})
+	})
 }
 
 func writeJobStatus(w io.Writer, status *client.JobStatus, held client.TaskHold) {

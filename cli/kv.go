@@ -131,7 +131,8 @@ type kvListCmd struct {
 // Run implements the command.
 func (c *kvListCmd) Run(ctx context.Context, s *Session) error {
 	if c.Namespace == "" {
-		return request(&c.Remote, s, func(cl *client.Client) ([]client.KVNamespace, error) { return cl.KVNamespaces(ctx) }, writeNamespaces)
+		read := func(cl *client.Client) ([]client.KVNamespace, error) { return cl.Admin().KVNamespaces(ctx) }
+		return request(&c.Remote, s, read, writeNamespaces)
 	}
 	return request(&c.Remote, s, func(cl *client.Client) (client.Page[client.KVEntry], error) {
 		page, err := cl.KVList(ctx, c.Namespace, client.KVRange{Prefix: c.Prefix, After: c.After, Limit: c.Limit})

@@ -29,7 +29,7 @@ type LeaderStatusCmd struct {
 // Run implements the command.
 func (c *LeaderStatusCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) (client.LeaderStatus, error) {
-		status, err := cl.Leader(ctx)
+		status, err := cl.Admin().Leader(ctx)
 		return status, named("leader status", err)
 	}
 	return request(c, s, send, func(w io.Writer, status client.LeaderStatus) {
@@ -84,11 +84,11 @@ func (c *LeaderStepDownCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
-	before, err := cl.Leader(ctx)
+	before, err := cl.Admin().Leader(ctx)
 	if err != nil {
 		return fmt.Errorf("leader status: %w", err)
 	}
-	name, err := cl.StepDown(ctx)
+	name, err := cl.Admin().StepDown(ctx)
 	if err != nil {
 		return fmt.Errorf("step down: %w", err)
 	}
@@ -108,7 +108,7 @@ func (c *LeaderStepDownCmd) Run(ctx context.Context, s *Session) error {
 
 func awaitSuccessor(ctx context.Context, cl *client.Client, epoch int64) (client.LeaderStatus, error) {
 	for began := time.Now(); ; {
-		status, err := cl.Leader(ctx)
+		status, err := cl.Admin().Leader(ctx)
 		switch {
 		case err != nil:
 			return status, fmt.Errorf("leader status: %w", err)
@@ -147,7 +147,7 @@ type LeaderRunCmd struct{ jobCommand }
 
 // Run implements the command.
 func (c *LeaderRunCmd) Run(ctx context.Context, s *Session) error {
-	return c.do(ctx, s, "due now", func(cl *client.Client) error { return cl.RunJob(ctx, c.Job) })
+	return c.do(ctx, s, "due now", func(cl *client.Client) error { return cl.Admin().RunJob(ctx, c.Job) })
 }
 
 // LeaderEnableCmd switches a job on.
@@ -155,7 +155,7 @@ type LeaderEnableCmd struct{ jobCommand }
 
 // Run implements the command.
 func (c *LeaderEnableCmd) Run(ctx context.Context, s *Session) error {
-	return c.do(ctx, s, "switched on", func(cl *client.Client) error { return cl.SwitchJob(ctx, c.Job, true) })
+	return c.do(ctx, s, "switched on", func(cl *client.Client) error { return cl.Admin().SwitchJob(ctx, c.Job, true) })
 }
 
 // LeaderDisableCmd switches a job off.
@@ -163,5 +163,6 @@ type LeaderDisableCmd struct{ jobCommand }
 
 // Run implements the command.
 func (c *LeaderDisableCmd) Run(ctx context.Context, s *Session) error {
-	return c.do(ctx, s, "switched off", func(cl *client.Client) error { return cl.SwitchJob(ctx, c.Job, false) })
+	disable := func(cl *client.Client) error { return cl.Admin().SwitchJob(ctx, c.Job, false) }
+	return c.do(ctx, s, "switched off", disable)
 }

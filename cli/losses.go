@@ -64,7 +64,7 @@ func suspendedLine(state *client.Delivery, fate string) []string {
 
 // backlogLosses lists the unfinished work of each group of a queue.
 func backlogLosses(ctx context.Context, cl *client.Client, queue *client.QueueDetail, fate string) ([]string, error) {
-	groups, err := cl.QueueGroups(ctx, queue.Name)
+	groups, err := cl.Admin().QueueGroups(ctx, queue.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (c *QueueDeleteCmd) losses(cl *client.Client) lossCounter {
 
 func (c *GroupDeleteCmd) losses(cl *client.Client) lossCounter {
 	return func(ctx context.Context) (losses []string, _ error) {
-		groups, err := cl.QueueGroups(ctx, c.Queue)
+		groups, err := cl.Admin().QueueGroups(ctx, c.Queue)
 		if err != nil {
 			return nil, err
 		}
@@ -193,7 +193,7 @@ func seekLosses(before *client.Delivery, to *time.Time, offset *int64) []string 
 
 func ephemeralLosses(cl *client.Client, queue string) lossCounter {
 	return func(ctx context.Context) ([]string, error) {
-		queues, err := cl.EphemeralQueues(ctx)
+		queues, err := cl.Admin().EphemeralQueues(ctx)
 		for i := range queues {
 			if queues[i].Queue == queue && queues[i].Depth > 0 {
 				return []string{show.Messages(queues[i].Depth)}, err
@@ -220,7 +220,7 @@ func settingLosses(cl *client.Client, target client.Declaration, settings map[st
 			target.Settings[name] = encoded
 		}
 
-		preview, err := cl.PreviewDeclaration(ctx, target, 0)
+		preview, err := cl.Admin().PreviewDeclaration(ctx, target, 0)
 		if err != nil || !preview.Exists || len(preview.Problems) > 0 { // the command itself reports a problem
 			return nil, err
 		}

@@ -31,7 +31,7 @@ func (c *MeshMembersCmd) Run(ctx context.Context, s *Session) error {
 		Members []client.MeshMember `json:"members"`
 	}
 	send := func(cl *client.Client) (result, error) {
-		self, members, err := cl.MeshMembers(ctx)
+		self, members, err := cl.Admin().MeshMembers(ctx)
 		return result{self, members}, named("list mesh members", err)
 	}
 	return request(c, s, send, func(w io.Writer, got result) {
@@ -74,7 +74,7 @@ type MeshKeysCmd struct {
 // Run implements the command.
 func (c *MeshKeysCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) (client.MeshKeys, error) {
-		keys, err := cl.MeshKeys(ctx)
+		keys, err := cl.Admin().MeshKeys(ctx)
 		return keys, named("show mesh keys", err)
 	}
 	return request(c, s, send, func(w io.Writer, keys client.MeshKeys) {
@@ -124,7 +124,7 @@ func (c *MeshPingCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
-	from, peers, err := cl.PingMesh(ctx, c.Name)
+	from, peers, err := cl.Admin().PingMesh(ctx, c.Name)
 	if err != nil {
 		return fmt.Errorf("ping over the mesh: %w", err)
 	}

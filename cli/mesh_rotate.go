@@ -31,7 +31,7 @@ func (c *MeshRotateKeyCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
-	started, err := cl.RotateMeshKey(ctx)
+	started, err := cl.Admin().RotateMeshKey(ctx)
 	if isStatus(err, http.StatusConflict) {
 		return Fail(ExitRefused, err)
 	}
@@ -48,7 +48,7 @@ func (c *MeshRotateKeyCmd) Run(ctx context.Context, s *Session) error {
 		fmt.Fprintln(progress, "a rotation is already in progress")
 	}
 	if c.NoWait {
-		keys, err := cl.MeshKeys(ctx)
+		keys, err := cl.Admin().MeshKeys(ctx)
 		if err != nil {
 			return fmt.Errorf("show mesh keys: %w", err)
 		}
@@ -108,7 +108,7 @@ func waitingText(r *client.MeshRotation) string {
 func (c *MeshRotateKeyCmd) follow(ctx context.Context, cl *client.Client, report *rotationReport) (client.MeshKeys, error) {
 	began := time.Now()
 	for {
-		keys, err := cl.MeshKeys(ctx)
+		keys, err := cl.Admin().MeshKeys(ctx)
 		if err != nil {
 			return keys, fmt.Errorf("check progress (the rotation continues in the background): %w", err)
 		}

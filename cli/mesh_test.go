@@ -64,7 +64,7 @@ func rotating(t *testing.T, looks ...string) *fake {
 	f := newFake(t)
 	f.answer = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
 		if r.Method == http.MethodPost {
-			require.Equal(t, "/api/v1/cluster/mesh/keys/rotate", r.URL.Path)
+			require.Equal(t, "/api/v1/system/cluster/mesh/keys/rotate", r.URL.Path)
 			w.WriteHeader(http.StatusAccepted)
 			_, _ = io.WriteString(w, `{"started":true}`)
 			return true

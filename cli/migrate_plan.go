@@ -105,7 +105,7 @@ func (c *migratePlanCmd) askSpools(ctx context.Context) []upgrade.Spool {
 		return []upgrade.Spool{{Unknown: "--url: " + err.Error()}}
 	}
 	defer cl.Close()
-	answers, err := askSpools(ctx, cl, (*client.Client).Spool)
+	answers, err := askSpools(ctx, cl, (*client.Admin).Spool)
 	if err != nil {
 		return []upgrade.Spool{{Unknown: err.Error()}}
 	}

@@ -83,5 +83,5 @@ func askCluster(ctx context.Context, urls []string, token string) (client.Cluste
 		return client.Cluster{}, err
 	}
 	defer cl.Close()
-	return cl.Cluster(ctx)
+	return cl.Admin().Cluster(ctx)
 }

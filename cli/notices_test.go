@@ -83,10 +83,10 @@ func aWaitingReplayIsLag(s tenantSite) {
 	conn := testkit.ConnectTo(s.T, s.database)
 	testkit.RunSQL(s.T, conn, "update waggle.replay set replayed_at = replayed_at - interval '2 hours'")
 
-	groups, err := s.client.Groups(s.Context())
+	groups, err := s.client.Admin().Groups(s.Context())
 	require.NoError(s, err)
 	require.Equal(s, "Lagging", groups[0].State)
-	lagging, err := s.client.Lagging(s.Context(), time.Hour)
+	lagging, err := s.client.Admin().Lagging(s.Context(), time.Hour)
 	require.NoError(s, err)
 	require.Len(s, lagging, 1)
 	state, err := s.client.Delivery(s.Context(), client.DeliveryQuery{Queue: "q", Group: "g"})

@@ -68,7 +68,7 @@ func (c *outboxReplayCmd) outboxName(ctx context.Context, cl *client.Client) (st
 		return c.Name, nil
 	}
 
-	list, err := cl.Connectors(ctx)
+	list, err := cl.Admin().Connectors(ctx)
 	if err != nil {
 		return "", fmt.Errorf("list the outboxes: %w", err)
 	}

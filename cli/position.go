@@ -70,7 +70,7 @@ func (p queuePosition) resolve(ctx context.Context, cl *client.Client, state *cl
 	case state != nil && !state.At.IsZero():
 		return new(state.At.Add(-p.age)), nil
 	}
-	now, err := cl.Clock(ctx)
+	now, err := cl.Admin().Clock(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("get the broker's time: %w", err)
 	}

@@ -47,7 +47,7 @@ func recount(ctx context.Context, cl *client.Client, queues []client.QueueSummar
 func measurePending(ctx context.Context, cl *client.Client, queue string) map[string]client.QueuePending {
 	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
 	defer cancel()
-	measured, _ := cl.Pending(ctx, queue)
+	measured, _ := cl.Admin().Pending(ctx, queue)
 	return measured
 }
 

@@ -12,7 +12,7 @@ type queueUnmarkCmd queueTarget
 // Run implements the command.
 func (c *queueUnmarkCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) (map[string]bool, error) {
-		unmarked, err := cl.UnmarkQueue(ctx, c.Queue)
+		unmarked, err := cl.Admin().UnmarkQueue(ctx, c.Queue)
 		return map[string]bool{"unmarked": unmarked}, named("unmark queue", err)
 	}
 	return request(c, s, send, func(w io.Writer, got map[string]bool) {

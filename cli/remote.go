@@ -40,7 +40,7 @@ func request[T any](r remoteCommand, s *Session, send func(*client.Client) (T, e
 
 func (r *Remote) switchFeature(ctx context.Context, s *Session, feature client.Feature, name, state string) error {
 	return request(r, s, func(cl *client.Client) (map[client.Feature]bool, error) {
-		return map[client.Feature]bool{feature: state == "on"}, cl.SwitchFeature(ctx, feature, state == "on")
+		return map[client.Feature]bool{feature: state == "on"}, cl.Admin().SwitchFeature(ctx, feature, state == "on")
 	}, func(w io.Writer, _ map[client.Feature]bool) { printf(w, "%s is %s\n", name, state) })
 }
 

@@ -32,7 +32,7 @@ type brokerSpool struct {
 	Orphan *client.OrphanedSpool `json:"orphan,omitempty"`
 }
 
-type spoolRequest func(*client.Client, context.Context) (client.SpoolStatus, error)
+type spoolRequest func(*client.Admin, context.Context) (client.SpoolStatus, error)
 
 type spoolStatusCmd struct {
 	Connection
@@ -41,7 +41,7 @@ type spoolStatusCmd struct {
 
 // Run implements the command.
 func (c *spoolStatusCmd) Run(ctx context.Context, s *Session) error {
-	return c.report(ctx, s, (*client.Client).Spool)
+	return c.report(ctx, s, (*client.Admin).Spool)
 }
 
 // report sends the request to every broker and prints the results. It fails if any of them needs attention.
@@ -72,7 +72,7 @@ func (c *spoolStatusCmd) report(ctx context.Context, s *Session, request spoolRe
 }
 
 func askSpools(ctx context.Context, cl *client.Client, request spoolRequest) ([]brokerSpool, error) {
-	cluster, err := cl.Cluster(ctx)
+	cluster, err := cl.Admin().Cluster(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list brokers: %w", err)
 	}
@@ -91,7 +91,7 @@ func askSpools(ctx context.Context, cl *client.Client, request spoolRequest) ([]
 func askOrphans(ctx context.Context, cl *client.Client) (spools []brokerSpool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	orphans, err := cl.OrphanedSpools(ctx)
+	orphans, err := cl.Admin().OrphanedSpools(ctx)
 	if err != nil && !isStatus(err, http.StatusNotFound) {
 		return nil, fmt.Errorf("list the spools of stopped brokers: %w", err)
 	}
@@ -107,12 +107,12 @@ func askOrphans(ctx context.Context, cl *client.Client) (spools []brokerSpool, e
 func askSpool(ctx context.Context, cl *client.Client, m client.Member, alone bool, request spoolRequest) brokerSpool {
 	if !alone {
 		var err error
-		if cl, err = cl.Member(m, 30*time.Second); err != nil {
+		if cl, err = cl.Admin().Member(m, 30*time.Second); err != nil {
 			return brokerSpool{Broker: m.Name, Error: err.Error()}
 		}
 		defer cl.Close()
 	}
-	status, err := request(cl, ctx)
+	status, err := request(cl.Admin(), ctx)
 	switch {
 	case isStatus(err, http.StatusNotFound, http.StatusNotImplemented):
 		return brokerSpool{Broker: m.Name}
@@ -179,9 +179,9 @@ func (c *spoolReplayCmd) Run(ctx context.Context, s *Session) error {
 	return (&spoolStatusCmd{c.Connection, c.Output}).report(ctx, s, c.replay)
 }
 
-func (c *spoolReplayCmd) replay(cl *client.Client, ctx context.Context) (client.SpoolStatus, error) {
+func (c *spoolReplayCmd) replay(admin *client.Admin, ctx context.Context) (client.SpoolStatus, error) {
 	deadline := time.Now().Add(c.Wait)
-	status, err := cl.ReplaySpool(ctx, c.ClusterID)
+	status, err := admin.ReplaySpool(ctx, c.ClusterID)
 	for err == nil && status.Bytes > status.KeptBytes {
 		if status.Maintenance {
 			return status, errors.New("replay is paused: run `waggle spool maintenance off`")
@@ -190,7 +190,7 @@ func (c *spoolReplayCmd) replay(cl *client.Client, ctx context.Context) (client.
 			return status, fmt.Errorf("%d messages are still pending after %v; replay continues in the background", status.PendingMessages, c.Wait)
 		}
 		if err = retry.Sleep(ctx, 200*time.Millisecond); err == nil {
-			status, err = cl.Spool(ctx)
+			status, err = admin.Spool(ctx)
 		}
 	}
 	return status, err
@@ -208,7 +208,7 @@ func (c *spoolMaintenanceCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
-	if err := cl.SetPushMaintenance(ctx, c.State == "on"); err != nil {
+	if err := cl.Admin().SetPushMaintenance(ctx, c.State == "on"); err != nil {
 		return fmt.Errorf("switch push maintenance: %w", err)
 	}
 	printf(s.Stdout, "push maintenance is %s\n", c.State)
@@ -227,7 +227,7 @@ func (c *spoolForgetCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
-	if err := cl.ForgetSpool(ctx, c.ID); err != nil {
+	if err := cl.Admin().ForgetSpool(ctx, c.ID); err != nil {
 		return fmt.Errorf("forget spool: %w", err)
 	}
 	printf(s.Stdout, "forgot spool %s\n", c.ID)

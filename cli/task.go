@@ -51,7 +51,7 @@ func (c *taskListCmd) Run(ctx context.Context, s *Session) error {
 
 	send := func(cl *client.Client) (client.TaskList, error) {
 		warnOfOldCounts(ctx, cl, s)
-		list, err := cl.Tasks(ctx, query)
+		list, err := cl.Admin().Tasks(ctx, query)
 		return list, named("list tasks", err)
 	}
 	return request(c, s, send, c.write)
@@ -59,7 +59,7 @@ func (c *taskListCmd) Run(ctx context.Context, s *Session) error {
 
 // warnOfOldCounts has the brokers store their counts of jobs, and gives the age of those if any broker does not.
 func warnOfOldCounts(ctx context.Context, cl *client.Client, s *Session) {
-	report, err := cl.Freshness(ctx, true)
+	report, err := cl.Admin().Freshness(ctx, true)
 	switch {
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrUnauthorized): // the list reports these
 	case err != nil:

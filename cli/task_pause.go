@@ -54,9 +54,9 @@ func (c *taskTarget) setPaused(ctx context.Context, s *Session, paused bool) err
 			return taskPauseResult{}, err
 		}
 
-		doing, change := "resume task", cl.ResumeTask
+		doing, change := "resume task", cl.Admin().ResumeTask
 		if paused {
-			doing, change = "pause task", cl.PauseTask
+			doing, change = "pause task", cl.Admin().PauseTask
 		}
 		warnings, err := change(ctx, name.App, name.Task)
 		return taskPauseResult{name, paused, orEmpty(warnings)}, named(doing, err)
@@ -109,7 +109,7 @@ func (c *taskTarget) resolve(ctx context.Context, cl *client.Client, candidates 
 
 	var ofApps, ofTasks []taskName
 	for _, name := range candidates {
-		list, err := cl.Tasks(ctx, client.TaskQuery{App: name.App})
+		list, err := cl.Admin().Tasks(ctx, client.TaskQuery{App: name.App})
 		if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrForbidden) {
 			continue
 		}

@@ -76,7 +76,7 @@ func (c *signalCmd) check() error {
 
 // checkApp warns of an app that does not exist. A credential without the inspect grant cannot tell.
 func (c *signalCmd) checkApp(ctx context.Context, cl *client.Client) []string {
-	_, err := cl.TaskActivity(ctx, client.TaskActivityQuery{App: c.App, Span: time.Minute})
+	_, err := cl.Admin().TaskActivity(ctx, client.TaskActivityQuery{App: c.App, Span: time.Minute})
 	if !errors.Is(err, client.ErrNotFound) {
 		return []string{}
 	}

@@ -31,7 +31,7 @@ func TestOperatorsListAndPauseTasks(t *testing.T) {
 
 	a.deadLetter("mail.send")
 	testkit.Eventually(t, "the figures to be stored", func() bool {
-		list, err := a.client.Tasks(t.Context(), client.TaskQuery{})
+		list, err := a.client.Admin().Tasks(t.Context(), client.TaskQuery{})
 		return err == nil && len(list.Tasks) == 1 && list.Tasks[0].Failed == 1
 	})
 	require.Contains(t, a.run(0, "task pause shop.mail.send"), "paused task mail.send of app shop")

@@ -51,7 +51,7 @@ func (c *taskUnlimitCmd) Run(ctx context.Context, s *Session) error {
 
 // removeTaskLimit registers a worker that knows the task without a limit, and stops it at once.
 func removeTaskLimit(ctx context.Context, cl *client.Client, name taskName) (*client.TaskRule, error) {
-	list, err := cl.Tasks(ctx, client.TaskQuery{App: name.App})
+	list, err := cl.Admin().Tasks(ctx, client.TaskQuery{App: name.App})
 	index := slices.IndexFunc(list.Tasks, func(task client.TaskStatus) bool { return task.Task == name.Task })
 	if err != nil || index < 0 || list.Tasks[index].Limit == nil {
 		return nil, err

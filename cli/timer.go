@@ -33,7 +33,10 @@ func (c *timerListCmd) Run(ctx context.Context, s *Session) error {
 	case c.Queue == "" && c.Dead:
 		return usageError("--dead needs a queue; `waggle timer list` shows which have dead timers")
 	case c.Queue == "":
-		return request(&c.Remote, s, func(cl *client.Client) (client.TimerQueues, error) { return cl.TimerQueues(ctx, c.After, c.Limit) }, writeTimerQueues)
+		read := func(cl *client.Client) (client.TimerQueues, error) {
+			return cl.Admin().TimerQueues(ctx, c.After, c.Limit)
+		}
+		return request(&c.Remote, s, read, writeTimerQueues)
 	}
 	return request(&c.Remote, s, func(cl *client.Client) (client.Page[client.Timer], error) {
 		list := cl.ListTimers

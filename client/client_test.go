@@ -260,7 +260,7 @@ func TestHealthAsksEveryBroker(t *testing.T) {
 	well := newFake(t, 200, `{"status":"healthy","database":"connected","engine":"e","version":"1"}`)
 	ill, dead := newFake(t, 503, `{"status":"unhealthy","database":"disconnected"}`), deadURL(t)
 	c := newClient(t, Config{URLs: []string{well.URL, ill.URL, dead}})
-	got := c.Health(t.Context())
+	got := c.Admin().Health(t.Context())
 	require.False(t, got[0].Clock.IsZero(), "an answer says when it was made")
 	got[0].Clock = time.Time{}
 	require.Equal(t, Health{URL: well.URL, Status: "healthy", Database: "connected", Engine: "e", Version: "1"}, got[0])
@@ -275,7 +275,7 @@ func TestClusterIsDecoded(t *testing.T) {
 	f := newFake(t, 200, `{"self":"a","clusterId":"c","members":[{"name":"a","startId":"s","state":"alive","version":"1",
 		"http":"h","frames":{"min":1,"max":2},"schema":{"knows":3,"needs":1},"leader":true,"draining":false}],
 		"leader":{"name":"a","epoch":7},"registered":1}`)
-	got, err := newClient(t, Config{URLs: []string{f.URL}}).Cluster(t.Context())
+	got, err := newClient(t, Config{URLs: []string{f.URL}}).Admin().Cluster(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, int64(7), got.Leader.Epoch)
 	require.Equal(t, 2, got.Members[0].Frames.Max)

@@ -31,24 +31,24 @@ type Health struct {
 }
 
 // Health asks every broker of the configuration, once each and without fail-over.
-func (c *Client) Health(ctx context.Context) []Health {
-	all := make([]Health, len(c.servers))
+func (a *Admin) Health(ctx context.Context) []Health {
+	all := make([]Health, len(a.client.servers))
 	done := make(chan struct{})
-	for i, s := range c.servers {
+	for i, s := range a.client.servers {
 		go func() {
 			defer func() { done <- struct{}{} }()
-			all[i] = c.health(ctx, s)
+			all[i] = a.health(ctx, s)
 		}()
 	}
-	for range c.servers {
+	for range a.client.servers {
 		<-done
 	}
 	return all
 }
 
-func (c *Client) health(ctx context.Context, s *server) Health {
+func (a *Admin) health(ctx context.Context, s *server) Health {
 	h := Health{URL: s.shown}
-	got, err := c.try(ctx, s, call{method: http.MethodGet, path: "/health"})
+	got, err := a.client.try(ctx, s, call{method: http.MethodGet, path: "/health"})
 	if err != nil {
 		var refused *Error
 		if errors.As(err, &refused) {
@@ -67,8 +67,8 @@ func (c *Client) health(ctx context.Context, s *server) Health {
 
 // Clock is what a broker's clock says, cut to the second. Times that are compared with those of messages are better reckoned
 // from it than from the clock of this machine.
-func (c *Client) Clock(ctx context.Context) (time.Time, error) {
-	got, err := c.do(ctx, call{method: http.MethodGet, path: "/health/live"})
+func (a *Admin) Clock(ctx context.Context) (time.Time, error) {
+	got, err := a.client.do(ctx, call{method: http.MethodGet, path: "/health/live"})
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -129,33 +129,33 @@ type Leader struct {
 
 // Member makes a client for one broker of the cluster, which asks that one alone and once. A token that goes to this client's
 // brokers by https is not sent in clear: that is an error.
-func (c *Client) Member(m Member, timeout time.Duration) (*Client, error) {
+func (a *Admin) Member(m Member, timeout time.Duration) (*Client, error) {
 	isTLS := func(url string) bool { return strings.HasPrefix(url, "https:") }
-	hasToken := c.config.Token != "" || c.config.RefreshToken != nil
-	if hasToken && !isTLS(m.HTTP) && slices.ContainsFunc(c.URLs(), isTLS) {
+	hasToken := a.client.config.Token != "" || a.client.config.RefreshToken != nil
+	if hasToken && !isTLS(m.HTTP) && slices.ContainsFunc(a.client.URLs(), isTLS) {
 		return nil, fmt.Errorf("refusing to send the token unencrypted to %s", m.HTTP)
 	}
-	config := c.config
+	config := a.client.config
 	config.URLs, config.Timeout, config.Rounds = []string{m.HTTP}, timeout, 1
 	other, err := New(config)
 	if err != nil {
 		return nil, err
 	}
 
-	other.token = c.token
+	other.token = a.client.token
 	if other.owned != nil {
-		other.owned.TLSClientConfig = &tls.Config{ServerName: c.nameFor(other.servers[0])}
+		other.owned.TLSClientConfig = &tls.Config{ServerName: a.nameFor(other.servers[0])}
 	}
 	return other, nil
 }
 
 // nameFor is what the certificate of another broker has to be good for. One that is known by its address only is held against the name
 // by which this client calls its brokers; empty means what the URL says.
-func (c *Client) nameFor(other *server) string {
+func (a *Admin) nameFor(other *server) string {
 	if !other.hasAddress() {
 		return ""
 	}
-	for _, s := range c.servers {
+	for _, s := range a.client.servers {
 		if strings.HasPrefix(s.base, "https:") && !s.hasAddress() {
 			return s.host
 		}
@@ -167,8 +167,8 @@ func (c *Client) nameFor(other *server) string {
 func (s *server) hasAddress() bool { return net.ParseIP(s.host) != nil }
 
 // Cluster asks one broker for its view of the cluster.
-func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
+func (a *Admin) Cluster(ctx context.Context) (Cluster, error) {
 	var got Cluster
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster"}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster"}, &got)
 	return got, err
 }

@@ -25,7 +25,7 @@ func TestATokenThatGoesByHTTPSIsNotSentInClear(t *testing.T) {
 			t.Parallel()
 			c, err := New(Config{URLs: []string{row.url}, Token: row.token})
 			require.NoError(t, err)
-			one, err := c.Member(Member{HTTP: row.member}, time.Second)
+			one, err := c.Admin().Member(Member{HTTP: row.member}, time.Second)
 			if row.refused {
 				require.ErrorContains(t, err, "token unencrypted")
 				return
@@ -47,11 +47,11 @@ func TestAMemberIsHeldAgainstTheNameOfItsCluster(t *testing.T) {
 	} {
 		c, err := New(Config{URLs: []string{url}})
 		require.NoError(t, err)
-		one, err := c.Member(Member{HTTP: server.URL}, time.Second)
+		one, err := c.Admin().Member(Member{HTTP: server.URL}, time.Second)
 		require.NoError(t, err)
 		one.owned.TLSClientConfig.RootCAs = x509.NewCertPool()
 		one.owned.TLSClientConfig.RootCAs.AddCert(server.Certificate())
-		if err := one.Ready(t.Context()); good {
+		if err := one.Admin().Ready(t.Context()); good {
 			require.NoError(t, err, url)
 		} else {
 			require.ErrorContains(t, err, "not elsewhere.net")

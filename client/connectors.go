@@ -41,20 +41,22 @@ type FailedOutboxRow struct {
 }
 
 // Connectors lists the connectors of one broker.
-func (c *Client) Connectors(ctx context.Context) (list Connectors, err error) {
-	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/connectors"}, &list)
+func (a *Admin) Connectors(ctx context.Context) (list Connectors, err error) {
+	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/connectors"}, &list)
 	return list, err
 }
 
 // FailedOutboxRows returns up to 1,000 failed rows. The name of waggle.outbox is "waggle".
-func (c *Client) FailedOutboxRows(ctx context.Context, outbox string) (rows []FailedOutboxRow, err error) {
-	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/system/outboxes/" + url.PathEscape(outbox) + "/failed"}, &rows)
+func (a *Admin) FailedOutboxRows(ctx context.Context, outbox string) (rows []FailedOutboxRow, err error) {
+	path := "/api/v1/system/outboxes/" + url.PathEscape(outbox) + "/failed"
+	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: path}, &rows)
 	return rows, err
 }
 
 // RetryOutbox makes a failed row pending again, or all of them if id is empty, and returns their number.
-func (c *Client) RetryOutbox(ctx context.Context, outbox, id string) (int64, error) {
+func (a *Admin) RetryOutbox(ctx context.Context, outbox, id string) (int64, error) {
 	var response struct{ Retried int64 }
-	_, err := c.doJSON(ctx, call{method: http.MethodPost, path: "/api/v1/system/outboxes/" + url.PathEscape(outbox) + "/retry?id=" + url.QueryEscape(id)}, &response)
+	path := "/api/v1/system/outboxes/" + url.PathEscape(outbox) + "/retry?id=" + url.QueryEscape(id)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodPost, path: path}, &response)
 	return response.Retried, err
 }

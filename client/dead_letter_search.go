@@ -36,7 +36,7 @@ type FoundDeadLetters struct {
 
 // SearchDeadLetters scans a bounded part of the dead letters. Brokers up to 0.4.0 return ErrNotFound. With a Task,
 // brokers up to 0.5.0 return ErrUnsupported.
-func (c *Client) SearchDeadLetters(ctx context.Context, search DeadLetterSearch) (FoundDeadLetters, error) {
+func (a *Admin) SearchDeadLetters(ctx context.Context, search DeadLetterSearch) (FoundDeadLetters, error) {
 	query := url.Values{}
 	set(query, "queue", search.Queue)
 	set(query, "consumerGroup", search.Group)
@@ -53,7 +53,7 @@ func (c *Client) SearchDeadLetters(ctx context.Context, search DeadLetterSearch)
 	}
 
 	var found FoundDeadLetters
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path + "?" + query.Encode()}, &found)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: path + "?" + query.Encode()}, &found)
 	if search.Task != "" {
 		err = explainMissingRoute("listing dead letters by task", err)
 	}

@@ -11,31 +11,32 @@ import (
 )
 
 // DeleteDeadLetters removes a queue's dead letters, those of one group where it is named, and returns how many.
-func (c *Client) DeleteDeadLetters(ctx context.Context, queue, group string) (deleted int64, err error) {
-	return c.deleteDeadLetters(ctx, "/api/v1/dlq", url.Values{"queue": {queue}}, group)
+func (a *Admin) DeleteDeadLetters(ctx context.Context, queue, group string) (deleted int64, err error) {
+	return a.deleteDeadLetters(ctx, "/api/v1/dlq", url.Values{"queue": {queue}}, group)
 }
 
 // DeleteDeadLettersBefore is DeleteDeadLetters for those that failed before a time. To delete what you have counted,
 // pass the To of a dry run of ReplayDeadLetters. With brokers up to 0.7.0, the error matches ErrUnsupported.
-func (c *Client) DeleteDeadLettersBefore(ctx context.Context, queue, group string, to time.Time) (int64, error) {
+func (a *Admin) DeleteDeadLettersBefore(ctx context.Context, queue, group string, to time.Time) (int64, error) {
 	query := url.Values{"queue": {queue}, "to": {to.UTC().Format(time.RFC3339Nano)}}
-	deleted, err := c.deleteDeadLetters(ctx, "/api/v1/resources/dead-letters", query, group)
+	deleted, err := a.deleteDeadLetters(ctx, "/api/v1/resources/dead-letters", query, group)
 	return deleted, explainMissingRoute("deleting only the dead letters before a time", err)
 }
 
 // DeleteDeadLetter removes one dead letter. The error matches ErrNotFound if it has been replayed or deleted.
-func (c *Client) DeleteDeadLetter(ctx context.Context, id string) error {
-	_, err := c.doJSON(ctx, call{method: http.MethodDelete, path: "/api/v1/dlq/" + url.PathEscape(id)}, &struct{}{})
+func (a *Admin) DeleteDeadLetter(ctx context.Context, id string) error {
+	path := "/api/v1/dlq/" + url.PathEscape(id)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodDelete, path: path}, &struct{}{})
 	return err
 }
 
-func (c *Client) deleteDeadLetters(ctx context.Context, path string, query url.Values, group string) (int64, error) {
+func (a *Admin) deleteDeadLetters(ctx context.Context, path string, query url.Values, group string) (int64, error) {
 	set(query, "consumerGroup", group)
 	var got struct {
 		Deleted int64 `json:"deleted"`
 	}
 	k := call{method: http.MethodDelete, path: path + "?" + query.Encode(), key: query.Get("queue")}
-	_, err := c.doJSON(ctx, k, &got)
+	_, err := a.client.doJSON(ctx, k, &got)
 	return got.Deleted, err
 }
 

@@ -70,14 +70,14 @@ func (p *Preview) Changed() map[string]json.RawMessage {
 }
 
 // Declarations lists everything of one kind, by queue and name, with the settings that are not defaults.
-func (c *Client) Declarations(ctx context.Context, kind string) ([]Declaration, error) {
+func (a *Admin) Declarations(ctx context.Context, kind string) ([]Declaration, error) {
 	var all []Declaration
 	var after Declaration
 	for {
 		query := url.Values{"kind": {kind}, "afterQueue": {after.Queue}, "afterName": {after.Name}}
 		k := call{method: http.MethodGet, path: "/api/v1/resources/declarations?" + query.Encode()}
 		var page []Declaration
-		if _, err := c.doJSON(ctx, k, &page); err != nil {
+		if _, err := a.client.doJSON(ctx, k, &page); err != nil {
 			return nil, explainMissingRoute("declared configuration", err)
 		}
 		if len(page) == 0 {
@@ -91,7 +91,7 @@ func (c *Client) Declarations(ctx context.Context, kind string) ([]Declaration, 
 
 // PreviewDeclaration checks a declaration and changes nothing. The tenant's limits must also leave room for earlier
 // others of its kind, which the caller will create first.
-func (c *Client) PreviewDeclaration(ctx context.Context, d Declaration, earlier int) (Preview, error) {
+func (a *Admin) PreviewDeclaration(ctx context.Context, d Declaration, earlier int) (Preview, error) {
 	request := struct {
 		Declaration
 		Earlier int `json:"earlier"`
@@ -99,13 +99,13 @@ func (c *Client) PreviewDeclaration(ctx context.Context, d Declaration, earlier 
 
 	var preview Preview
 	k := call{method: http.MethodPost, path: "/api/v1/configure/preview", key: d.Queue}
-	err := c.sendJSON(ctx, k, request, &preview)
+	err := a.client.sendJSON(ctx, k, request, &preview)
 	return preview, explainMissingRoute("declared configuration", err)
 }
 
 // ApplyDeclaration makes the changes of a declaration's preview. A new group starts at the oldest message. The error
 // matches ErrConflict if a queue has changed since the preview.
-func (c *Client) ApplyDeclaration(ctx context.Context, d Declaration, p Preview) error {
+func (a *Admin) ApplyDeclaration(ctx context.Context, d Declaration, p Preview) error {
 	if len(p.Problems) > 0 {
 		return fmt.Errorf("%w: %s", ErrInvalid, p.Problems[0].Text)
 	}
@@ -117,25 +117,25 @@ func (c *Client) ApplyDeclaration(ctx context.Context, d Declaration, p Preview)
 			body["ifVersion"] = p.Version
 		}
 		k := call{method: http.MethodPost, path: "/api/v1/configure", key: d.Queue, once: true}
-		return c.sendJSON(ctx, k, body, &struct{}{})
+		return a.client.sendJSON(ctx, k, body, &struct{}{})
 	case DeclaredGroup:
-		return c.putDeclaredGroup(ctx, d, p)
+		return a.putDeclaredGroup(ctx, d, p)
 	case DeclaredSchedule:
 		settings := maps.Clone(p.After)
 		if _, declared := d.Settings["paused"]; !declared && string(settings["paused"]) == "false" {
 			delete(settings, "paused") // an operator may have paused the schedule since the preview
 		}
-		return c.putDeclaredSchedule(ctx, d.Name, settings)
+		return a.putDeclaredSchedule(ctx, d.Name, settings)
 	}
 	return fmt.Errorf("%w: kind %q: must be queue, group or schedule", ErrInvalid, d.Kind)
 }
 
 // putDeclaredGroup names the start of an existing group too, because the group may be deleted meanwhile. The exception
 // is a group that only pops single partitions, which a start would subscribe to all of them.
-func (c *Client) putDeclaredGroup(ctx context.Context, d Declaration, p Preview) error {
+func (a *Admin) putDeclaredGroup(ctx context.Context, d Declaration, p Preview) error {
 	isUnsubscribed := false
 	if p.Exists {
-		state, err := c.Delivery(ctx, DeliveryQuery{Queue: d.Queue, Group: d.Name, Brief: true})
+		state, err := a.client.Delivery(ctx, DeliveryQuery{Queue: d.Queue, Group: d.Name, Brief: true})
 		if err != nil {
 			return fmt.Errorf("read the group's start: %w", err)
 		}
@@ -146,7 +146,7 @@ func (c *Client) putDeclaredGroup(ctx context.Context, d Declaration, p Preview)
 	if !isUnsubscribed {
 		body["subscriptionMode"] = json.RawMessage(`"auto"`) // brokers up to 0.7.0 take it for all
 	}
-	_, err := c.callGroupSettings(ctx, http.MethodPut, d.Name, d.Queue, body)
+	_, err := a.client.callGroupSettings(ctx, http.MethodPut, d.Name, d.Queue, body)
 	return err
 }
 
@@ -167,7 +167,7 @@ func (p *Preview) queueOptions(d Declaration) map[string]json.RawMessage {
 }
 
 // putDeclaredSchedule inserts the payload itself, because the encoder would remove its white space.
-func (c *Client) putDeclaredSchedule(ctx context.Context, name string, settings map[string]json.RawMessage) error {
+func (a *Admin) putDeclaredSchedule(ctx context.Context, name string, settings map[string]json.RawMessage) error {
 	var payload string
 	if json.Unmarshal(settings["payloadJSON"], &payload) != nil || !json.Valid([]byte(payload)) {
 		return fmt.Errorf("%w: payloadJSON must be JSON text", ErrInvalid)
@@ -179,6 +179,6 @@ func (c *Client) putDeclaredSchedule(ctx context.Context, name string, settings 
 		return fmt.Errorf("encode schedule: %w", err)
 	}
 	body := fmt.Appendf(nil, `{"payload":%s,%s`, payload, others[1:])
-	_, err = c.do(ctx, call{method: http.MethodPut, path: schedulePath(name), body: body})
+	_, err = a.client.do(ctx, call{method: http.MethodPut, path: schedulePath(name), body: body})
 	return err
 }

@@ -18,7 +18,7 @@ func TestAnApplicationsHTTPClientFollowsNoRedirect(t *testing.T) {
 	own := &http.Client{}
 
 	c := newClient(t, Config{URLs: []string{proxy.URL}, Token: "secret", HTTP: own, Rounds: 1})
-	_, err := c.KVNamespaces(t.Context())
+	_, err := c.Admin().KVNamespaces(t.Context())
 	require.Error(t, err)
 	require.Empty(t, elsewhere.requests)
 	require.Nil(t, own.CheckRedirect, "the application's client is unchanged")

@@ -136,8 +136,8 @@ type EphemeralSummary struct {
 }
 
 // EphemeralQueues lists the ephemeral queues.
-func (c *Client) EphemeralQueues(ctx context.Context) ([]EphemeralSummary, error) {
+func (a *Admin) EphemeralQueues(ctx context.Context) ([]EphemeralSummary, error) {
 	var response struct{ Queues []EphemeralSummary }
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: ephemeralPath + "queues"}, &response)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: ephemeralPath + "queues"}, &response)
 	return response.Queues, err
 }

@@ -18,9 +18,9 @@ type Freshness struct {
 
 // Freshness returns the ages of the sampled figures. With collect, it first asks every broker to store its counts of
 // jobs, so that Tasks and TaskActivity include all jobs that have ended. Brokers up to 0.7.0 return ErrUnsupported.
-func (c *Client) Freshness(ctx context.Context, collect bool) (Freshness, error) {
+func (a *Admin) Freshness(ctx context.Context, collect bool) (Freshness, error) {
 	var got Freshness
 	path := "/api/v1/status/freshness?collect=" + strconv.FormatBool(collect)
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
 	return got, err
 }

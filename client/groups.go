@@ -44,21 +44,21 @@ func (g *GroupSummary) DueLag() float64 {
 }
 
 // Groups lists the tenant's consumer groups, one entry a group and queue.
-func (c *Client) Groups(ctx context.Context) ([]GroupSummary, error) {
+func (a *Admin) Groups(ctx context.Context) ([]GroupSummary, error) {
 	var got []GroupSummary
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/consumer-groups"}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/consumer-groups"}, &got)
 	return got, err
 }
 
 // QueueGroups is Groups for one queue, and does not get slower with the others. An empty name selects all queues.
-func (c *Client) QueueGroups(ctx context.Context, queue string) ([]GroupSummary, error) {
+func (a *Admin) QueueGroups(ctx context.Context, queue string) ([]GroupSummary, error) {
 	if queue == "" {
-		return c.Groups(ctx)
+		return a.Groups(ctx)
 	}
 
 	var got []GroupSummary
 	path := "/api/v1/consumer-groups?queue=" + url.QueryEscape(queue)
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
 
 	// Brokers up to 0.5.0 ignore the parameter.
 	return slices.DeleteFunc(got, func(g GroupSummary) bool { return g.Queue != queue }), err
@@ -76,10 +76,10 @@ type LaggingPartition struct {
 }
 
 // Lagging lists the partitions with a message that waits for longer than the given time.
-func (c *Client) Lagging(ctx context.Context, atLeast time.Duration) ([]LaggingPartition, error) {
+func (a *Admin) Lagging(ctx context.Context, atLeast time.Duration) ([]LaggingPartition, error) {
 	path := "/api/v1/consumer-groups/lagging?minLagSeconds=" + strconv.FormatInt(int64(atLeast.Seconds()), 10)
 	var got []LaggingPartition
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
 	return got, err
 }
 
@@ -116,9 +116,9 @@ type KafkaGroup struct {
 }
 
 // Group describes a consumer group, by queue; an unknown one has no queues.
-func (c *Client) Group(ctx context.Context, group string) (map[string]GroupQueue, error) {
+func (a *Admin) Group(ctx context.Context, group string) (map[string]GroupQueue, error) {
 	var got map[string]GroupQueue
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: groupPath(group)}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: groupPath(group)}, &got)
 	return got, err
 }
 

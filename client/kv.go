@@ -164,9 +164,9 @@ type KVNamespace struct {
 }
 
 // KVNamespaces lists the namespaces that have keys.
-func (c *Client) KVNamespaces(ctx context.Context) ([]KVNamespace, error) {
+func (a *Admin) KVNamespaces(ctx context.Context) ([]KVNamespace, error) {
 	var response struct{ Namespaces []KVNamespace }
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/resources/kv/namespaces"}, &response)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/resources/kv/namespaces"}, &response)
 	return response.Namespaces, err
 }
 
@@ -182,10 +182,10 @@ const (
 )
 
 // SwitchFeature turns a feature on or off for the whole cluster. It needs the admin role.
-func (c *Client) SwitchFeature(ctx context.Context, feature Feature, on bool) error {
+func (a *Admin) SwitchFeature(ctx context.Context, feature Feature, on bool) error {
 	path := "/api/v1/system/kv-timers"
 	if feature == FeatureEphemeral {
 		path, feature = "/api/v1/system/ephemeral", "enabled"
 	}
-	return c.sendJSON(ctx, call{method: http.MethodPost, path: path}, map[Feature]bool{feature: on}, &struct{}{})
+	return a.client.sendJSON(ctx, call{method: http.MethodPost, path: path}, map[Feature]bool{feature: on}, &struct{}{})
 }

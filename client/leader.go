@@ -33,35 +33,36 @@ type Job struct {
 }
 
 // Leader asks a broker who leads.
-func (c *Client) Leader(ctx context.Context) (LeaderStatus, error) {
+func (a *Admin) Leader(ctx context.Context) (LeaderStatus, error) {
 	var got LeaderStatus
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/leader"}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/leader"}, &got)
 	return got, err
 }
 
-// Changes go by the paths that every release knows. Their other ones, below /api/v1/system/cluster, came with 0.2.0.
-
 // StepDown makes the leader resign, whichever broker is asked, and returns its name.
-func (c *Client) StepDown(ctx context.Context) (string, error) {
+func (a *Admin) StepDown(ctx context.Context) (string, error) {
 	var got struct {
 		SteppedDown string `json:"steppedDown"`
 	}
-	_, err := c.doJSON(ctx, call{method: http.MethodPost, path: "/api/v1/cluster/leader/step-down", once: true}, &got)
+	path := "/api/v1/system/cluster/leader/step-down"
+	_, err := a.client.doJSON(ctx, call{method: http.MethodPost, path: path, once: true}, &got)
 	return got.SteppedDown, err
 }
 
 // RunJob makes one of the leader's jobs due now.
-func (c *Client) RunJob(ctx context.Context, job string) error {
-	_, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/cluster/leader/jobs/" + url.PathEscape(job) + "/run"})
+func (a *Admin) RunJob(ctx context.Context, job string) error {
+	path := "/api/v1/system/cluster/leader/jobs/" + url.PathEscape(job) + "/run"
+	_, err := a.client.do(ctx, call{method: http.MethodPost, path: path})
 	return err
 }
 
 // SwitchJob switches one of the leader's jobs on or off, for the whole cluster.
-func (c *Client) SwitchJob(ctx context.Context, job string, on bool) error {
+func (a *Admin) SwitchJob(ctx context.Context, job string, on bool) error {
 	body, err := json.Marshal(map[string]bool{"enabled": on})
 	if err != nil {
 		return fmt.Errorf("encode request: %w", err)
 	}
-	_, err = c.do(ctx, call{method: http.MethodPost, path: "/api/v1/cluster/leader/jobs/" + url.PathEscape(job), body: body})
+	path := "/api/v1/system/cluster/leader/jobs/" + url.PathEscape(job)
+	_, err = a.client.do(ctx, call{method: http.MethodPost, path: path, body: body})
 	return err
 }

@@ -36,12 +36,12 @@ type MeshHolder struct {
 }
 
 // MeshMembers asks one broker whom it sees.
-func (c *Client) MeshMembers(ctx context.Context) (self string, members []MeshMember, err error) {
+func (a *Admin) MeshMembers(ctx context.Context) (self string, members []MeshMember, err error) {
 	var got struct {
 		Self    string       `json:"self"`
 		Members []MeshMember `json:"members"`
 	}
-	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/mesh/members"}, &got)
+	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/mesh/members"}, &got)
 	return got.Self, got.Members, err
 }
 
@@ -77,19 +77,19 @@ type MeshRotation struct {
 }
 
 // MeshKeys asks for the keys of the mesh. Every broker gives the same answer.
-func (c *Client) MeshKeys(ctx context.Context) (MeshKeys, error) {
+func (a *Admin) MeshKeys(ctx context.Context) (MeshKeys, error) {
 	var got MeshKeys
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/mesh/keys"}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/mesh/keys"}, &got)
 	return got, err
 }
 
 // RotateMeshKey asks for a new mesh key; started is false when a rotation had begun before, which may have been by this
 // very call before a fail-over. The error is an *Error with status 409 when a broker has its keys from elsewhere.
-func (c *Client) RotateMeshKey(ctx context.Context) (started bool, err error) {
+func (a *Admin) RotateMeshKey(ctx context.Context) (started bool, err error) {
 	var got struct {
 		Started bool `json:"started"`
 	}
-	_, err = c.doJSON(ctx, call{method: http.MethodPost, path: "/api/v1/cluster/mesh/keys/rotate"}, &got)
+	_, err = a.client.doJSON(ctx, call{method: http.MethodPost, path: "/api/v1/system/cluster/mesh/keys/rotate"}, &got)
 	return got.Started, err
 }
 
@@ -105,7 +105,7 @@ type MeshPing struct {
 }
 
 // PingMesh lets one broker, whose name is from, ping the broker of a name, or all others when it is empty.
-func (c *Client) PingMesh(ctx context.Context, name string) (from string, peers []MeshPing, err error) {
+func (a *Admin) PingMesh(ctx context.Context, name string) (from string, peers []MeshPing, err error) {
 	path := "/api/v1/cluster/mesh/ping"
 	if name != "" {
 		path += "?name=" + url.QueryEscape(name)
@@ -114,6 +114,6 @@ func (c *Client) PingMesh(ctx context.Context, name string) (from string, peers 
 		From  string     `json:"from"`
 		Peers []MeshPing `json:"peers"`
 	}
-	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
+	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
 	return got.From, got.Peers, err
 }

@@ -120,7 +120,7 @@ type OpenMessagePage struct {
 }
 
 // OpenMessages lists a group's open messages. An unknown queue, group or partition is ErrNotFound.
-func (c *Client) OpenMessages(ctx context.Context, q OpenMessageQuery) (*OpenMessagePage, error) {
+func (a *Admin) OpenMessages(ctx context.Context, q OpenMessageQuery) (*OpenMessagePage, error) {
 	query := url.Values{}
 	set(query, "partition", q.Partition)
 	set(query, "state", string(q.State))
@@ -131,7 +131,7 @@ func (c *Client) OpenMessages(ctx context.Context, q OpenMessageQuery) (*OpenMes
 
 	page := new(OpenMessagePage)
 	path := openMessagesPath(q.Queue, q.Group) + "?" + query.Encode()
-	if _, err := c.doJSON(ctx, call{method: http.MethodGet, path: path, key: q.Queue}, page); err != nil {
+	if _, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: path, key: q.Queue}, page); err != nil {
 		return nil, err
 	}
 
@@ -156,24 +156,24 @@ type OpenMessageRef struct {
 
 // RetryOpenMessage ends a message's retry delay. It returns ErrNotFound if the message is not open, and ErrConflict
 // while it is leased.
-func (c *Client) RetryOpenMessage(ctx context.Context, message OpenMessageRef) error {
-	return c.actOnOpenMessage(ctx, "retry", message)
+func (a *Admin) RetryOpenMessage(ctx context.Context, message OpenMessageRef) error {
+	return a.actOnOpenMessage(ctx, "retry", message)
 }
 
 // DeadLetterOpenMessage gives a message up for its group, which frees its key. It returns ErrNotFound if the message is
 // not open.
-func (c *Client) DeadLetterOpenMessage(ctx context.Context, message OpenMessageRef) error {
-	return c.actOnOpenMessage(ctx, "dead-letter", message)
+func (a *Admin) DeadLetterOpenMessage(ctx context.Context, message OpenMessageRef) error {
+	return a.actOnOpenMessage(ctx, "dead-letter", message)
 }
 
-func (c *Client) actOnOpenMessage(ctx context.Context, action string, message OpenMessageRef) error {
+func (a *Admin) actOnOpenMessage(ctx context.Context, action string, message OpenMessageRef) error {
 	request := struct {
 		Partition string `json:"partition"`
 		Offset    int64  `json:"offset"`
 	}{message.Partition, message.Offset}
 	path := openMessagesPath(message.Queue, message.Group) + "/" + action
 
-	err := c.sendJSON(ctx, call{method: http.MethodPost, path: path, key: message.Queue}, request, &struct{}{})
+	err := a.client.sendJSON(ctx, call{method: http.MethodPost, path: path, key: message.Queue}, request, &struct{}{})
 	refused, ok := errors.AsType[*Error](err)
 	switch {
 	case !ok:

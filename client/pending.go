@@ -18,23 +18,23 @@ type QueuePending struct {
 }
 
 // Pending measures one queue, or all if the name is empty. Brokers up to 0.4.0 return ErrNotFound.
-func (c *Client) Pending(ctx context.Context, queue string) (map[string]QueuePending, error) {
+func (a *Admin) Pending(ctx context.Context, queue string) (map[string]QueuePending, error) {
 	query := url.Values{}
 	set(query, "queue", queue)
 
 	var got struct {
 		Queues map[string]QueuePending `json:"queues"`
 	}
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/status/pending?" + query.Encode()}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/status/pending?" + query.Encode()}, &got)
 	return got.Queues, err
 }
 
 // PausedQueues returns the names of the paused queues, and whether pop maintenance pauses all of them.
-func (c *Client) PausedQueues(ctx context.Context) (queues []string, all bool, err error) {
+func (a *Admin) PausedQueues(ctx context.Context) (queues []string, all bool, err error) {
 	var got struct {
 		Queues     []string `json:"queues"`
 		PopsPaused bool     `json:"popsPaused"`
 	}
-	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/status/paused"}, &got)
+	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/status/paused"}, &got)
 	return got.Queues, got.PopsPaused, err
 }

@@ -55,10 +55,10 @@ type SQSCounts struct {
 
 // GroupProtocols describes a group on one queue. The result is empty if either does not exist. Brokers up to 0.3.0
 // respond with status 404.
-func (c *Client) GroupProtocols(ctx context.Context, group, queue string) (GroupProtocols, error) {
+func (a *Admin) GroupProtocols(ctx context.Context, group, queue string) (GroupProtocols, error) {
 	path := "/api/v1/status/protocols?" + url.Values{"queue": {queue}, "group": {group}}.Encode()
 
 	var got GroupProtocols
-	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path, key: queue}, &got)
+	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: path, key: queue}, &got)
 	return got, err
 }

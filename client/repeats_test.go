@@ -122,7 +122,7 @@ func TestPasswordsOfURLsAreNotShown(t *testing.T) {
 	}
 	user, password, _ := (&http.Request{Header: ill.last(t).Header}).BasicAuth()
 	require.Equal(t, []string{"user", "hunter2"}, []string{user, password}, "but sent")
-	for _, h := range c.Health(t.Context()) {
+	for _, h := range c.Admin().Health(t.Context()) {
 		require.NotContains(t, h.URL+h.Err.Error(), "hunter2")
 	}
 	for _, bad := range []string{"ftp://u:hunter2@h", "http://u:hunter2@", "http://u:hunter2@h?x=1", "http://u:hunter2/@h", "http://u:hunter2@h:x"} {
@@ -137,7 +137,7 @@ func TestClock(t *testing.T) {
 	f := newFakeFunc(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Date", "Sat, 05 Apr 2031 06:07:08 GMT")
 	})
-	got, err := newClient(t, Config{URLs: []string{deadURL(t), f.URL}}).Clock(t.Context())
+	got, err := newClient(t, Config{URLs: []string{deadURL(t), f.URL}}).Admin().Clock(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "2031-04-05T06:07:08Z", got.UTC().Format(time.RFC3339))
 }

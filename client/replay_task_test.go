@@ -24,6 +24,6 @@ func TestAnOlderBrokerCannotIgnoreTheTask(t *testing.T) {
 
 	_, err := c.ReplayDeadLetters(t.Context(), client.ReplayManyRequest{Queue: "q", Task: "resize"})
 	require.ErrorIs(t, err, client.ErrUnsupported)
-	_, err = c.SearchDeadLetters(t.Context(), client.DeadLetterSearch{Task: "resize"})
+	_, err = c.Admin().SearchDeadLetters(t.Context(), client.DeadLetterSearch{Task: "resize"})
 	require.ErrorIs(t, err, client.ErrUnsupported)
 }

@@ -32,21 +32,23 @@ type KeptSpoolFile struct {
 }
 
 // Spool returns the spool of the broker that responds; use Member to select one. A broker without a spool returns status 501.
-func (c *Client) Spool(ctx context.Context) (status SpoolStatus, err error) {
-	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/system/spool"}, &status)
+func (a *Admin) Spool(ctx context.Context) (status SpoolStatus, err error) {
+	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/system/spool"}, &status)
 	return status, err
 }
 
 // ReplaySpool makes the responding broker retry its kept files in the background. A non-empty clusterID also accepts the files of
 // that installation.
-func (c *Client) ReplaySpool(ctx context.Context, clusterID string) (status SpoolStatus, err error) {
-	_, err = c.doJSON(ctx, call{method: http.MethodPost, path: "/api/v1/system/spool/replay?clusterId=" + url.QueryEscape(clusterID)}, &status)
+func (a *Admin) ReplaySpool(ctx context.Context, clusterID string) (status SpoolStatus, err error) {
+	path := "/api/v1/system/spool/replay?clusterId=" + url.QueryEscape(clusterID)
+	_, err = a.client.doJSON(ctx, call{method: http.MethodPost, path: path}, &status)
 	return status, err
 }
 
 // SetPushMaintenance makes all brokers that have a spool buffer every push, or ends that.
-func (c *Client) SetPushMaintenance(ctx context.Context, on bool) error {
-	_, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/system/maintenance", body: fmt.Appendf(nil, `{"enabled":%t}`, on)})
+func (a *Admin) SetPushMaintenance(ctx context.Context, on bool) error {
+	path := "/api/v1/system/maintenance"
+	_, err := a.client.do(ctx, call{method: http.MethodPost, path: path, body: fmt.Appendf(nil, `{"enabled":%t}`, on)})
 	return err
 }
 
@@ -58,13 +60,14 @@ type OrphanedSpool struct {
 }
 
 // OrphanedSpools returns up to 100 orphaned spools of the cluster. Release 0.2.0 returns status 404.
-func (c *Client) OrphanedSpools(ctx context.Context) (orphans []OrphanedSpool, err error) {
-	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/orphaned-spools"}, &orphans)
+func (a *Admin) OrphanedSpools(ctx context.Context) (orphans []OrphanedSpool, err error) {
+	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/orphaned-spools"}, &orphans)
 	return orphans, err
 }
 
 // ForgetSpool stops the cluster from reporting an orphaned spool. It deletes no file.
-func (c *Client) ForgetSpool(ctx context.Context, id string) error {
-	_, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/system/spool/forget?id=" + url.QueryEscape(id)})
+func (a *Admin) ForgetSpool(ctx context.Context, id string) error {
+	path := "/api/v1/system/spool/forget?id=" + url.QueryEscape(id)
+	_, err := a.client.do(ctx, call{method: http.MethodPost, path: path})
 	return err
 }

@@ -132,7 +132,7 @@ type TaskQuery struct {
 }
 
 // Tasks lists tasks. It needs `waggle migrate finalize`: until then the error has the code migration_required.
-func (c *Client) Tasks(ctx context.Context, q TaskQuery) (TaskList, error) {
+func (a *Admin) Tasks(ctx context.Context, q TaskQuery) (TaskList, error) {
 	query := url.Values{}
 	set(query, "app", q.App)
 	if !q.Since.IsZero() {
@@ -140,7 +140,7 @@ func (c *Client) Tasks(ctx context.Context, q TaskQuery) (TaskList, error) {
 	}
 
 	var list TaskList
-	err := c.sendTaskControl(ctx, call{method: http.MethodGet, path: "/api/v1/tasks?" + query.Encode()}, nil, &list)
+	err := a.sendTaskControl(ctx, call{method: http.MethodGet, path: "/api/v1/tasks?" + query.Encode()}, nil, &list)
 	return list, err
 }
 
@@ -172,7 +172,7 @@ type TaskActivityQuery struct {
 }
 
 // TaskActivity returns the figures of a task or an app over time.
-func (c *Client) TaskActivity(ctx context.Context, q TaskActivityQuery) (TaskActivity, error) {
+func (a *Admin) TaskActivity(ctx context.Context, q TaskActivityQuery) (TaskActivity, error) {
 	query := url.Values{"app": {q.App}}
 	set(query, "task", q.Task)
 	if q.Span != 0 {
@@ -181,22 +181,22 @@ func (c *Client) TaskActivity(ctx context.Context, q TaskActivityQuery) (TaskAct
 
 	var activity TaskActivity
 	k := call{method: http.MethodGet, path: "/api/v1/tasks/activity?" + query.Encode()}
-	err := c.sendTaskControl(ctx, k, nil, &activity)
+	err := a.sendTaskControl(ctx, k, nil, &activity)
 	return activity, err
 }
 
 // PauseTask stops the delivery of a task's jobs. Those that run continue. A task that the brokers know nothing of is
 // paused too, with a warning. It needs the manage grant.
-func (c *Client) PauseTask(ctx context.Context, app, task string) (warnings []string, _ error) {
-	return c.setTaskPaused(ctx, app, task, true)
+func (a *Admin) PauseTask(ctx context.Context, app, task string) (warnings []string, _ error) {
+	return a.setTaskPaused(ctx, app, task, true)
 }
 
 // ResumeTask ends a pause.
-func (c *Client) ResumeTask(ctx context.Context, app, task string) (warnings []string, _ error) {
-	return c.setTaskPaused(ctx, app, task, false)
+func (a *Admin) ResumeTask(ctx context.Context, app, task string) (warnings []string, _ error) {
+	return a.setTaskPaused(ctx, app, task, false)
 }
 
-func (c *Client) setTaskPaused(ctx context.Context, app, task string, paused bool) ([]string, error) {
+func (a *Admin) setTaskPaused(ctx context.Context, app, task string, paused bool) ([]string, error) {
 	request := struct {
 		App    string `json:"app"`
 		Task   string `json:"task"`
@@ -205,11 +205,11 @@ func (c *Client) setTaskPaused(ctx context.Context, app, task string, paused boo
 	var response struct {
 		Warnings []string `json:"warnings"`
 	}
-	err := c.sendTaskControl(ctx, call{method: http.MethodPost, path: "/api/v1/tasks/pause"}, request, &response)
+	err := a.sendTaskControl(ctx, call{method: http.MethodPost, path: "/api/v1/tasks/pause"}, request, &response)
 	return response.Warnings, err
 }
 
 // sendTaskControl is sendJSON for the routes that brokers up to 0.6.0 lack.
-func (c *Client) sendTaskControl(ctx context.Context, k call, request, response any) error {
-	return replaceMissingRoute(c.sendJSON(ctx, k, request, response), errNoTaskControl)
+func (a *Admin) sendTaskControl(ctx context.Context, k call, request, response any) error {
+	return replaceMissingRoute(a.client.sendJSON(ctx, k, request, response), errNoTaskControl)
 }

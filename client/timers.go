@@ -176,9 +176,9 @@ type TimerQueues struct {
 }
 
 // TimerQueues lists the queues that have timers, by name. limit defaults to 100, which is also the maximum.
-func (c *Client) TimerQueues(ctx context.Context, after string, limit int) (queues TimerQueues, err error) {
+func (a *Admin) TimerQueues(ctx context.Context, after string, limit int) (queues TimerQueues, err error) {
 	path := fmt.Sprintf("/api/v1/resources/timers?after=%s&limit=%d", url.QueryEscape(after), cmp.Or(limit, 100))
-	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: path}, &queues)
+	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: path}, &queues)
 	return queues, err
 }
 

@@ -106,6 +106,6 @@ func TestARefreshedTokenIsNotSentToAMemberInClear(t *testing.T) {
 	refresh := func(context.Context) (string, error) { return "secret", nil }
 	c := newClient(t, Config{URLs: []string{"https://broker.invalid"}, RefreshToken: refresh})
 
-	_, err := c.Member(Member{HTTP: "http://member.invalid"}, time.Second)
+	_, err := c.Admin().Member(Member{HTTP: "http://member.invalid"}, time.Second)
 	require.ErrorContains(t, err, "unencrypted")
 }

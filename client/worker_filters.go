@@ -104,8 +104,8 @@ func (c *Client) JoinGroup(ctx context.Context, group, queue string, own GroupFi
 
 // WorkerFilters returns the filters of a group and of its workers; group is empty for queue mode. The error matches
 // ErrUnsupported with brokers up to 0.5.0.
-func (c *Client) WorkerFilters(ctx context.Context, group, queue string) (WorkerFilters, error) {
-	return c.callWorkerFilters(ctx, http.MethodGet, group, queue, nil)
+func (a *Admin) WorkerFilters(ctx context.Context, group, queue string) (WorkerFilters, error) {
+	return a.client.callWorkerFilters(ctx, http.MethodGet, group, queue, nil)
 }
 
 // AnnounceFilter is WorkerFilters for a consumer, and then records the filter that it expects. It does not change the

@@ -19,7 +19,7 @@ func TestAnEmbeddedBrokerJoinsAndLeadsACluster(t *testing.T) {
 	defer func() { require.NoError(t, e.Close(t.Context())) }()
 	remote := testkit.NewClient(t, brokers.URLs()...)
 	testkit.Eventually(t, "the embedded broker leads three members", func() bool {
-		view, err := remote.Cluster(t.Context())
+		view, err := remote.Admin().Cluster(t.Context())
 		return err == nil && len(view.Members) == 3 && view.Leader != nil && view.Leader.Name == "app"
 	})
 	testkit.SendAndWork(t, e.Client(), remote, "out")

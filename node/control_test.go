@@ -28,37 +28,37 @@ func TestLeaderIsSteeredThroughEveryBroker(t *testing.T) {
 				var before client.LeaderStatus
 				testkit.Eventually(t, "somebody leads and has run all jobs", func() bool {
 					var err error
-					before, err = asked.Leader(t.Context())
+					before, err = asked.Admin().Leader(t.Context())
 					return err == nil && before.Name != "" && len(before.Jobs) > 5 && jobOf(before, "retention").LastSuccess != nil
 				})
 				// A broker that has stepped down is no candidate for 5 s.
 				testkit.AwaitTime(resigned.Add(6 * time.Second))
 				began := time.Now()
-				name, err := asked.StepDown(t.Context())
+				name, err := asked.Admin().StepDown(t.Context())
 				require.NoError(t, err)
 				resigned = time.Now()
 				require.Equal(t, before.Name, name)
 				var after client.LeaderStatus
 				testkit.Eventually(t, "another broker leads", func() bool {
-					after, err = asked.Leader(t.Context())
+					after, err = asked.Admin().Leader(t.Context())
 					return err == nil && after.Name != "" && after.Epoch > before.Epoch
 				})
 				require.NotEqual(t, before.Name, after.Name)
 				t.Logf("asked %s, %s led: another leads after %v", m.Name, before.Name, time.Since(began))
 
 				last := jobOf(after, "retention").LastSuccess
-				require.NoError(t, asked.RunJob(t.Context(), "retention"))
+				require.NoError(t, asked.Admin().RunJob(t.Context(), "retention"))
 				// Without a notification the leader would poll after a minute, which is longer than this waits.
 				testkit.Eventually(t, "a job that is due in an hour runs at once", func() bool {
-					status, err := asked.Leader(t.Context())
+					status, err := asked.Admin().Leader(t.Context())
 					return err == nil && jobOf(status, "retention").LastSuccess.After(*last)
 				})
 
-				require.NoError(t, asked.SwitchJob(t.Context(), "retention", false))
-				err = asked.RunJob(t.Context(), "retention")
+				require.NoError(t, asked.Admin().SwitchJob(t.Context(), "retention", false))
+				err = asked.Admin().RunJob(t.Context(), "retention")
 				require.ErrorContains(t, err, "disabled")
-				require.NoError(t, asked.SwitchJob(t.Context(), "retention", true))
-				require.ErrorContains(t, asked.RunJob(t.Context(), "nonsense"), "unknown job")
+				require.NoError(t, asked.Admin().SwitchJob(t.Context(), "retention", true))
+				require.ErrorContains(t, asked.Admin().RunJob(t.Context(), "nonsense"), "unknown job")
 			}
 		})
 	}
@@ -99,14 +99,14 @@ func TestJobsThatAreOffOrNeedANewerBuildRest(t *testing.T) {
 		return at
 	}
 
-	require.NoError(t, asked.SwitchJob(t.Context(), "retention", false))
+	require.NoError(t, asked.Admin().SwitchJob(t.Context(), "retention", false))
 	stopped := requireNoStart()
-	require.NoError(t, asked.SwitchJob(t.Context(), "retention", true))
+	require.NoError(t, asked.Admin().SwitchJob(t.Context(), "retention", true))
 	testkit.Eventually(t, "retention runs again", func() bool { return lastStart().After(stopped) })
 
 	testkit.RunSQL(t, conn, "update waggle.job set min_build = 9999 where name = 'retention'")
 	requireNoStart()
-	status, err := asked.Leader(t.Context())
+	status, err := asked.Admin().Leader(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 9999, jobOf(status, "retention").MinBuild)
 }

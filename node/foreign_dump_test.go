@@ -104,7 +104,7 @@ func TestABrokerRefusesAnotherClustersDump(t *testing.T) {
 		before, err := featuretest.Open(t, staging.URL, nil).Env.DB.EnsureInstallation(t.Context())
 		require.NoError(t, err)
 		n := startEncrypting(t, staging, spoolDir)
-		require.NoError(t, n.Client().SetPushMaintenance(t.Context(), true))
+		require.NoError(t, n.Client().Admin().SetPushMaintenance(t.Context(), true))
 		require.Contains(t, pushSecret(n), `"buffered"`)
 
 		restore(staging)
@@ -113,7 +113,7 @@ func TestABrokerRefusesAnotherClustersDump(t *testing.T) {
 		require.Error(t, n.Run(t.Context()))
 
 		restarted := startEncrypting(t, staging, spoolDir).Client()
-		_, err = restarted.ReplaySpool(t.Context(), before.ClusterID.String())
+		_, err = restarted.Admin().ReplaySpool(t.Context(), before.ClusterID.String())
 		require.NoError(t, err)
 		require.Len(t, testkit.ReceiveMessages(t, restarted, "secrets", 1), 1)
 	})

@@ -164,7 +164,7 @@ func TestSpoolOfOneSchemaIsNotReplayedIntoAnother(t *testing.T) {
 
 	writer := testkit.StartCluster(t, proxy.URL(), 1, settings...)[0]
 	c := testkit.NewClient(t, writer.URL)
-	require.NoError(t, c.SetPushMaintenance(t.Context(), true))
+	require.NoError(t, c.Admin().SetPushMaintenance(t.Context(), true))
 	testkit.Shell{T: t, URL: writer.URL, Dir: t.TempDir()}.Run(0, "1", "push q")
 	writer.Kill()
 
@@ -180,7 +180,7 @@ func TestSpoolOfOneSchemaIsNotReplayedIntoAnother(t *testing.T) {
 	assert.Len(t, records, 2)
 
 	writer.Restart(t)
-	require.NoError(t, c.SetPushMaintenance(t.Context(), false))
+	require.NoError(t, c.Admin().SetPushMaintenance(t.Context(), false))
 	requireOnlyMessage(t, c, "q", "1")
 }
 

@@ -54,7 +54,7 @@ func TestKafkaMetadataFollowsTheRegistry(t *testing.T) {
 	t.Cleanup(draining.Kill)
 	awaitKafkaBrokers(t, c[0], c[0], c[1], draining)
 
-	cluster, err := testkit.NewClient(t, c[0].URL).Cluster(t.Context())
+	cluster, err := testkit.NewClient(t, c[0].URL).Admin().Cluster(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, c[0].KafkaAddress(), cluster.Members[0].Kafka)
 

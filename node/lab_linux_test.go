@@ -251,7 +251,7 @@ func (h *host) view(t testing.TB) (client.Cluster, error) {
 	asked, err := client.New(client.Config{URLs: []string{h.URL}, Timeout: 2 * time.Second})
 	require.NoError(t, err)
 	defer asked.Close()
-	return asked.Cluster(t.Context())
+	return asked.Admin().Cluster(t.Context())
 }
 
 // stateOf is what one broker says of a run of another; empty when it does not list it.

@@ -118,9 +118,9 @@ func TestPushesSpooledAtStartAreKeptFromAnotherInstallation(t *testing.T) {
 	require.Contains(t, m.Log.Await(t, "spool file kept"), "another installation")
 
 	c := testkit.NewClient(t, m.URL)
-	require.NoError(t, c.SetPushMaintenance(t.Context(), true))
+	require.NoError(t, c.Admin().SetPushMaintenance(t.Context(), true))
 	require.Contains(t, pushPayload(t, m, "2").Body, `"status":"buffered"`)
-	require.NoError(t, c.SetPushMaintenance(t.Context(), false))
+	require.NoError(t, c.Admin().SetPushMaintenance(t.Context(), false))
 	messages := testkit.ReceiveMessages(t, c, "q", 1)
 	require.Equal(t, []string{"2"}, testkit.PayloadsByKey(messages)[""])
 }

@@ -46,7 +46,7 @@ func (g *ghost) confirm() {
 
 func meshKeys(t *testing.T, m *testkit.Member) client.MeshKeys {
 	t.Helper()
-	keys, err := testkit.NewClient(t, m.URL).MeshKeys(t.Context())
+	keys, err := testkit.NewClient(t, m.URL).Admin().MeshKeys(t.Context())
 	require.NoError(t, err)
 	return keys
 }
@@ -125,7 +125,7 @@ func TestTheMeshKeyIsRotatedOverTheDeathOfLeaders(t *testing.T) {
 	}
 	g := newGhost(t, testkit.ConnectTo(t, database))
 	leader, epoch, _ := c.AwaitLeader(t, c[0], 0)
-	started, err := testkit.NewClient(t, c[1].URL).RotateMeshKey(t.Context())
+	started, err := testkit.NewClient(t, c[1].URL).Admin().RotateMeshKey(t.Context())
 	require.NoError(t, err)
 	require.True(t, started)
 	keys := awaitStep(t, c[0], "requested")
@@ -269,7 +269,7 @@ func TestABrokerWithAnotherKeyIsRefusedAndShown(t *testing.T) {
 	require.Equal(t, 0.0, c[4].Metric(t, `waggle_mesh_peers{state="alive"}`))
 
 	members := func(ask *testkit.Member) map[string]client.MeshMember {
-		self, members, err := testkit.NewClient(t, ask.URL).MeshMembers(t.Context())
+		self, members, err := testkit.NewClient(t, ask.URL).Admin().MeshMembers(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, ask.Name, self)
 		byName := map[string]client.MeshMember{}

@@ -83,7 +83,8 @@ func TestTheSQSListenerOpensAfterFinalize(t *testing.T) {
 	testkit.RunSQL(t, conn, `insert into waggle.sqs_digest (queue_id, digest, message_id, expires_at)
 		values (1, gen_random_uuid(), gen_random_uuid(), now())`)
 	admin := testkit.NewClient(t, m.URL)
-	testkit.Eventually(t, "the job runs", func() bool { return admin.RunJob(t.Context(), "sqs_digests") == nil })
+	runs := func() bool { return admin.Admin().RunJob(t.Context(), "sqs_digests") == nil }
+	testkit.Eventually(t, "the job runs", runs)
 	testkit.AwaitSQL(t, conn, "count(*) = 0 from waggle.sqs_digest")
 }
 

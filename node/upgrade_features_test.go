@@ -37,13 +37,13 @@ func (u upgrade) features(t *testing.T) {
 	}
 
 	for _, build := range []string{testkit.Program(t), u.old, testkit.Program(t)} {
-		require.NoError(t, all.SetPushMaintenance(t.Context(), true))
+		require.NoError(t, all.Admin().SetPushMaintenance(t.Context(), true))
 		awaitProgress()
 		for _, m := range c {
 			replace(t, m, build)
 			awaitProgress()
 		}
-		require.NoError(t, all.SetPushMaintenance(t.Context(), false))
+		require.NoError(t, all.Admin().SetPushMaintenance(t.Context(), false))
 		awaitReplay(t, c)
 	}
 	done := migrate(t, testkit.Program(t), database.URL, "finalize")
@@ -64,7 +64,7 @@ func awaitReplay(t *testing.T, c testkit.Cluster) {
 	for _, m := range c {
 		own := testkit.NewClient(t, m.URL)
 		testkit.Eventually(t, m.Name+" has replayed its spool", func() bool {
-			status, err := own.Spool(t.Context())
+			status, err := own.Admin().Spool(t.Context())
 			require.NoError(t, err)
 			require.Empty(t, status.Kept)
 			return !status.Maintenance && status.PendingMessages == 0

@@ -81,7 +81,7 @@ func (u upgrade) metadata(t *testing.T) {
 	require.NoError(t, err)
 	rewriteUntil("last_error like '%dead letters with metadata%'")
 	u.refused(t, database.URL)
-	_, err = upgraded.DeleteDeadLetters(ctx, "q", "")
+	_, err = upgraded.Admin().DeleteDeadLetters(ctx, "q", "")
 	require.NoError(t, err)
 	rewriteUntil("record_floor < 3")
 	replace(t, c[1], u.old)

@@ -43,7 +43,7 @@ func (u upgrade) storedData(t *testing.T) {
 
 	replace(t, m, testkit.Program(t))
 	require.Zero(t, migrate(t, testkit.Program(t), database.URL, "check").code)
-	require.NoError(t, s.client.SetPushMaintenance(t.Context(), false))
+	require.NoError(t, s.client.Admin().SetPushMaintenance(t.Context(), false))
 	awaitReplay(t, testkit.Cluster{m})
 	for name, check := range checks {
 		t.Run(name, check)
@@ -145,7 +145,7 @@ func (s storage) compactedQueue(t *testing.T) func(*testing.T) {
 
 	var compacted client.Fetched
 	testkit.Eventually(t, "the old release compacts the queue", func() bool {
-		_ = s.client.RunJob(t.Context(), "compaction") // fails until the broker is the leader
+		_ = s.client.Admin().RunJob(t.Context(), "compaction") // fails until the broker is the leader
 		compacted, err = s.client.Fetch(t.Context(), "prices", apple.Partition, 0)
 		require.NoError(t, err)
 		return len(compacted.Records) == 2
@@ -179,7 +179,7 @@ func (s storage) delayedPush(t *testing.T) func(*testing.T) {
 }
 
 func (s storage) spoolFile(t *testing.T) func(*testing.T) {
-	require.NoError(t, s.client.SetPushMaintenance(t.Context(), true))
+	require.NoError(t, s.client.Admin().SetPushMaintenance(t.Context(), true))
 	s.push(t, client.Buffered, client.Item{Queue: "spooled", Bytes: notText, Headers: restingHeaders})
 
 	return func(t *testing.T) {

@@ -85,7 +85,7 @@ func TestWriteFailuresAreReportedUntilRecovery(t *testing.T) {
 
 			exec(test.repairs)
 			took := testkit.Eventually(t, "the broker is ready and healthy", func() bool {
-				return cl.Ready(t.Context()) == nil && cl.Health(t.Context())[0].Err == nil
+				return cl.Admin().Ready(t.Context()) == nil && cl.Admin().Health(t.Context())[0].Err == nil
 			})
 			t.Log("recovered in", took)
 			testkit.Eventually(t, "pushes succeed", func() bool { return push() == nil })

@@ -113,12 +113,12 @@ var actions = map[string]action{
 	"retry-message": {
 		label: "Retry now", note: "This ends the message's retry delay.", done: "The retry delay was ended.",
 		fields: (*visit).nameJob,
-		run:    func(v *visit) error { return v.actOnMessage(v.client.RetryOpenMessage) },
+		run:    func(v *visit) error { return v.actOnMessage(v.client.Admin().RetryOpenMessage) },
 	},
 	"dead-letter-message": {
 		label: "Dead-letter", note: "The group gives the message up, and continues with the next one of its key.",
 		done: "The message was dead-lettered.", destructive: true, fields: (*visit).nameJob,
-		run: func(v *visit) error { return v.actOnMessage(v.client.DeadLetterOpenMessage) },
+		run: func(v *visit) error { return v.actOnMessage(v.client.Admin().DeadLetterOpenMessage) },
 	},
 	"cancel-job": {
 		label: "Cancel job", done: "The job will not be delivered again.", destructive: true,
@@ -193,7 +193,9 @@ var actions = map[string]action{
 		label: "Switch push maintenance", note: "While it is on, the pushes of all tenants go to the brokers' spools.",
 		done: "The switch was set.", destructive: true,
 		worksOffline: true,
-		run:          func(v *visit) error { return v.client.SetPushMaintenance(v.ctx, v.param("turn") == "on") },
+		run: func(v *visit) error {
+			return v.client.Admin().SetPushMaintenance(v.ctx, v.param("turn") == "on")
+		},
 	},
 	"pop-maintenance": {
 		label: "Switch pop maintenance", note: "While it is on, no consumer of any tenant receives messages.",

@@ -19,7 +19,7 @@ type meshNode struct {
 }
 
 func (v *visit) cluster() {
-	c, err := v.client.Cluster(v.ctx)
+	c, err := v.client.Admin().Cluster(v.ctx)
 	if !v.ok(err) {
 		return
 	}
@@ -58,8 +58,8 @@ func (v *visit) memberViews(c client.Cluster) []client.Cluster {
 			views[i] = c
 		default:
 			asking.Go(func() {
-				if peer, err := v.client.Member(m, time.Second); err == nil {
-					views[i], _ = peer.Cluster(v.ctx)
+				if peer, err := v.client.Admin().Member(m, time.Second); err == nil {
+					views[i], _ = peer.Admin().Cluster(v.ctx)
 				}
 			})
 		}
@@ -91,7 +91,7 @@ func (v *visit) maintenance() {
 }
 
 func (v *visit) jobs() {
-	leader, err := v.client.Leader(v.ctx)
+	leader, err := v.client.Admin().Leader(v.ctx)
 	v.ok(err)
 	s := v.section("Leader jobs", "Job", "State", "Last success", "Next run", "#Rows", "Last error")
 	for _, j := range leader.Jobs {

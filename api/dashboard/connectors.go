@@ -16,7 +16,7 @@ func checkConnector(c client.Connector) *health.Finding {
 }
 
 func (v *visit) connectors() {
-	list, err := v.client.Connectors(v.ctx)
+	list, err := v.client.Admin().Connectors(v.ctx)
 	v.ok(err)
 	if list.ReloadError != "" {
 		refused := v.section("The last reload was refused: this broker uses its earlier file", "Error")
@@ -48,7 +48,7 @@ func (v *visit) connectors() {
 }
 
 func (v *visit) failedRows(outbox string) {
-	rows, err := v.client.FailedOutboxRows(v.ctx, outbox)
+	rows, err := v.client.Admin().FailedOutboxRows(v.ctx, outbox)
 	if !v.permitted(err) {
 		return
 	}

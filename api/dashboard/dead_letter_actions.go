@@ -160,7 +160,7 @@ func (v *visit) listRefusals(verb string, refusals []letterRefusal) {
 }
 
 func (v *visit) deleteLetters() error {
-	return v.eachLetter("deleted", func(id string) error { return v.client.DeleteDeadLetter(v.ctx, id) })
+	return v.eachLetter("deleted", func(id string) error { return v.client.Admin().DeleteDeadLetter(v.ctx, id) })
 }
 
 // confirmedUntil is the time at which the form has counted the dead letters, by the database's clock.
@@ -211,7 +211,7 @@ func (v *visit) deleteAllLetters() error {
 			"Check the new count, and confirm again.")
 	}
 
-	deleted, err := v.client.DeleteDeadLettersBefore(v.ctx, v.param("queue"), v.param("group"), counts.To)
+	deleted, err := v.client.Admin().DeleteDeadLettersBefore(v.ctx, v.param("queue"), v.param("group"), counts.To)
 	v.countLetters("deleted", int(deleted))
 	if err == nil && deleted == 0 {
 		return refuse(http.StatusNotFound, "These dead letters have already been replayed or deleted.")

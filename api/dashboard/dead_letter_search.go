@@ -40,7 +40,7 @@ func (v *visit) findLetters() (found client.FoundDeadLetters, _ error) {
 
 	for began, bytes := time.Now(), 0; ; {
 		search.Limit = maxLetters - len(found.Messages)
-		part, err := v.client.SearchDeadLetters(v.ctx, search)
+		part, err := v.client.Admin().SearchDeadLetters(v.ctx, search)
 		if err != nil {
 			return found, err
 		}

@@ -45,7 +45,7 @@ func (v *visit) deleteQueue() error {
 }
 
 func (v *visit) retryOutbox() error {
-	retried, err := v.client.RetryOutbox(v.ctx, v.param("name"), "")
+	retried, err := v.client.Admin().RetryOutbox(v.ctx, v.param("name"), "")
 	if err == nil && retried == 0 {
 		return refuse(http.StatusNotFound, "The outbox has no failed rows. They may have been retried already.")
 	}

@@ -14,7 +14,7 @@ func (v *visit) keyValues() {
 	const command = "waggle kv put settings limit 10"
 	namespace, prefix := v.filter("namespace", "Namespace"), v.filter("prefix", "Key prefix")
 	if namespace == "" {
-		list, err := v.client.KVNamespaces(v.ctx)
+		list, err := v.client.Admin().KVNamespaces(v.ctx)
 		v.ok(err)
 		s := v.section("Namespaces", "Name", "#Keys").orElse("No keys. To store one:", command)
 		for _, n := range paged(v, s, list) {

@@ -22,7 +22,7 @@ var openBadges = map[client.OpenState]cell{
 
 // openMessages adds a page of the group's open messages.
 func (v *visit) openMessages(queue, group string) {
-	page, err := v.client.OpenMessages(v.ctx, client.OpenMessageQuery{
+	page, err := v.client.Admin().OpenMessages(v.ctx, client.OpenMessageQuery{
 		Queue: queue, Group: group, State: client.OpenState(v.param("state")), After: v.param("after"), Limit: pageSize,
 	})
 	if !v.ok(err) {

@@ -35,7 +35,7 @@ func (v *visit) overview() {
 			link("The counts are "+seconds(all.StatsAge).Text+" old; check the leader's jobs", href("cluster")))
 	}
 	addFinding(s, badge("Dead letters", "bad"), health.DeadLetters(nil, all.Messages.DeadLetter), href("dead-letters"))
-	timers, err := v.client.TimerQueues(v.ctx, "", 1)
+	timers, err := v.client.Admin().TimerQueues(v.ctx, "", 1)
 	v.available(err)
 	dead := health.DeadTimers{Count: timers.Dead, MaxCount: timers.MaxCount}
 	addFinding(s, badge("Timers", "bad"), dead.Check(), href("timers"))
@@ -85,7 +85,7 @@ func countStats(c client.Counts) []stat {
 }
 
 func (v *visit) clusterFindings(s *section) {
-	cluster, err := v.client.Cluster(v.ctx)
+	cluster, err := v.client.Admin().Cluster(v.ctx)
 	if errors.Is(err, client.ErrForbidden) && s.Command == "" {
 		s.Empty = "Nothing needs attention in the queues that you may inspect. You may not see the cluster."
 	}
@@ -101,12 +101,12 @@ func (v *visit) clusterFindings(s *section) {
 	modes, err := get[maintenanceModes](v, "system/maintenance")
 	report(v.permitted(err) && modes.PopMaintenanceMode, "All pops are paused")
 	report(modes.MaintenanceMode || cluster.Spool != nil && cluster.Spool.Maintenance, "All pushes go to the spools")
-	orphans, err := v.client.OrphanedSpools(v.ctx)
+	orphans, err := v.client.Admin().OrphanedSpools(v.ctx)
 	v.ok(err)
 	for _, o := range orphans[:min(len(orphans), 5)] {
 		addFinding(s, badge("Cluster", "bad"), health.OrphanedSpool(o.Broker, o.Path), href("cluster"))
 	}
-	leader, err := v.client.Leader(v.ctx)
+	leader, err := v.client.Admin().Leader(v.ctx)
 	v.ok(err)
 	for _, j := range leader.Jobs {
 		report(!j.Enabled || j.LastError != nil, "The job "+j.Name+choose(j.Enabled, " has failed", " is switched off"))
@@ -120,7 +120,7 @@ func (v *visit) clusterFindings(s *section) {
 		isSilent := m.State == "alive" && m.HTTP != "" && views[i].Self == ""
 		report(isSilent, m.Name+" did not respond, so the state of its spool is unknown")
 	}
-	list, err := v.client.Connectors(v.ctx)
+	list, err := v.client.Admin().Connectors(v.ctx)
 	v.permitted(err)
 	for _, c := range list.Connectors {
 		addFinding(s, badge("Connector", "bad"), checkConnector(c), href("connectors"))

@@ -30,7 +30,7 @@ func (v *visit) countReplays() (total int64, err error) {
 		return state.PendingReplays, nil
 	}
 
-	groups, err := v.client.QueueGroups(v.ctx, queue)
+	groups, err := v.client.Admin().QueueGroups(v.ctx, queue)
 	for i := range groups {
 		if group == "" || groups[i].Name == group {
 			total += groups[i].PendingReplays

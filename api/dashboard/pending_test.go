@@ -75,7 +75,7 @@ func excusesAJobThatSnoozes(o operator) {
 	assert.NotContains(o, o.read(""), "group g of queue snoozing")
 	assert.Regexp(o, `snoozing +Keeping up +1 +1 +3 +0s `, o.command("group", "list"))
 
-	groups, err := o.client.QueueGroups(o.Context(), "snoozing")
+	groups, err := o.client.Admin().QueueGroups(o.Context(), "snoozing")
 	require.NoError(o, err)
 	assert.GreaterOrEqual(o, groups[0].MaxTimeLag, 3600.0)
 	assert.Equal(o, "Stable", groups[0].State)

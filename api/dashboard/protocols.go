@@ -13,7 +13,7 @@ const sqsGroup = "sqs"
 
 // showProtocols adds what Kafka and SQS clients see of a group, if any use it.
 func (v *visit) showProtocols(queue, group string) {
-	protocols, err := v.client.GroupProtocols(v.ctx, group, queue)
+	protocols, err := v.client.Admin().GroupProtocols(v.ctx, group, queue)
 	if !v.ok(err) {
 		return
 	}

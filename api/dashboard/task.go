@@ -19,12 +19,16 @@ var pauseTaskAction = action{
 	label: "Pause", done: "The task was paused.",
 	note: "No worker receives this task's jobs, which also holds up later jobs with their key. " +
 		"Running jobs and other tasks continue.",
-	run: func(v *visit) error { return errorOf(v.client.PauseTask(v.ctx, v.param("app"), v.param("task"))) },
+	run: func(v *visit) error {
+		return errorOf(v.client.Admin().PauseTask(v.ctx, v.param("app"), v.param("task")))
+	},
 }
 
 var resumeTaskAction = action{
 	label: "Resume", done: "The task was resumed.", note: "Workers receive this task's jobs again.",
-	run: func(v *visit) error { return errorOf(v.client.ResumeTask(v.ctx, v.param("app"), v.param("task"))) },
+	run: func(v *visit) error {
+		return errorOf(v.client.Admin().ResumeTask(v.ctx, v.param("app"), v.param("task")))
+	},
 }
 
 func (v *visit) task() {
@@ -94,7 +98,7 @@ func (v *visit) showTaskState(t *client.TaskStatus) {
 }
 
 func (v *visit) taskCharts(t *client.TaskStatus, span time.Duration, ranges []cell, age string) {
-	report, err := v.client.TaskActivity(v.ctx, client.TaskActivityQuery{App: t.App, Task: t.Task, Span: span})
+	report, err := v.client.Admin().TaskActivity(v.ctx, client.TaskActivityQuery{App: t.App, Task: t.Task, Span: span})
 	if !v.ok(err) {
 		return
 	}

@@ -102,7 +102,7 @@ func (m member) actsOnTasks(o operator, rights taskRights) {
 
 	const task = "app=ours&task=extra"
 	act("task?"+task, "pause-task", task, rights.pauses)
-	list, err := o.client.Tasks(m.Context(), client.TaskQuery{App: ours})
+	list, err := o.client.Admin().Tasks(m.Context(), client.TaskQuery{App: ours})
 	require.NoError(m, err)
 	assert.Equal(m, rights.pauses, list.Tasks[1].Paused)
 	act("task?"+task, "resume-task", task, rights.pauses)

@@ -47,7 +47,7 @@ func (v *visit) timers() {
 }
 
 func (v *visit) timerQueues() {
-	list, err := v.client.TimerQueues(v.ctx, v.param("after"), pageSize)
+	list, err := v.client.Admin().TimerQueues(v.ctx, v.param("after"), pageSize)
 	v.ok(err)
 	s := v.section("By queue", "Queue", "#Timers", "#Dead").orElse("No timers. Schedule a message:", timerCommand)
 	v.nextAfter(s, list.Truncated, list.NextAfter)

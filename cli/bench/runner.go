@@ -146,7 +146,7 @@ func (r *runner) open(ctx context.Context) error {
 	if err := r.connect(); err != nil {
 		return err
 	}
-	for _, h := range r.client.Health(ctx) {
+	for _, h := range r.client.Admin().Health(ctx) {
 		if h.Err != nil {
 			return fmt.Errorf("broker %s is not healthy: %w", h.URL, h.Err)
 		}
@@ -382,7 +382,7 @@ func (r *runner) cleanWithin(ctx context.Context, patience time.Duration) error 
 	if r.db == nil {
 		return nil
 	}
-	_ = r.client.RunJob(ctx, "purge") // else it comes within half a minute
+	_ = r.client.Admin().RunJob(ctx, "purge") // else it comes within half a minute
 	if _, err := r.db.conn.Exec(ctx, sqlText("empty_scratch")); err != nil {
 		return fmt.Errorf("empty scratch table: %w", err)
 	}

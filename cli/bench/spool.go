@@ -25,7 +25,7 @@ func (r *runner) spoolSide(ctx context.Context, side string) (*sample, error) {
 		return nil, err
 	}
 	// Requests without a key go to the first broker, like the load.
-	if status, err := r.client.Spool(ctx); err != nil || status.Maintenance {
+	if status, err := r.client.Admin().Spool(ctx); err != nil || status.Maintenance {
 		return nil, cmp.Or(err, errors.New("the cluster is already in push maintenance"))
 	}
 	var acknowledged atomic.Int64
@@ -33,7 +33,7 @@ func (r *runner) spoolSide(ctx context.Context, side string) (*sample, error) {
 	resetPeaks(r.cluster.pids())
 	got, spooled, err := r.fillSpool(ctx, load)
 	began, peak := time.Now(), highestPeak(r.cluster.pids())
-	if err := errors.Join(err, r.client.SetPushMaintenance(context.WithoutCancel(ctx), false)); err != nil {
+	if err := errors.Join(err, r.client.Admin().SetPushMaintenance(context.WithoutCancel(ctx), false)); err != nil {
 		return nil, err
 	}
 	if err := r.awaitReplay(ctx); err != nil {
@@ -52,11 +52,11 @@ func (r *runner) spoolSide(ctx context.Context, side string) (*sample, error) {
 }
 
 func (r *runner) fillSpool(ctx context.Context, load *pushLoad) (got *sample, status client.SpoolStatus, err error) {
-	if err := r.client.SetPushMaintenance(ctx, true); err != nil {
+	if err := r.client.Admin().SetPushMaintenance(ctx, true); err != nil {
 		return nil, status, err
 	}
 	got = r.timed(ctx, load.run, r.cluster.pids())
-	status, err = r.client.Spool(ctx)
+	status, err = r.client.Admin().Spool(ctx)
 	return got, status, err
 }
 
@@ -64,7 +64,7 @@ func (r *runner) awaitReplay(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 	defer cancel()
 	for retry.Sleep(ctx, 20*time.Millisecond) == nil {
-		if status, err := r.client.Spool(ctx); err != nil || status.PendingMessages == 0 {
+		if status, err := r.client.Admin().Spool(ctx); err != nil || status.PendingMessages == 0 {
 			return err
 		}
 	}

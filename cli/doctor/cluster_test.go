@@ -128,7 +128,7 @@ func TestJobsOfALeader(t *testing.T) {
 		saying(t, config, "job-failing", "traces failed: ")
 		saying(t, config, "job-overdue", "forgotten should have run 1h0m")
 	}
-	require.NoError(t, cl.SwitchJob(t.Context(), "forgotten", false))
+	require.NoError(t, cl.Admin().SwitchJob(t.Context(), "forgotten", false))
 	report := settled(t, Config{DirectURL: db.SuperURL}, "job-overdue", false)
 	require.Equal(t, "`waggle leader enable forgotten`", requireFinding(t, report, "job-off").Remedy)
 }

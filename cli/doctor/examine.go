@@ -136,7 +136,7 @@ func (f *Facts) others(named []*client.Client) []*client.Client {
 			if f.probeOf(m.StartID, httpFlag).misdirected {
 				continue
 			}
-			if other, err := named[i].Member(m, brokerPatience); err == nil {
+			if other, err := named[i].Admin().Member(m, brokerPatience); err == nil {
 				others, asked[m.Name] = append(others, other), true
 			}
 		}
@@ -167,7 +167,7 @@ func (f *Facts) ask(ctx context.Context, brokers []*client.Client) []BrokerFacts
 
 // askBroker asks no more of a broker that is not well. The error says why it told nothing of the cluster.
 func askBroker(ctx context.Context, broker *client.Client) (BrokerFacts, *client.LeaderStatus, error) {
-	b := BrokerFacts{Health: broker.Health(ctx)[0]}
+	b := BrokerFacts{Health: broker.Admin().Health(ctx)[0]}
 	if !b.Clock.IsZero() {
 		// The header leaves out the fraction of the second, half of one on average.
 		b.Ahead = time.Until(b.Clock.Add(time.Second / 2))
@@ -175,7 +175,7 @@ func askBroker(ctx context.Context, broker *client.Client) (BrokerFacts, *client
 	if b.Err != nil {
 		return b, nil, nil
 	}
-	cluster, err := broker.Cluster(ctx)
+	cluster, err := broker.Admin().Cluster(ctx)
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusUnauthorized {
 		b.refusal = refused.Message
 	}
@@ -183,14 +183,14 @@ func askBroker(ctx context.Context, broker *client.Client) (BrokerFacts, *client
 		return b, nil, err
 	}
 	b.Cluster = &cluster
-	if list, err := broker.Connectors(ctx); err == nil {
+	if list, err := broker.Admin().Connectors(ctx); err == nil {
 		b.Connectors = &list
 	}
-	b.OrphanedSpools, _ = broker.OrphanedSpools(ctx) // 0.2.0 lacks the route
-	if _, b.Members, err = broker.MeshMembers(ctx); err != nil {
+	b.OrphanedSpools, _ = broker.Admin().OrphanedSpools(ctx) // 0.2.0 lacks the route
+	if _, b.Members, err = broker.Admin().MeshMembers(ctx); err != nil {
 		return b, nil, err
 	}
-	leader, err := broker.Leader(ctx)
+	leader, err := broker.Admin().Leader(ctx)
 	if err != nil {
 		return b, nil, err
 	}

@@ -27,7 +27,7 @@ func TestSpoolProblemsAreReported(t *testing.T) {
 	c, err := client.New(client.Config{URLs: config.URLs, Rounds: 1})
 	require.NoError(t, err)
 	defer c.Close()
-	require.NoError(t, c.SetPushMaintenance(t.Context(), true))
+	require.NoError(t, c.Admin().SetPushMaintenance(t.Context(), true))
 	_, err = c.Push(t.Context(), []client.Item{{Queue: "q"}})
 	require.NoError(t, err)
 	saying(t, config, "spool-pending", "has 1 spooled")

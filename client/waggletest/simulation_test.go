@@ -115,9 +115,9 @@ func TestAHandlerGuardsItsEffectWithTheKeyValueStore(t *testing.T) {
 	must(charge.Submit(t.Context(), task.None{}))
 	tasks.Drain()
 	require.Equal(t, 2, charges)
-	namespaces := must(tasks.Client().KVNamespaces(t.Context()))
+	namespaces := must(tasks.Client().Admin().KVNamespaces(t.Context()))
 	require.Equal(t, []client.KVNamespace{{Namespace: "charged", Keys: 2}}, namespaces)
 
 	tasks.Advance(time.Hour)
-	require.Empty(t, must(tasks.Client().KVNamespaces(t.Context())))
+	require.Empty(t, must(tasks.Client().Admin().KVNamespaces(t.Context())))
 }

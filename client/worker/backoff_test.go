@@ -89,7 +89,8 @@ func (f *fixture) requireDueIn(hours float64, due *time.Time) {
 
 func (f *fixture) retryAt() *time.Time {
 	if f.config.Delivery == worker.PerKey {
-		open, err := f.client.OpenMessages(f.Context(), client.OpenMessageQuery{Queue: f.config.Queue, Group: "g"})
+		query := client.OpenMessageQuery{Queue: f.config.Queue, Group: "g"}
+		open, err := f.client.Admin().OpenMessages(f.Context(), query)
 		require.NoError(f, err)
 		return open.Messages[0].RetryAt
 	}

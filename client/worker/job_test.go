@@ -120,10 +120,10 @@ func concurrentSubmitsGetTheirOwnResults(f *fixture) {
 }
 
 func spooledJobsHaveHandles(f *fixture) {
-	require.NoError(f, f.client.SetPushMaintenance(f.Context(), true))
+	require.NoError(f, f.client.Admin().SetPushMaintenance(f.Context(), true))
 	kept, cancelled := f.submit(1, client.WithKey("")), f.submit(2)
 	require.Empty(f, kept.Ref().ID)
-	require.NoError(f, f.client.SetPushMaintenance(f.Context(), false))
+	require.NoError(f, f.client.Admin().SetPushMaintenance(f.Context(), false))
 
 	_, err := cancelled.Cancel(f.Context())
 	require.NoError(f, err)

@@ -129,7 +129,7 @@ func TestKeyValueCommands(t *testing.T) {
 	s.Run(0, "", `kv put cfg a 1 --ttl 1s`)
 	c := testkit.NewClient(t, s.URL)
 	testkit.EventuallyEvery(t, 200*time.Millisecond, "the leader removes the expired key", func() bool {
-		_ = c.RunJob(t.Context(), "kv_expiry") // fails until there is a leader
+		_ = c.Admin().RunJob(t.Context(), "kv_expiry") // fails until there is a leader
 		return strings.Contains(
 			testkit.Call(
 				t,

@@ -248,9 +248,9 @@ func (s site) spool() {
 	require.Contains(s, s.post("/api/v1/push", push), "queue_full")
 	require.Contains(s, s.post(hook, `{"id":"1"}`), "queue_full")
 
-	require.NoError(s, s.client.SetPushMaintenance(s.Context(), true))
+	require.NoError(s, s.client.Admin().SetPushMaintenance(s.Context(), true))
 	require.Contains(s, s.post("/api/v1/push", push), "buffered")
 	require.Contains(s, s.post(hook, `{"id":"2"}`), "buffered")
-	require.NoError(s, s.client.SetPushMaintenance(s.Context(), false))
+	require.NoError(s, s.client.Admin().SetPushMaintenance(s.Context(), false))
 	s.await("both are stored", func(size client.QueueSize) bool { return size.Messages == 4 })
 }

@@ -150,7 +150,7 @@ func TestTheSpoolOfAStoppedBrokerIsReported(t *testing.T) {
 
 	s.URL = testkit.StartCluster(t, url, 1, "WAGGLE_SPOOL_DIR="+t.TempDir(), "WAGGLE_NAME=other")[0].URL
 	orphans := func() []client.OrphanedSpool {
-		list, err := testkit.NewClient(t, s.URL).OrphanedSpools(t.Context())
+		list, err := testkit.NewClient(t, s.URL).Admin().OrphanedSpools(t.Context())
 		require.NoError(t, err)
 		return list
 	}

@@ -60,7 +60,7 @@ func replayFixture(t *testing.T, fixture string) *client.Client {
 	brokers := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1, "WAGGLE_SPOOL_DIR="+dir,
 		"WAGGLE_ENCRYPTION_KEY="+releasedKey, "WAGGLE_TENANCY_HEADER=1", "WAGGLE_TRUSTED_PROXY=1")
 	c := testkit.NewClientOf(t, client.Config{URLs: brokers.URLs(), Tenant: releasedTenant})
-	_, err = c.ReplaySpool(t.Context(), strings.TrimSpace(string(clusterID)))
+	_, err = c.Admin().ReplaySpool(t.Context(), strings.TrimSpace(string(clusterID)))
 	require.NoError(t, err)
 	return c
 }

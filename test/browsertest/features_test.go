@@ -70,7 +70,7 @@ func TestDashboardManagesTimersSchedulesAndKeys(t *testing.T) {
 	confirm("Delete key")
 	b.shows("No keys found")
 	for page, feature := range map[string]client.Feature{"kv": client.FeatureKV, "ephemeral": client.FeatureEphemeral} {
-		require.NoError(t, c.SwitchFeature(ctx, feature, false))
+		require.NoError(t, c.Admin().SwitchFeature(ctx, feature, false))
 		b.open(page)
 		b.shows("Not available: .*switched off")
 	}

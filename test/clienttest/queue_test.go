@@ -146,7 +146,8 @@ func (q *queue) awaitCompleted() {
 
 func (q *queue) open() *client.OpenMessagePage {
 	q.t.Helper()
-	page, err := q.client.OpenMessages(q.t.Context(), client.OpenMessageQuery{Queue: q.name, Group: group, Limit: 1000})
+	query := client.OpenMessageQuery{Queue: q.name, Group: group, Limit: 1000}
+	page, err := q.client.Admin().OpenMessages(q.t.Context(), query)
 	require.NoError(q.t, err)
 	return page
 }

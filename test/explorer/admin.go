@@ -99,7 +99,7 @@ var commandRows = []*row{
 	{name: "copy", covers: list(post("/fetch"), post("/partitions/changed"), post("/copy")), do: copyQueue},
 	{name: "record-format", variants: list("up", "down"), do: changeRecordFormat},
 	{name: "unmark", covers: list(post("/unmark")), do: func(t *turn) error {
-		_, err := t.client.UnmarkQueue(t.ctx, t.queue)
+		_, err := t.client.Admin().UnmarkQueue(t.ctx, t.queue)
 		return err
 	}},
 
@@ -190,12 +190,12 @@ var commandRows = []*row{
 
 	{
 		name: "retry-now", needs: jobs, covers: list(post(groupRoute + "/messages/retry")), companions: list("snooze"),
-		do: func(t *turn) error { return t.withOpenMessage(client.OpenRetryWait, t.client.RetryOpenMessage) },
+		do: func(t *turn) error { return t.withOpenMessage(client.OpenRetryWait, t.client.Admin().RetryOpenMessage) },
 	},
 	{
 		name: "dead-letter", needs: jobs, covers: list(post(groupRoute + "/messages/dead-letter")),
 		permits: []permit{{effects: buries}}, companions: list("snooze"),
-		do: func(t *turn) error { return t.withOpenMessage("", t.client.DeadLetterOpenMessage) },
+		do: func(t *turn) error { return t.withOpenMessage("", t.client.Admin().DeadLetterOpenMessage) },
 	},
 	{
 		name: "task-limit", needs: tasks, variants: slices.Sorted(maps.Keys(taskLimits)), isCommon: true,

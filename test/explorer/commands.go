@@ -260,20 +260,22 @@ func discard(t *turn) error {
 
 	switch t.variant {
 	case "before":
-		_, err = t.client.DeleteDeadLettersBefore(t.ctx, t.queue, t.group, letter.FailedAt.Add(time.Millisecond))
+		before := letter.FailedAt.Add(time.Millisecond)
+		_, err = t.client.Admin().DeleteDeadLettersBefore(t.ctx, t.queue, t.group, before)
 		return err
 	case "one":
-		return t.client.DeleteDeadLetter(t.ctx, letter.ID)
+		return t.client.Admin().DeleteDeadLetter(t.ctx, letter.ID)
 	case "message":
 		return t.request(http.MethodDelete, messagePath(letter), "")
 	}
-	_, err = t.client.DeleteDeadLetters(t.ctx, t.queue, t.group)
+	_, err = t.client.Admin().DeleteDeadLetters(t.ctx, t.queue, t.group)
 	return err
 }
 
 // withOpenMessage applies an action to the first open message in a state, or in any if that is empty.
 func (t *turn) withOpenMessage(state client.OpenState, act func(context.Context, client.OpenMessageRef) error) error {
-	page, err := t.client.OpenMessages(t.ctx, client.OpenMessageQuery{Queue: t.queue, Group: t.group, State: state})
+	query := client.OpenMessageQuery{Queue: t.queue, Group: t.group, State: state}
+	page, err := t.client.Admin().OpenMessages(t.ctx, query)
 	if err != nil || len(page.Messages) == 0 {
 		return errNothingToDo
 	}

@@ -126,7 +126,7 @@ func (s *site) durationOf(at step) time.Duration {
 func kill(s *site, at step) {
 	victim := s.brokers[at.broker]
 	if at.variant == "leader" {
-		status, _ := s.operator.Leader(s.t.Context()) // without a leader, any broker will do
+		status, _ := s.operator.Admin().Leader(s.t.Context()) // without a leader, any broker will do
 		for _, broker := range s.brokers {
 			if broker.Name == status.Name {
 				victim = broker
@@ -238,10 +238,10 @@ func disturbStore(s *site, at step) {
 
 // runLeaderJobs makes every maintenance job due, including those that run once an hour.
 func (s *site) runLeaderJobs() {
-	status, _ := s.operator.Leader(s.t.Context()) // a caller that needs the jobs asks again
+	status, _ := s.operator.Admin().Leader(s.t.Context()) // a caller that needs the jobs asks again
 	var requests sync.WaitGroup
 	for _, job := range status.Jobs {
-		requests.Go(func() { _ = s.operator.RunJob(s.t.Context(), job.Name) })
+		requests.Go(func() { _ = s.operator.Admin().RunJob(s.t.Context(), job.Name) })
 	}
 	requests.Wait()
 }

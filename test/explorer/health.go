@@ -51,9 +51,9 @@ func (r *round) awaitRelays() {
 	r.eventually(stuck, func() error {
 		for _, url := range r.urls {
 			broker := r.sequences[0].access.connect(r.token("*"), testkit.HTTPClient, url)
-			spool, err := broker.Spool(r.t.Context())
+			spool, err := broker.Admin().Spool(r.t.Context())
 			if err == nil && slices.ContainsFunc(spool.Kept, wasRefusedByFormat) {
-				_, err = broker.ReplaySpool(r.t.Context(), "")
+				_, err = broker.Admin().ReplaySpool(r.t.Context(), "")
 			}
 			if err != nil || spool.PendingMessages > 0 || spool.KeptFiles > 0 {
 				return errors.Join(err, fmt.Errorf("the spool of %s has %+v", url, spool))

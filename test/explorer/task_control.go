@@ -84,9 +84,9 @@ func limitTask(t *turn) error {
 
 func pauseTask(t *turn) (err error) {
 	if t.variant == "true" {
-		_, err = t.client.PauseTask(t.ctx, t.name, "run")
+		_, err = t.client.Admin().PauseTask(t.ctx, t.name, "run")
 	} else {
-		_, err = t.client.ResumeTask(t.ctx, t.name, "run")
+		_, err = t.client.Admin().ResumeTask(t.ctx, t.name, "run")
 	}
 	return err
 }
@@ -97,7 +97,7 @@ func (q *sequence) resumeTask(ctx context.Context, c *client.Client) error {
 		return nil
 	}
 
-	_, err := c.ResumeTask(ctx, q.name, "run")
+	_, err := c.Admin().ResumeTask(ctx, q.name, "run")
 	if errors.Is(err, client.ErrUnsupported) || errors.Is(err, client.ErrConflict) {
 		return nil // the cluster is too old to have paused it
 	}
@@ -109,7 +109,7 @@ func (q *sequence) checkTaskWhy(ctx context.Context, c *client.Client) error {
 	if !q.script.uses("task-paused") || q.site.setup.needsPrevious {
 		return nil
 	}
-	list, err := c.Tasks(ctx, client.TaskQuery{App: q.name})
+	list, err := c.Admin().Tasks(ctx, client.TaskQuery{App: q.name})
 	holdsJobs := func(status client.TaskStatus) bool {
 		return slices.ContainsFunc(status.Queues, func(in client.TaskQueueStatus) bool {
 			return in.Queue == q.queue && in.Held == client.TaskPaused && in.Queued > 0

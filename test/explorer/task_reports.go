@@ -39,7 +39,7 @@ func unlimitTask(t *turn) error {
 	}
 	removal.removed = result.Removed
 
-	list, err := t.client.Tasks(t.ctx, client.TaskQuery{App: t.name})
+	list, err := t.client.Admin().Tasks(t.ctx, client.TaskQuery{App: t.name})
 	if err != nil {
 		return partly(err)
 	}
@@ -76,7 +76,7 @@ func (q *sequence) observeActivity(ctx context.Context, c *client.Client) error 
 
 	q.reportedCompletions = 0
 	for _, name := range list("run", otherTask) {
-		activity, err := c.TaskActivity(ctx, client.TaskActivityQuery{App: q.name, Task: name})
+		activity, err := c.Admin().TaskActivity(ctx, client.TaskActivityQuery{App: q.name, Task: name})
 		if err != nil {
 			return err
 		}

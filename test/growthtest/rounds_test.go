@@ -38,7 +38,7 @@ func (s *site) runJob(t *testing.T, name string) (rows int) {
 	const enable = `update waggle.job set enabled = true, last_success = null, last_error = null, next_due = now()
 		where name = $1`
 	s.exec(t, enable, name)
-	_ = s.clients[0].RunJob(t.Context(), name) // fails if the leader was faster
+	_ = s.clients[0].Admin().RunJob(t.Context(), name) // fails if the leader was faster
 
 	began := time.Now()
 	var failure string

@@ -86,11 +86,11 @@ func (s *site) useRegistry(t *testing.T) {
 	for range 20 {
 		response := testkit.Call(t, http.MethodPost, s.brokers[0].URL+"/api/v1/tasks/register", renewal)
 		require.Equal(t, http.StatusOK, response.Status, response.Body)
-		must(c.Tasks(ctx, client.TaskQuery{App: "small"}))
-		must(c.TaskActivity(ctx, client.TaskActivityQuery{App: "small", Task: "t"}))
+		must(c.Admin().Tasks(ctx, client.TaskQuery{App: "small"}))
+		must(c.Admin().TaskActivity(ctx, client.TaskActivityQuery{App: "small", Task: "t"}))
 	}
-	must(c.PauseTask(ctx, "small", "t"))
-	must(c.ResumeTask(ctx, "small", "t"))
+	must(c.Admin().PauseTask(ctx, "small", "t"))
+	must(c.Admin().ResumeTask(ctx, "small", "t"))
 }
 
 func TestTasksAndFlows(t *testing.T) {

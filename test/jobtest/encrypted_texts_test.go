@@ -239,7 +239,8 @@ func TestClearAndEncryptedErrorsAreGroupedAndFilteredTogether(t *testing.T) {
 	rotated := v.peer("rotated", keysFile(t, "b", "a"))
 	rotated.bury("q", "declined")
 	rotated.shows(`{"error":"declined","count":3}`, "status")
-	found, err := rotated.client.SearchDeadLetters(t.Context(), client.DeadLetterSearch{Queue: "q", Contains: "clin"})
+	search := client.DeadLetterSearch{Queue: "q", Contains: "clin"}
+	found, err := rotated.client.Admin().SearchDeadLetters(t.Context(), search)
 	require.NoError(t, err)
 	assert.Len(t, found.Messages, 3)
 

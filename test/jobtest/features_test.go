@@ -56,7 +56,7 @@ func (in installation) expiry(t *testing.T) {
 	recent := in.queueWithHistory(t, "recent")
 	recent.push("new")
 	recent.complete("new", "2")
-	require.NoError(t, q.client.RunJob(t.Context(), "job_history"))
+	require.NoError(t, q.client.Admin().RunJob(t.Context(), "job_history"))
 	testkit.AwaitSQL(t, in.conn, "(select min(recorded_at) > now() - interval '1 hour' from waggle.message_history)")
 	recent.status(recent.named("new"), client.JobCompleted)
 
@@ -99,7 +99,7 @@ func (in installation) retention(t *testing.T) {
 
 	testkit.RunSQL(t, in.conn, "update waggle.segment set created_at = created_at - interval '2 days'")
 	q.push("a2")
-	require.NoError(t, q.client.RunJob(t.Context(), "retention"))
+	require.NoError(t, q.client.Admin().RunJob(t.Context(), "retention"))
 	q.pop("a2")
 	q.status(q.named("a1"), client.JobDropped)
 	require.Equal(t, "1", string(q.status(q.named("done"), client.JobCompleted).Result))
@@ -166,7 +166,7 @@ func outcomes(status *client.JobStatus) (all []string) {
 
 func (in installation) spool(t *testing.T) {
 	q := in.queueWithHistory(t, "spooled")
-	require.NoError(t, q.client.SetPushMaintenance(t.Context(), true))
+	require.NoError(t, q.client.Admin().SetPushMaintenance(t.Context(), true))
 	unnamed, err := q.client.Push(t.Context(), []client.Item{{Queue: q.name, Key: "k", Payload: []byte("1")}})
 	require.NoError(t, err)
 	require.Equal(t, client.Buffered, unnamed[0].Status)
@@ -177,7 +177,7 @@ func (in installation) spool(t *testing.T) {
 
 	in.broker.Kill()
 	in.broker.Restart(t)
-	require.NoError(t, q.client.SetPushMaintenance(t.Context(), false))
+	require.NoError(t, q.client.Admin().SetPushMaintenance(t.Context(), false))
 	byKey := client.JobRef{Queue: q.name, Group: q.group, Key: "k", TransactionID: unnamed[0].TransactionID}
 	testkit.Eventually(t, "the spool is replayed", func() bool {
 		_, err := q.client.JobStatus(t.Context(), byKey)

@@ -156,9 +156,9 @@ func TestAHandleNamesOneJob(t *testing.T) {
 		},
 		"spooled": func(s scene) {
 			s.configure(map[string]any{"dedupWindowSeconds": 3600})
-			require.NoError(s.t, s.client.SetPushMaintenance(s.t.Context(), true))
+			require.NoError(s.t, s.client.Admin().SetPushMaintenance(s.t.Context(), true))
 			original, duplicate := s.submit(0), s.submit(0)
-			require.NoError(s.t, s.client.SetPushMaintenance(s.t.Context(), false))
+			require.NoError(s.t, s.client.Admin().SetPushMaintenance(s.t.Context(), false))
 			s.must(duplicate.Cancel(s.t.Context()))
 			s.configure(map[string]any{"dedupWindowSeconds": 0})
 			s.reuse(original, client.JobCancelled, client.JobCancelled)

@@ -88,7 +88,7 @@ func TestABrokerThatStartedInAnOutageReadsWhatTheLeaderMoved(t *testing.T) {
 	s.proxy.Inject(s3test.Outage)
 	reader := s.startReader()
 	reader.Log.Await(t, "WG0966")
-	require.NoError(t, reader.Ready(t.Context()))
+	require.NoError(t, reader.Admin().Ready(t.Context()))
 	require.Contains(t, s.runExpecting(exitUsage, "serve", "--check", "--api-keys"), "that the store is running")
 
 	s.proxy.Inject(nil)

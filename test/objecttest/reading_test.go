@@ -55,7 +55,7 @@ func unavailable(fault s3test.Fault) scenario {
 			reader.requirePopFails(query, objectread.CodeUnavailable)
 			reader.requirePopFails(query, objectread.CodeUnavailable)
 		}
-		require.NoError(t, reader.Ready(t.Context()))
+		require.NoError(t, reader.Admin().Ready(t.Context()))
 
 		groups := []string{"leased", "auto", "message"}
 		recent := leader.push(queue, nil, "recent")
@@ -76,7 +76,7 @@ func brokerWithoutStore(t *testing.T, endpoint string) {
 
 	bare := s.startReader(noStore)
 	bare.requirePopFails("g&autoAck=true", "--object-store")
-	require.NoError(t, bare.Ready(t.Context()))
+	require.NoError(t, bare.Admin().Ready(t.Context()))
 	require.Contains(t, s.report("queue", "configure", "another", "storage=tiered"), bare.Name)
 
 	sent = bare.push(queue, sent, "a")

@@ -98,7 +98,7 @@ func TestClientsWorkThroughProxies(t *testing.T) {
 				require.NotNil(t, got, name)
 				require.Equal(t, name, got.Messages[0].TransactionID)
 
-				queues, err := c.Group(t.Context(), name)
+				queues, err := c.Admin().Group(t.Context(), name)
 				require.NoError(t, err, name)
 				require.Contains(t, queues, name)
 

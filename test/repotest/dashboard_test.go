@@ -256,7 +256,7 @@ func TestEachPanelHasSomethingToShow(t *testing.T) {
 
 	allScraped := dashboardQuery{Expr: "count(up == 1) == 3", Instant: true}
 	require.EventuallyWithT(t, func(t *assert.CollectT) { require.NotEmpty(t, server.ask(t, allScraped)) }, 30*time.Second, 100*time.Millisecond)
-	_, err = calls.StepDown(ctx)
+	_, err = calls.Admin().StepDown(ctx)
 	require.NoError(t, err)
 	queries := readDashboard(t).queries()
 	require.EventuallyWithT(t, func(t *assert.CollectT) {

@@ -71,7 +71,7 @@ func requireLeader(t *testing.T, brokers testkit.Cluster) {
 		testkit.BackOff(t.Context())
 		var names []string
 		for _, c := range operators {
-			leader, err := c.Leader(t.Context())
+			leader, err := c.Admin().Leader(t.Context())
 			require.NoError(t, err)
 			names = append(names, leader.Name)
 		}

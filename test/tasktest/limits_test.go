@@ -143,7 +143,7 @@ func startCRM(t *testing.T, brokers testkit.Cluster, oldWorker string, encrypted
 	}
 
 	testkit.Eventually(t, "the workers have stored their limits", func() bool {
-		list, _ := c.client.Tasks(t.Context(), client.TaskQuery{App: "crm"})
+		list, _ := c.client.Admin().Tasks(t.Context(), client.TaskQuery{App: "crm"})
 		return len(list.Tasks) == len(crmLimits)
 	})
 	return c

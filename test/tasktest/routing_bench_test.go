@@ -87,7 +87,7 @@ func BenchmarkJobBesideHeldJobs(b *testing.B) {
 		apps[name] = startLatencyApp(b, c, name, limit)
 	}
 
-	_, err := c.PauseTask(b.Context(), "paused", "slow")
+	_, err := c.Admin().PauseTask(b.Context(), "paused", "slow")
 	require.NoError(b, err)
 	for _, name := range []string{"paused", "concurrency", "rate"} {
 		apps[name].fill(b, c, heldJobs, "slow", taskinfo.Partition("slow"), "")

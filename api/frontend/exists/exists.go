@@ -69,7 +69,7 @@ func Group(ctx context.Context, c *client.Client, queue, group string) error {
 	missing := &Error{"group", group, "`waggle group list` has the names"}
 
 	if queue == "" {
-		groups, err := c.Groups(ctx)
+		groups, err := c.Admin().Groups(ctx)
 		if err == nil && !slices.ContainsFunc(groups, func(g client.GroupSummary) bool { return g.Name == group }) {
 			return missing
 		}
@@ -119,7 +119,7 @@ func Task(ctx context.Context, c *client.Client, app, task string) error {
 		return nil
 	}
 
-	list, err := c.Tasks(ctx, client.TaskQuery{App: app, Since: time.Now().Add(-taskSpan)})
+	list, err := c.Admin().Tasks(ctx, client.TaskQuery{App: app, Since: time.Now().Add(-taskSpan)})
 	isSought := func(t client.TaskStatus) bool { return t.Task == task }
 	missing := &Error{"task", task, "it has no worker and no recent job, and `waggle task list` has those that do"}
 	switch {

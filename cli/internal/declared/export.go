@@ -23,7 +23,7 @@ import (
 func Export(ctx context.Context, cl *client.Client, patterns []string) (string, error) {
 	var all []client.Declaration
 	for _, kind := range []string{client.DeclaredQueue, client.DeclaredGroup, client.DeclaredSchedule} {
-		listed, err := cl.Declarations(ctx, kind)
+		listed, err := cl.Admin().Declarations(ctx, kind)
 		if err != nil {
 			return "", fmt.Errorf("list %ss: %w", kind, err)
 		}

@@ -68,7 +68,7 @@ func (f *File) Plan(ctx context.Context, cl *client.Client) ([]Change, error) {
 
 // preview records the broker's findings. It returns the errors that are not the file's.
 func (f *File) preview(ctx context.Context, cl *client.Client, it item, earlier int) (client.Preview, error) {
-	preview, err := cl.PreviewDeclaration(ctx, it.Declaration, earlier)
+	preview, err := cl.Admin().PreviewDeclaration(ctx, it.Declaration, earlier)
 	ofItem := []int{http.StatusBadRequest, http.StatusForbidden, http.StatusRequestEntityTooLarge}
 	if refusal, ok := errors.AsType[*client.Error](err); ok && slices.Contains(ofItem, refusal.Status) {
 		f.fail(it.place, "%s", cmp.Or(refusal.Detail, refusal.Message))
@@ -92,7 +92,8 @@ func (f *File) warnOfUnknownQueues(ctx context.Context, cl *client.Client, inFil
 			continue
 		}
 
-		preview, err := cl.PreviewDeclaration(ctx, client.Declaration{Kind: client.DeclaredQueue, Queue: queue}, 0)
+		empty := client.Declaration{Kind: client.DeclaredQueue, Queue: queue}
+		preview, err := cl.Admin().PreviewDeclaration(ctx, empty, 0)
 		if err == nil && !preview.Exists {
 			f.warn(it.settings["queue"], "this queue does not exist, and the first tick will create it; check the name")
 		}
@@ -158,7 +159,7 @@ func (c *Change) apply(ctx context.Context, cl *client.Client) error {
 		return c.pause.apply(ctx, cl)
 	}
 
-	now, err := cl.PreviewDeclaration(ctx, c.declared, 0)
+	now, err := cl.Admin().PreviewDeclaration(ctx, c.declared, 0)
 	switch {
 	case err != nil:
 		return err
@@ -169,5 +170,5 @@ func (c *Change) apply(ctx context.Context, cl *client.Client) error {
 	case now.Exists != c.preview.Exists, !reflect.DeepEqual(now.Before, c.preview.Before):
 		return errOutdated
 	}
-	return cl.ApplyDeclaration(ctx, c.declared, now)
+	return cl.Admin().ApplyDeclaration(ctx, c.declared, now)
 }

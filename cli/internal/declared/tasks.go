@@ -118,7 +118,7 @@ func (f *File) readApp(ctx context.Context, cl *client.Client, pause taskPause) 
 		return appTasks{}, nil
 	}
 
-	list, err := cl.Tasks(ctx, client.TaskQuery{App: pause.app})
+	list, err := cl.Admin().Tasks(ctx, client.TaskQuery{App: pause.app})
 	if !preview.Exists && errors.Is(err, client.ErrNotFound) {
 		err = nil
 	}
@@ -133,9 +133,9 @@ func (p taskPause) change() Change {
 
 func (p taskPause) apply(ctx context.Context, cl *client.Client) (err error) {
 	if p.paused {
-		_, err = cl.PauseTask(ctx, p.app, p.task)
+		_, err = cl.Admin().PauseTask(ctx, p.app, p.task)
 	} else {
-		_, err = cl.ResumeTask(ctx, p.app, p.task)
+		_, err = cl.Admin().ResumeTask(ctx, p.app, p.task)
 	}
 	return err
 }
@@ -168,7 +168,7 @@ func exportPauses(ctx context.Context, cl *client.Client, all []client.Declarati
 
 // PausedTasks returns the sorted names of an app's paused tasks. A cluster that cannot pause tasks has none.
 func PausedTasks(ctx context.Context, cl *client.Client, app string) (names []string, _ error) {
-	list, err := cl.Tasks(ctx, client.TaskQuery{App: app})
+	list, err := cl.Admin().Tasks(ctx, client.TaskQuery{App: app})
 	refusal, isRefusal := errors.AsType[*client.Error](err)
 	isTooOld := errors.Is(err, client.ErrUnsupported) || isRefusal && refusal.Code == "migration_required"
 	if isTooOld || errors.Is(err, client.ErrNotFound) {

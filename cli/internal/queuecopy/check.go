@@ -90,7 +90,7 @@ func (q *Queue) Check(ctx context.Context) error {
 
 // checkGroups is the part of Check that is repeated during the copy. The other checks are part of moving the work.
 func (q *Queue) checkGroups(ctx context.Context) error {
-	groups, err := q.From.QueueGroups(ctx, q.Name)
+	groups, err := q.From.Admin().QueueGroups(ctx, q.Name)
 	if err != nil {
 		return err
 	}

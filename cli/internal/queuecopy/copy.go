@@ -158,7 +158,7 @@ func (q *Queue) findJobs(ctx context.Context) error {
 		return nil
 	}
 
-	groups, err := q.From.QueueGroups(ctx, q.Name)
+	groups, err := q.From.Admin().QueueGroups(ctx, q.Name)
 	hasJobs := func(group client.GroupSummary) bool { return groupState{settings: group.Settings}.leasesMessages() }
 	q.keepsIDs = q.isOfApp() || slices.ContainsFunc(groups, hasJobs)
 	return err

@@ -96,7 +96,7 @@ func aPausedTaskStaysPaused(p pair) {
 	ctx, from := p.Context(), p.source.Client()
 	_, err := from.DeclareApp(ctx, "paused")
 	require.NoError(p, err)
-	_, err = from.PauseTask(ctx, "paused", "charge")
+	_, err = from.Admin().PauseTask(ctx, "paused", "charge")
 	require.NoError(p, err)
 	for _, task := range []string{"charge", "resize"} {
 		job := client.Item{Queue: p.queue, Headers: map[string]string{"waggle-task": task}, Payload: []byte("{}")}

@@ -94,7 +94,7 @@ func (r groupReader) read(ctx context.Context) (groupState, error) {
 		return groupState{}, err
 	}
 
-	queues, err := r.client.Group(ctx, r.group)
+	queues, err := r.client.Admin().Group(ctx, r.group)
 	if err != nil {
 		return groupState{}, err
 	}
@@ -196,7 +196,7 @@ func (r groupReader) listOpen(ctx context.Context, partition string, state clien
 	query := client.OpenMessageQuery{Queue: r.queue, Group: r.group, Partition: partition, Limit: openPage}
 	query.State = state
 	for {
-		page, err := r.client.OpenMessages(ctx, query)
+		page, err := r.client.Admin().OpenMessages(ctx, query)
 		if err != nil {
 			return nil, fmt.Errorf("list open messages: %w", err)
 		}

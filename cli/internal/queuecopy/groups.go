@@ -28,7 +28,7 @@ func (q *Queue) copyGroups(
 	ranges []client.PartitionRange,
 	checkpoints map[string]*checkpoint,
 ) (n int, err error) {
-	groups, err := q.From.QueueGroups(ctx, q.Name)
+	groups, err := q.From.Admin().QueueGroups(ctx, q.Name)
 	for _, group := range groups {
 		g := &groupCopy{queue: q, group: group, ranges: ranges, checkpoints: checkpoints}
 		if err := g.run(ctx); err != nil {

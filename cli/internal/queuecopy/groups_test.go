@@ -112,7 +112,7 @@ func (p pair) work(side *engine.Engine, fails func(int) bool) []int {
 func (p pair) retryNow() (numbers []int) {
 	query := client.OpenMessageQuery{Queue: p.queue, Group: p.queue, State: client.OpenRetryWait, Limit: 1000}
 	for {
-		page, err := p.target.Client().OpenMessages(p.Context(), query)
+		page, err := p.target.Client().Admin().OpenMessages(p.Context(), query)
 		require.NoError(p, err)
 
 		var retries errgroup.Group
@@ -124,7 +124,7 @@ func (p pair) retryNow() (numbers []int) {
 			numbers = append(numbers, n)
 
 			ref := client.OpenMessageRef{Queue: p.queue, Group: p.queue, Partition: m.Partition, Offset: m.Offset}
-			retries.Go(func() error { return p.target.Client().RetryOpenMessage(p.Context(), ref) })
+			retries.Go(func() error { return p.target.Client().Admin().RetryOpenMessage(p.Context(), ref) })
 		}
 		require.NoError(p, retries.Wait())
 

@@ -139,7 +139,7 @@ func (m move) requireNotStarted() {
 
 func (m move) open(side deployment) client.OpenMessage {
 	m.Helper()
-	page, err := side.OpenMessages(m.Context(), client.OpenMessageQuery{Queue: m.queue, Group: "tasks"})
+	page, err := side.Admin().OpenMessages(m.Context(), client.OpenMessageQuery{Queue: m.queue, Group: "tasks"})
 	require.NoError(m, err)
 	require.Len(m, page.Messages, 1)
 	return page.Messages[0]
@@ -160,7 +160,7 @@ func aRetryKeepsItsKeyStepsAndDueTime(m move) {
 	require.Equal(m, []int{1, 1}, []int{after.Attempt, after.Failures})
 
 	ref := client.OpenMessageRef{Queue: m.queue, Group: "tasks", Partition: "p", Offset: after.Offset}
-	require.NoError(m, m.to.RetryOpenMessage(m.Context(), ref))
+	require.NoError(m, m.to.Admin().RetryOpenMessage(m.Context(), ref))
 	second := m.next(m.to)
 	require.Equal(m, first.Key, second.Key)
 	require.Equal(m, m.steps(m.from, first.Key), m.steps(m.to, second.Key))

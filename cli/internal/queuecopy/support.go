@@ -14,7 +14,7 @@ import (
 // CheckGroupSupport returns an error if a group of one of the queues has settings that the target cannot store. It
 // changes nothing on either side.
 func CheckGroupSupport(ctx context.Context, from, to *client.Client, queues []string) error {
-	groups, err := from.Groups(ctx)
+	groups, err := from.Admin().Groups(ctx)
 	if err != nil {
 		return fmt.Errorf("list the source's groups: %w", err)
 	}

@@ -20,7 +20,7 @@ func (g *groupCopy) copyTaskPauses(ctx context.Context) error {
 		return fmt.Errorf("source: %w", err)
 	}
 	for _, task := range paused {
-		if _, err := g.queue.To.PauseTask(ctx, app, task); err != nil {
+		if _, err := g.queue.To.Admin().PauseTask(ctx, app, task); err != nil {
 			return fmt.Errorf("pause the task %q at the target: %w", task, err)
 		}
 	}

@@ -18,7 +18,7 @@ func findArchive(ctx context.Context, cl *client.Client, group string) *client.C
 	if !isDestination {
 		return nil
 	}
-	list, err := cl.Connectors(ctx)
+	list, err := cl.Admin().Connectors(ctx)
 	if err != nil {
 		return nil
 	}

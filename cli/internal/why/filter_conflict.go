@@ -14,7 +14,7 @@ func (f *Facts) findWorkerFilters(ctx context.Context, cl *client.Client) client
 	if !f.delivery.Settings.Filters() {
 		return client.WorkerFilters{}
 	}
-	filters, _ := cl.WorkerFilters(ctx, f.asked.Group, f.asked.Queue) // the other reasons do not depend on it
+	filters, _ := cl.Admin().WorkerFilters(ctx, f.asked.Group, f.asked.Queue) // the other reasons do not depend on it
 	return filters
 }
 

@@ -60,7 +60,7 @@ func GatherFlow(ctx context.Context, cl *client.Client, id string, connection []
 func (f *FlowFacts) findLetters(ctx context.Context, cl *client.Client, job *client.FlowJob) error {
 	stage := fmt.Sprintf("%s/%d/", f.id, job.Stage)
 	search := client.DeadLetterSearch{Queue: job.Queue, Group: job.Group, Contains: stage, Limit: maxNamedLetters}
-	found, err := cl.SearchDeadLetters(ctx, search)
+	found, err := cl.Admin().SearchDeadLetters(ctx, search)
 	if err != nil {
 		return fmt.Errorf("search dead letters: %w", err)
 	}

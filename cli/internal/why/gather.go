@@ -49,7 +49,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 		if !errors.As(err, &unreachable) {
 			return nil, fmt.Errorf("fetch delivery state: %w", err)
 		}
-		for _, h := range cl.Health(ctx) {
+		for _, h := range cl.Admin().Health(ctx) {
 			switch {
 			case h.Code != "":
 				facts.starting = append(facts.starting, h)
@@ -68,7 +68,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 	facts.kafka = facts.findKafkaGroup(ctx, cl)
 	facts.findTasks(ctx, cl)
 	if facts.delivery.Subscription == nil {
-		groups, err := cl.QueueGroups(ctx, asked.Queue)
+		groups, err := cl.Admin().QueueGroups(ctx, asked.Queue)
 		if err != nil {
 			return nil, fmt.Errorf("list groups: %w", err)
 		}
@@ -81,7 +81,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 			return nil, err
 		}
 	}
-	if _, facts.mesh, err = cl.MeshMembers(ctx); err != nil {
+	if _, facts.mesh, err = cl.Admin().MeshMembers(ctx); err != nil {
 		if denied, ok := errors.AsType[*client.Error](err); ok && denied.Status == http.StatusForbidden {
 			return facts, nil // a tenant token or a grant cannot list the other brokers
 		}
@@ -114,7 +114,7 @@ func otherQueues(ctx context.Context, cl *client.Client, than, near string) (nam
 // askOthers looks for consumers at every broker: what the one that answered knows of the others is a minute old,
 // and only the broker that granted a lease knows its consumer.
 func askOthers(ctx context.Context, cl *client.Client, facts *Facts) error {
-	cluster, err := cl.Cluster(ctx)
+	cluster, err := cl.Admin().Cluster(ctx)
 	if err != nil {
 		return fmt.Errorf("list brokers: %w", err)
 	}
@@ -131,7 +131,7 @@ func askOthers(ctx context.Context, cl *client.Client, facts *Facts) error {
 		if m.State != "alive" {
 			continue
 		}
-		other, err := cl.Member(m, otherTimeout)
+		other, err := cl.Admin().Member(m, otherTimeout)
 		if err != nil {
 			continue
 		}

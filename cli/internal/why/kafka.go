@@ -17,7 +17,7 @@ func (f *Facts) findKafkaGroup(ctx context.Context, cl *client.Client) *client.K
 		return nil
 	}
 
-	protocols, err := cl.GroupProtocols(ctx, d.Group, d.Queue)
+	protocols, err := cl.Admin().GroupProtocols(ctx, d.Group, d.Queue)
 	if err != nil {
 		return nil
 	}

@@ -28,7 +28,7 @@ func (f *Facts) findTasks(ctx context.Context, cl *client.Client) {
 	}
 
 	app, _ := taskinfo.AppOf(d.Queue)
-	list, err := cl.Tasks(ctx, client.TaskQuery{App: app})
+	list, err := cl.Admin().Tasks(ctx, client.TaskQuery{App: app})
 	if err != nil {
 		return
 	}

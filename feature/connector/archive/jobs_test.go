@@ -93,7 +93,7 @@ func TestRetentionAndIdleCleanupWaitThroughAnOutage(t *testing.T) {
 
 	awaitPartitions := func(want int) {
 		testkit.Eventually(t, "idle partitions are removed", func() bool {
-			_ = c.RunJob(t.Context(), "partitions") // it fails until there is a leader
+			_ = c.Admin().RunJob(t.Context(), "partitions") // it fails until there is a leader
 			var left int
 			require.NoError(t, conn.QueryRow(t.Context(), "select count(*) from waggle.partition").Scan(&left))
 			return left == want
@@ -136,7 +136,7 @@ func TestCompactionDuringAPauseIsReported(t *testing.T) {
 	_, err := c.Configure(t.Context(), client.Configuration{Queue: "orders", Options: options})
 	require.NoError(t, err)
 	testkit.Eventually(t, "the queue is compacted", func() bool {
-		_ = c.RunJob(t.Context(), "compaction") // it fails until there is a leader
+		_ = c.Admin().RunJob(t.Context(), "compaction") // it fails until there is a leader
 		var left int
 		require.NoError(t, conn.QueryRow(t.Context(), "select count(body) from waggle.segment").Scan(&left))
 		return left == 2
@@ -158,7 +158,7 @@ func TestReloadsUnderLoadKeepEveryMessageOnce(t *testing.T) {
 	broker := testkit.StartCluster(t, database, 1, file, s3test.NoMetadata)[0]
 	c := testkit.NewClient(t, broker.URL)
 	fingerprint := func() string {
-		list, err := c.Connectors(t.Context())
+		list, err := c.Admin().Connectors(t.Context())
 		require.NoError(t, err)
 		return list.Fingerprint
 	}

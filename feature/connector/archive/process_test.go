@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func awaitError(t *testing.T, c *client.Client, name, text string) (found string) {
 	t.Helper()
 	testkit.Eventually(t, name+" reports "+text, func() bool {
-		list, err := c.Connectors(t.Context())
+		list, err := c.Admin().Connectors(t.Context())
 		require.NoError(t, err)
 		for _, connector := range list.Connectors {
 			if connector.Name == name {
@@ -96,6 +96,6 @@ func TestTheLeaderRemovesOnlyTheRowsOfDeletedPartitions(t *testing.T) {
 	conn := testkit.ConnectTo(t, database)
 	testkit.RunSQL(t, conn, `insert into waggle.archive (partition_id, group_name)
 		select id, 'kept' from waggle.partition union all select -1, 'deleted'`)
-	testkit.Eventually(t, "the job runs", func() bool { return c.RunJob(t.Context(), "archives") == nil })
+	testkit.Eventually(t, "the job runs", func() bool { return c.Admin().RunJob(t.Context(), "archives") == nil })
 	testkit.AwaitSQL(t, conn, "array_agg(distinct group_name) = '{kept}' from waggle.archive")
 }

@@ -50,7 +50,7 @@ func TestAMisspelledKafkaTopicShowsInTheStatus(t *testing.T) {
 	require.Len(t, testkit.ReceiveMessages(t, c, "q", 1), 1, "the other topic keeps moving")
 
 	testkit.Eventually(t, "the status names the topic", func() bool {
-		status, err := c.Connectors(t.Context())
+		status, err := c.Admin().Connectors(t.Context())
 		return err == nil && slices.ContainsFunc(status.Connectors, func(s client.Connector) bool {
 			return strings.Contains(s.LastError, `"misspelled" does not exist`)
 		})

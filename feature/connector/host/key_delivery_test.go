@@ -76,7 +76,7 @@ func TestAFailingKeyDelaysNoOtherAndKeepsItsAttempts(t *testing.T) {
 		testkit.AwaitSQL(t, conn, fmt.Sprintf(`count(*) filter (where leased) = 0 and
 			bool_or(attempts = %d and due_at > now() + interval '50 minutes') from waggle.open_message`, attempt))
 		testkit.AwaitSQL(t, conn, "bool_or(position('503' in last_error) > 0) from waggle.open_message")
-		status, err := c.Connectors(t.Context())
+		status, err := c.Admin().Connectors(t.Context())
 		require.NoError(t, err)
 		require.Contains(t, status.Connectors[0].LastError, "503")
 

@@ -191,7 +191,7 @@ func TestARefusedReloadKeepsTheOldFile(t *testing.T) {
 		require.Contains(t, m.ReloadConnectors(t, "%s", file), "WG0830", file)
 		require.Equal(t, http.StatusOK, post("first"), file)
 
-		list, err := c.Connectors(t.Context())
+		list, err := c.Admin().Connectors(t.Context())
 		require.NoError(t, err)
 		require.Contains(t, list.ReloadError, want)
 		require.EqualValues(t, 1, m.Metric(t, "waggle_connector_reload_failed"))

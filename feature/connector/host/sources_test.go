@@ -101,13 +101,13 @@ func TestSourceKeysExpireAndAreIndependentOfTheKeyValueStore(t *testing.T) {
 	require.Equal(t, []int{202, 202, 202, 200}, post("a 1", "a 2", "b 1", "a 1"))
 	_, err := c.KV(t.Context(), client.KVPut("n", "k", nil))
 	require.NoError(t, err)
-	require.NoError(t, c.SwitchFeature(t.Context(), client.FeatureKV, false))
+	require.NoError(t, c.Admin().SwitchFeature(t.Context(), client.FeatureKV, false))
 
 	testkit.RunSQL(t, conn, `update waggle.source_key set expires_at = expires_at - interval '3 days'`)
 	require.Equal(t, []int{202, 200, 200}, post("a 1", "a 1", "b 1"))
 	require.Eventually(
 		t,
-		func() bool { return c.RunJob(t.Context(), "source_keys") == nil },
+		func() bool { return c.Admin().RunJob(t.Context(), "source_keys") == nil },
 		testkit.Timeout,
 		100*time.Millisecond,
 	)

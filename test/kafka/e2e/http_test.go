@@ -169,7 +169,7 @@ func joinedGroup(t *testing.T, c *cluster, name string) (*kgo.Client, []*kgo.Rec
 
 func lagAndSeekApply(t *testing.T, c *cluster) {
 	lag := func() int64 {
-		queues, err := c.http.Group(t.Context(), "sought")
+		queues, err := c.http.Admin().Group(t.Context(), "sought")
 		require.NoError(t, err)
 		require.Len(t, queues["sought"].Partitions, 1)
 		return queues["sought"].Partitions[0].OffsetLag
@@ -224,7 +224,7 @@ func compactionHandlesBinaryKeys(t *testing.T, c *cluster) {
 	c.produce(t, records...)
 
 	// The job would otherwise start within ten seconds. A failure means that no broker leads yet.
-	eventually(t, "the leader compacts", func() bool { return c.http.RunJob(t.Context(), "compaction") == nil })
+	eventually(t, "the leader compacts", func() bool { return c.http.Admin().RunJob(t.Context(), "compaction") == nil })
 	var survivors []*kgo.Record
 	eventually(t, "the superseded records are gone", func() bool {
 		survivors = c.read(t, "compacted", 3)

@@ -76,7 +76,7 @@ func TestLagExporter(t *testing.T) {
 	exported("kafka.brokers 2")
 	exported("kafka.topic.log_retention_period topic=orders 3600")
 	for group, lag := range map[string]int{"stopped": 18, "classic": 12, "consumer": 6} {
-		queues, err := c.http.Group(t.Context(), group)
+		queues, err := c.http.Admin().Group(t.Context(), group)
 		require.NoError(t, err)
 		own := queues["orders"]
 		require.Len(t, own.Partitions, 3)
@@ -130,7 +130,7 @@ func TestOperatorsSeeGroupsOfTheConsumerProtocol(t *testing.T) {
 		require.Zero(t, kafkatest.Do[*kmsg.ConsumerGroupHeartbeatResponse](conn, join).ErrorCode)
 		c.produce(t, &kgo.Record{Topic: "sales", Value: []byte("1")})
 
-		protocols, err := c.http.GroupProtocols(t.Context(), "tills", "sales")
+		protocols, err := c.http.Admin().GroupProtocols(t.Context(), "tills", "sales")
 		require.NoError(t, err)
 		require.Equal(t, []int32{0, 1}, protocols.Kafka.Members[0].Partitions)
 		require.Regexp(t, fmt.Sprintf(`%s +%d +consumer`, state, i+1), shell.Run(0, "", "group show tills"))
