@@ -29,7 +29,7 @@ type Cursor struct {
 	Conflation bool
 	// QueueVersion is that of the queue's options; only AckSet reads it.
 	QueueVersion int64
-	// FailedOffset is the message whose failures Retry counts. It is -1 for none, or AnyOffset.
+	// FailedOffset is the message whose failures Retry counts. It is -1 for none.
 	FailedOffset int64
 }
 
@@ -56,11 +56,9 @@ type DeadLetter struct {
 
 // AckTx is one set of acks in the middle of its transaction, its cursor locked.
 type AckTx struct {
-	Cursor Cursor
-	ctx    context.Context
-	tx     runner
-	// stamped says that the schema has stamps.Step.
-	stamped bool
+	Cursor  Cursor
+	ctx     context.Context
+	tx      runner
 	replays *replayBounds
 }
 
@@ -69,7 +67,7 @@ type AckTx struct {
 func (d *DB) AckSet(ctx context.Context, queue, partition int64, group string, decide func(*AckTx) error) error {
 	var locked []Cursor
 	lock := func(batch *pgx.Batch) {
-		read := batch.Queue(ackCursor.text(d.hasFailedOffsets()), queue, partition, group)
+		read := batch.Queue(statement("ack_cursor"), queue, partition, group)
 		read.Query(collectInto(&locked, scanLockedCursor))
 	}
 
@@ -77,7 +75,7 @@ func (d *DB) AckSet(ctx context.Context, queue, partition int64, group string, d
 		if len(locked) == 0 {
 			return ErrNoCursor
 		}
-		return decide(&AckTx{Cursor: locked[0], ctx: ctx, tx: tx, stamped: d.stamped(), replays: d.replays})
+		return decide(&AckTx{Cursor: locked[0], ctx: ctx, tx: tx, replays: d.replays})
 	})
 }
 
@@ -153,7 +151,7 @@ func (d *DB) peekCursors(ctx context.Context, queues, partitions []int64, group 
 		&i, &c.ID, &c.Committed, &c.BatchEnd, &lease, &c.Live, &c.Retry, &c.Group, &c.Generation, &c.Conflation,
 		&c.FailedOffset,
 	}
-	rows, err := patient{d, d.pool}.Query(ctx, ackPeek.text(d.hasFailedOffsets()), queues, partitions, group)
+	rows, err := patient{d, d.pool}.Query(ctx, statement("ack_peek"), queues, partitions, group)
 	if err != nil {
 		return nil, fmt.Errorf("peek cursors: %w", err)
 	}
@@ -210,7 +208,7 @@ func (d *DB) ExtendLease(ctx context.Context, tenant, lease uuid.UUID, cursor in
 	err = d.write(ctx, func(tx pgx.Tx) error {
 		var queue, group pgtype.Text
 		batch := lockLease(lease, []int64{cursor})
-		extend := batch.Queue(extendLease.Text(d.stamped()), [16]byte(lease), cursor, [16]byte(tenant), seconds)
+		extend := batch.Queue(statement("extend_lease"), [16]byte(lease), cursor, [16]byte(tenant), seconds)
 		extend.QueryRow(func(row pgx.Row) error { return row.Scan(&renewed, &at, &queue, &group) })
 		if err := tx.SendBatch(ctx, batch).Close(); err != nil || renewed == 0 {
 			return err

@@ -36,12 +36,7 @@ type Bundle struct {
 	// Borrowed takes a connection of the flush pool. The caller must know that no flush needs it.
 	Borrowed bool
 
-	stamped bool
-	// failedOffsets says that the schema stores Cursor.FailedOffset.
-	failedOffsets bool
-	replays       *replayBounds
-	// timestamps says that the appends write segment.max_timestamp.
-	timestamps bool
+	replays *replayBounds
 }
 
 // CursorName says which cursor is meant.
@@ -90,7 +85,7 @@ func (t *BundleTx) Bury(l DeadLetter) { t.batch.Queue(statement("bury"), l.colum
 
 // Set gives the cursor at the index what a set of acks may do under its lock, at once and for one trip each.
 func (t *BundleTx) Set(cursor int) *AckTx {
-	return &AckTx{Cursor: t.Cursors[cursor], ctx: t.ctx, tx: t.conn, stamped: t.Stamped, replays: t.replays}
+	return &AckTx{Cursor: t.Cursors[cursor], ctx: t.ctx, tx: t.conn, replays: t.replays}
 }
 
 const (
@@ -114,11 +109,24 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 	return d.retryAfterRollback(ctx, version, d.bundle(ctx, b))
 }
 
+// retryAfterRollback marks a failure as one to repeat if `migrate down` has dropped an optional column since the schema
+// had the given version. Otherwise writes would fail until the next heartbeat.
+func (d *DB) retryAfterRollback(ctx context.Context, version int64, failure error) error {
+	const undefinedColumn = "42703"
+	refusal, refused := errors.AsType[*pgconn.PgError](failure)
+	if !refused || refusal.Code != undefinedColumn {
+		return failure
+	}
+
+	current, err := d.SchemaVersion(ctx)
+	if err != nil || int64(current) >= version {
+		return failure
+	}
+	return fmt.Errorf("%w: %w", errRolledBack, failure)
+}
+
 func (d *DB) bundle(ctx context.Context, b *Bundle) error {
-	b.stamped = d.stamped()
-	b.failedOffsets = d.hasFailedOffsets()
 	b.replays = d.replays
-	b.timestamps = d.storesTimestamps(b.Appends)
 	pool := d.bundles
 	if b.Borrowed {
 		pool = d.flushes
@@ -163,7 +171,7 @@ func (d *DB) bundle(ctx context.Context, b *Bundle) error {
 
 // run returns the xid only while the outcome may be in doubt: from sending the commit on.
 func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gated) (doubtful int64, err error) {
-	tx := &BundleTx{ctx: ctx, conn: conn, Stamped: b.stamped, replays: b.replays}
+	tx := &BundleTx{ctx: ctx, conn: conn, Stamped: true, replays: b.replays}
 	if err := b.first(ctx, conn, knows, gate, tx); err != nil {
 		return 0, err
 	}
@@ -174,7 +182,7 @@ func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gat
 		tx.batch.Queue(statement("bundle_write"), m.ids, m.committed, m.release, m.retry)
 	}
 	for _, w := range tx.withheld {
-		tx.batch.Queue(withhold.Text(tx.Stamped), w.cursor, w.delay.Milliseconds())
+		tx.batch.Queue(statement("withhold"), w.cursor, w.delay.Milliseconds())
 	}
 	for _, r := range tx.recounted {
 		tx.batch.Queue(statement("recount"), r.cursor, r.offset)
@@ -268,7 +276,7 @@ func (b *Bundle) queueAppends(batch *pgx.Batch, tx *BundleTx) {
 
 	text := statement("flush_append")
 	args := []any{ids, queues, versions, formats, known, number, before, counts, sizes, hashes, bodies, true}
-	if b.timestamps {
+	if hasTimestamps(b.Appends) {
 		var noProducers [][]byte
 		text = appendWithTimestamps
 		args = append(args, noProducers, timestamps)
@@ -303,7 +311,7 @@ func (b *Bundle) queueCursors(batch *pgx.Batch, tx *BundleTx) {
 		queues[i], partitions[i], groups[i] = c.Queue, c.Partition, c.Group
 	}
 	tx.Cursors = make([]Cursor, n)
-	batch.Queue(bundleCursors.text(b.failedOffsets), queues, partitions, groups).Query(func(rows pgx.Rows) error {
+	batch.Queue(statement("bundle_cursors"), queues, partitions, groups).Query(func(rows pgx.Rows) error {
 		var i int
 		var c Cursor
 		var lease *[16]byte

@@ -187,7 +187,7 @@ func (d *DB) configure(ctx context.Context, queue NewQueue, lockGate bool,
 		if out, err = merge(ConfigureTx{tx, rows[0].ID, lockGate}, rows[0], tag.RowsAffected() == 1); err != nil {
 			return err
 		}
-		if err := d.protectKafkaBacklog(ctx, tx, out.ID, rows[0].Options, out.Options); err != nil {
+		if err := protectKafkaBacklog(ctx, tx, out.ID, rows[0].Options, out.Options); err != nil {
 			return err
 		}
 		return tx.QueryRow(ctx, statement("configure_write"), out.ID, out.Options, out.Namespace, out.Task).Scan(&out.Version)
@@ -225,7 +225,7 @@ func (d *DB) DeleteQueueRow(ctx context.Context, name QueueName, only int64) (id
 		if err := auditQueueDeletion(ctx, tx, id); err != nil {
 			return err
 		}
-		if err := d.rememberIfEncrypted(ctx, tx, id); err != nil {
+		if err := rememberIfEncrypted(ctx, tx, id); err != nil {
 			return err
 		}
 		if _, err := tx.Exec(ctx, statement("delete_queue_lock_partitions"), id); err != nil {

@@ -3,9 +3,6 @@ package pg
 import (
 	"context"
 	"time"
-
-	"waggle/internal/storage/migration"
-	"waggle/internal/storage/stamps"
 )
 
 // Reading is what the server's clock showed at a moment of ours. The zero Reading says nothing.
@@ -29,13 +26,3 @@ func (e *Examination) ClockStep(ctx context.Context) (size, ago time.Duration, e
 	err = e.conn.QueryRow(ctx, statement("examine_clock")).Scan(&size, &ago)
 	return size, ago, err
 }
-
-// The statements that write a deadline, and its stamp if the schema has one.
-var (
-	withhold    = stamps.Parse(statement("withhold"))
-	extendLease = stamps.Parse(statement("extend_lease"))
-	replayLease = stamps.Parse(statement("replay_lease"))
-	replayRetry = stamps.Parse(statement("replay_retry"))
-)
-
-func (d *DB) stamped() bool { return d.HasStep(migration.Stamps) }

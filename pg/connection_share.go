@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/storage/connshare"
-	"waggle/internal/storage/migration"
 	"waggle/pg/internal/pgsettings"
 )
 
@@ -58,9 +57,8 @@ func (e *Examination) ConnectionCensus(ctx context.Context) (connshare.Census, e
 }
 
 func connectionCensus(ctx context.Context, db runner) (c connshare.Census, err error) {
-	row := db.QueryRow(ctx, statement("registry_census"),
-		LiveWithin.Seconds(), joiningTime.Seconds(), migration.ConnectionShares)
-	if err := row.Scan(&c.Allowed, &c.Free, &c.Dividing, &c.Older, &c.Fixed, &c.Largest, &c.Joining); err != nil {
+	row := db.QueryRow(ctx, statement("registry_census"), LiveWithin.Seconds(), joiningTime.Seconds())
+	if err := row.Scan(&c.Allowed, &c.Free, &c.Dividing, &c.Fixed, &c.Largest, &c.Joining); err != nil {
 		return c, fmt.Errorf("count connections: %w", err)
 	}
 	return c, nil

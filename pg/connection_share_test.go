@@ -36,7 +36,6 @@ func TestTheCensusCountsBrokersAndTheLowestLimit(t *testing.T) {
 		{Name: "embedded"},
 		{Name: "embedded"},
 		{Name: "fixed", Connections: 7},
-		{Name: "older"},
 		{Name: "left"},
 		{Name: "lost"},
 	} {
@@ -44,14 +43,13 @@ func TestTheCensusCountsBrokersAndTheLowestLimit(t *testing.T) {
 	}
 	database.Administer(t, fmt.Sprintf(`
 		update waggle.broker set seen_at = now() + interval '1 hour', started_at = now() - interval '1 hour';
-		update waggle.broker set system_knows = 26 where name = 'older';
 		update waggle.broker set left_at = now() where name = 'left';
 		update waggle.broker set seen_at = now() - interval '1 hour' where name = 'lost';
 		alter database %q connection limit 60`, database.Name))
 	require.Equal(t, 60, census().Allowed)
 
 	database.Administer(t, fmt.Sprintf("alter role %q connection limit 8", role))
-	require.Equal(t, connshare.Census{Allowed: 8, Free: 7, Dividing: 3, Older: 1, Fixed: 7, Largest: 7}, census())
+	require.Equal(t, connshare.Census{Allowed: 8, Free: 7, Dividing: 3, Fixed: 7, Largest: 7}, census())
 
 	require.NoError(t, admit(pg.Registration{Name: "first", WaitsForRoom: true}))
 	require.ErrorIs(t, admit(pg.Registration{Name: "second", WaitsForRoom: true}), pg.ErrNoRoom)

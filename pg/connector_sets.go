@@ -21,7 +21,7 @@ func (d *DB) PublishConnectors(ctx context.Context, startID uuid.UUID, connector
 	return d.exec(ctx, "connector_sets_write", startID, listed)
 }
 
-// ConnectorSets returns what the live brokers have published, by name. Releases before 0.4.0 publish nothing.
+// ConnectorSets returns what the live brokers have published, by name.
 func (d *DB) ConnectorSets(ctx context.Context) ([]ConnectorSet, error) {
 	return collect(ctx, d.pool, "connector_sets_read", pgx.RowToStructByPos[ConnectorSet], LiveWithin.Seconds())
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/schema"
 )
 
 // requireExactBetweenPasses compares the counts by partition, which use the stored counters, with a count of all rows.
@@ -28,7 +29,7 @@ func (b *logBundle) requireExactBetweenPasses() {
 func TestCountsStayExactWhenRecordsAreRewritten(t *testing.T) {
 	t.Parallel()
 	b := newLog(t, "{}")
-	db, err := pg.Open(b.ctx, pg.Config{URL: b.url, Knows: pg.Knows{System: 1, Record: 2}})
+	db, err := pg.Open(b.ctx, pg.Config{URL: b.url, Knows: pg.Knows{System: schema.BuildKnows, Record: 2}})
 	require.NoError(t, err)
 	defer db.Close()
 

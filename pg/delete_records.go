@@ -28,7 +28,7 @@ func (d *DB) DeleteRecords(ctx context.Context, history History, partition, offs
 			}
 
 			taken := taking{Partition: partition}
-			jobs := dropped.Removal{Reason: d.recordable(jobinfo.ReasonRecordsDeleted)}
+			jobs := dropped.Removal{Reason: jobinfo.ReasonRecordsDeleted}
 			batch := &pgx.Batch{}
 			batch.Queue(statement("flush_lock_wait"), []int64{partition})
 			jobs.Lock(batch, []int64{partition}, []int64{offset}, nil, nil)

@@ -32,7 +32,7 @@ type DeliveryQueue struct {
 
 // DeliveryQueue returns nil when the tenant has no such queue.
 func (d *DB) DeliveryQueue(ctx context.Context, queue QueueName, group string) (*DeliveryQueue, error) {
-	found, err := collectMetrics(ctx, d, "delivery_queue", pgx.RowToStructByPos[DeliveryQueue],
+	found, err := collect(ctx, d.pool, "delivery_queue", pgx.RowToStructByPos[DeliveryQueue],
 		[16]byte(queue.Tenant), queue.Name, group)
 	if len(found) == 0 {
 		return nil, err

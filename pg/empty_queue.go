@@ -52,7 +52,7 @@ func (d *DB) EmptyQueue(ctx context.Context, queue int64, keepIDs time.Duration)
 			if err := evictKafkaConsumers(ctx, tx, queue); err != nil {
 				return err
 			}
-			takings, err = d.removeSegments(ctx, tx, "flush_lock_wait", due, emptySegments, jobinfo.ReasonPurged)
+			takings, err = removeSegments(ctx, tx, "flush_lock_wait", due, emptySegments, jobinfo.ReasonPurged)
 			for _, t := range takings {
 				audit.Count(tx, "messages", t.Expired)
 			}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"waggle/internal/storage/migration"
-
 	"github.com/jackc/pgx/v5"
 )
 
@@ -35,12 +33,12 @@ func (d *DB) MarkEncrypted(ctx context.Context, queue int64) error {
 
 // rememberIfEncrypted keeps the name of an encrypted queue that is being deleted, and removes names that are no longer
 // needed.
-func (d *DB) rememberIfEncrypted(ctx context.Context, tx pgx.Tx, queue int64) error {
+func rememberIfEncrypted(ctx context.Context, tx pgx.Tx, queue int64) error {
 	remembered, err := tx.Exec(ctx, statement("delete_queue_remember"), queue)
 	if err != nil {
 		return fmt.Errorf("delete_queue_remember: %w", err)
 	}
-	if remembered.RowsAffected() == 0 || !d.HasStep(migration.KVTimers) {
+	if remembered.RowsAffected() == 0 {
 		return nil
 	}
 

@@ -224,12 +224,7 @@ type UnreadQueue struct {
 
 // Unread returns queues that nobody has asked for a message for that long although they were pushed to all the time.
 func (e *Examination) Unread(ctx context.Context, within time.Duration, limit int) ([]UnreadQueue, error) {
-	hasPeriods, err := first(ctx, e.conn, "examine_idle", pgx.RowTo[bool])
-	if err != nil {
-		return nil, err
-	}
-	query := withIdle("examine_queues", *hasPeriods)
-	return queryAll(ctx, e.conn, pgx.RowToStructByPos[UnreadQueue], query, []any{within.Seconds(), limit})
+	return collect(ctx, e.conn, "examine_queues", pgx.RowToStructByPos[UnreadQueue], within.Seconds(), limit)
 }
 
 // Jobs returns every job that a leader has ever had.
@@ -249,11 +244,6 @@ func (e *Examination) Lag(ctx context.Context, limit int) ([]GroupLag, error) {
 		return nil, err
 	}
 
-	var hasReplays bool
-	err = e.conn.QueryRow(ctx, statement("replay_table_exists")).Scan(&hasReplays)
-	if !hasReplays {
-		return lags, err
-	}
 	replays, err := pendingReplays(ctx, e.conn, PendingReplayFilter{})
 	return withReplayLag(lags, replays, limit), err
 }

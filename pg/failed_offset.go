@@ -1,41 +1,8 @@
 package pg
 
-import (
-	"strings"
-
-	"waggle/internal/storage/migration"
-)
-
 // With partition delivery, cursor.retry counts the failures of one message, and cursor.isolated_offset names that
 // message. Isolation uses the column for the message that it delivers alone, which is then the only one that can fail.
 // Brokers up to 0.7.0 change the count without naming the message, so the count is valid only for the named one.
-
-// AnyOffset is the FailedOffset of every cursor in a schema that cannot store one.
-const AnyOffset = -2
-
-var uncommentFailed = strings.NewReplacer("/*failed", "", "failed*/", "")
-
-// cursorRead is a statement that reads a cursor's FailedOffset, in comments of the form /*failed ... failed*/.
-type cursorRead struct{ without, with string }
-
-var (
-	ackCursor     = newCursorRead(statement("ack_cursor"))
-	ackPeek       = newCursorRead(statement("ack_peek"))
-	bundleCursors = newCursorRead(statement("bundle_cursors"))
-)
-
-func newCursorRead(text string) cursorRead {
-	return cursorRead{without: text, with: uncommentFailed.Replace(text)}
-}
-
-func (r cursorRead) text(hasFailedOffsets bool) string {
-	if hasFailedOffsets {
-		return r.with
-	}
-	return r.without
-}
-
-func (d *DB) hasFailedOffsets() bool { return d.HasStep(migration.Isolation) }
 
 // SetFailedOffset names the message whose failures the cursor counts. It is sent with the commit.
 func (a *AckTx) SetFailedOffset(offset int64) error {

@@ -80,25 +80,6 @@ func (d *DB) FetchRewind(ctx context.Context, partition, start, end int64, since
 	return found[0], nil
 }
 
-// FetchSegments returns, at the index of each partition, the segments from its offset on that hold about so many bytes of
-// records, without ids and bodies, at most limit of them.
-//
-// Deprecated: ReadLogs also returns the bodies and the ends of the logs, from one snapshot.
-func (d *DB) FetchSegments(ctx context.Context, partitions, offsets, bytes []int64, limit int) ([][]Segment, error) {
-	out := make([][]Segment, len(partitions))
-	var i int
-	var s Segment
-	args := []any{partitions, offsets, bytes, limit}
-	err := forEach(ctx, d.pool, "fetch_segments", args, []any{&i, &s.Base, &s.CreatedAt, &s.Count}, func() error {
-		out[i] = append(out[i], s)
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("find segments: %w", err)
-	}
-	return out, nil
-}
-
 // ChangedPartition is a partition that was written to. Last is its newest offset.
 type ChangedPartition struct {
 	ID        int64

@@ -5,24 +5,18 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
-
-	"waggle/internal/storage/migration"
 )
 
 // ResumeFlow makes the flow of a dead letter, if it has one, wait for the copy that the transaction has appended.
 func (d *DB) ResumeFlow(ctx context.Context, tx Tx, letter *ListedDeadLetter, partition, offset int64) error {
 	original := ReplayLetter{Partition: letter.PartitionID, Group: letter.Group, Offset: letter.Offset}
-	return d.resumeFlows(ctx, tx, letter.QueueID, []ReplayLetter{original}, &partition, &offset)
+	return resumeFlows(ctx, tx, letter.QueueID, []ReplayLetter{original}, &partition, &offset)
 }
 
 // resumeFlows makes flows wait again for their replayed jobs. Those keep their places if the new one is nil.
-func (d *DB) resumeFlows(
+func resumeFlows(
 	ctx context.Context, tx Tx, queue int64, letters []ReplayLetter, newPartition, newOffset *int64,
 ) error {
-	if !d.HasStep(migration.Tasks) {
-		return nil
-	}
-
 	var groups []string
 	var partitions, offsets []int64
 	for i := range letters {
@@ -42,7 +36,7 @@ func (d *DB) resumeFlows(
 // refuseFlows keeps a group's mode while flows need it. It must run after the group has got its new ID: that waits for
 // the flows that are being submitted.
 func refuseFlows(ctx context.Context, tx Tx, queue, group int64) error {
-	names, err := Collect(ctx, tx, pgx.RowTo[string], statement("settings_flows_possible"), group)
+	names, err := Collect(ctx, tx, pgx.RowTo[string], statement("settings_group_name"), group)
 	if len(names) == 0 {
 		return err
 	}

@@ -245,8 +245,7 @@ var binaryFormat = []int16{1}
 func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	version := d.version.Load()
-	f.variant = d.variantOf(f)
+	f.variant = variantOf(f)
 	asked := time.Now()
 	conn, err := d.acquire(ctx, d.flushes, f.History)
 	if err != nil {
@@ -273,7 +272,7 @@ func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 	var refused *pgconn.PgError
 	switch {
 	case errors.As(err, &refused) && refused.Code[:2] != "57" && refused.Code[:2] != "08":
-		return nil, d.retryAfterRollback(ctx, version, err)
+		return nil, err
 	case xid == 0 && ctx.Err() != nil:
 		return nil, err
 	case xid == 0:

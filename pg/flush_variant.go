@@ -2,21 +2,16 @@ package pg
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"waggle/internal/storage/migration"
-	"waggle/internal/storage/stamps"
 )
 
-// variant says which optional columns the statements of a flush write. Brokers also run on schemas without them, so
-// the SQL files name them in marked comments. The schema can change while a connection is open, so it prepares a
-// variant when it first needs it.
+// variant says which optional columns the statements of a flush write. Most pushes need none, and save their
+// parameters. The SQL files name them in marked comments. A connection prepares a variant when it first needs it.
 type variant struct {
 	// producers is for segment.producers, in comments of the form /*+ ... +*/.
 	producers bool
@@ -24,14 +19,11 @@ type variant struct {
 	timestamps bool
 	// objects is for the columns of references, in /*object ... object*/. It implies timestamps.
 	objects bool
-	// stamps is for the stamps of leases; see package stamps.
-	stamps bool
 }
 
 var (
 	producerStatements = []statementName{"flush_producers", "flush_append", "flush_append_alone", "flush_append_one"}
 	objectStatements   = []statementName{"flush_objects", "flush_append", "flush_append_alone"}
-	stampedClaims      = []statementName{"flush_claim_recalled", "flush_claim_one", "flush_claim_each", "flush_claim"}
 
 	uncommentProducers  = strings.NewReplacer("/*+", "", "+*/", "")
 	uncommentTimestamps = strings.NewReplacer("/*+", "", "+*/", "", "/*time", "", "time*/", "")
@@ -44,20 +36,18 @@ var (
 // variantsKey is where a connection keeps the variants that it has prepared.
 const variantsKey = "prepared variants"
 
-func (d *DB) variantOf(f *Flush) variant {
+func variantOf(f *Flush) variant {
 	objects := f.hasObjects()
-	timestamps := objects || d.storesTimestamps(f.Appends)
+	timestamps := objects || hasTimestamps(f.Appends)
 	return variant{
 		producers:  timestamps || f.hasProducers(),
 		timestamps: timestamps,
 		objects:    objects,
-		stamps:     d.stamped() && len(f.Claims) > 0,
 	}
 }
 
-func (d *DB) storesTimestamps(appends []Append) bool {
-	hasTimestamp := func(a Append) bool { return a.MaxTimestamp != 0 }
-	return d.HasStep(migration.KafkaTransactions) && slices.ContainsFunc(appends, hasTimestamp)
+func hasTimestamps(appends []Append) bool {
+	return slices.ContainsFunc(appends, func(a Append) bool { return a.MaxTimestamp != 0 })
 }
 
 // prepared returns the variant's statements on a flush connection.
@@ -105,11 +95,6 @@ func (v variant) texts() map[statementName]string {
 			texts[name] = uncommentObjects.Replace(uncomment.Replace(statement(name)))
 		}
 	}
-	if v.stamps {
-		for _, name := range stampedClaims {
-			texts[name] = stamps.Parse(statement(name)).Text(true)
-		}
-	}
 	return texts
 }
 
@@ -126,20 +111,4 @@ func (f *Flush) withOptional(params ...[]byte) [][]byte {
 		params = append(params, int4s(f.Appends, (*Append).storedBytes))
 	}
 	return params
-}
-
-// retryAfterRollback marks a failure as one to repeat if `migrate down` has dropped an optional column since the schema
-// had the given version. Otherwise writes would fail until the next heartbeat.
-func (d *DB) retryAfterRollback(ctx context.Context, version int64, failure error) error {
-	const undefinedColumn = "42703"
-	refusal, refused := errors.AsType[*pgconn.PgError](failure)
-	if !refused || refusal.Code != undefinedColumn {
-		return failure
-	}
-
-	current, err := d.SchemaVersion(ctx)
-	if err != nil || int64(current) >= version {
-		return failure
-	}
-	return fmt.Errorf("%w: %w", errRolledBack, failure)
 }

@@ -37,8 +37,7 @@ type Group struct {
 	// Conflation says that the group is given only the newest message of each partition. It is fixed by the
 	// registration: a row of the same id never changes it.
 	Conflation bool
-	// Settings are the defaults before schema step 16.
-	Settings GroupSettings
+	Settings   GroupSettings
 }
 
 // ErrNoQueue and ErrNoGroup say that the row is gone.

@@ -37,11 +37,10 @@ type GroupSettings struct {
 	Topics string
 	// Filter is the group's filter expression, or empty.
 	Filter string
-	// JobSettings are zero before schema step 23.
 	JobSettings
 }
 
-// JobSettings are the settings of a group with key or message delivery that schema step 23 has added.
+// JobSettings are the settings of a group with key or message delivery.
 type JobSettings struct {
 	// MaxOpen is 0 for the default.
 	MaxOpen int
@@ -59,8 +58,7 @@ func TracksMessages(group int64) bool { return group < 0 }
 
 // ConfigureGroup stores what change makes of the group's settings. It registers the group with start if it is new,
 // gets key or message delivery, or subscribes. Any other group that only pops single partitions stays unregistered,
-// because each of its pops chooses its own start. Subscribing also replaces a provisional start. ConfigureGroup needs
-// schema step 16.
+// because each of its pops chooses its own start. Subscribing also replaces a provisional start.
 func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start Start, subscribes bool,
 	change func(GroupSettings) (GroupSettings, error),
 ) (g Group, err error) {
@@ -161,13 +159,10 @@ func registerFiltered(ctx context.Context, tx pgx.Tx, queue int64, name string, 
 	return g, err
 }
 
-// lockLimits locks the queue for settings_publish.sql, unless the group is new or the schema has no settings.
+// lockLimits locks the queue for settings_publish.sql, unless the group is new.
 func lockLimits(ctx context.Context, tx pgx.Tx, queue int64, groupExists bool) (locked bool, err error) {
 	if !groupExists {
 		return false, nil
-	}
-	if exists, err := replaysCanExist(ctx, tx); err != nil || !exists {
-		return false, err
 	}
 	_, err = tx.Exec(ctx, statement("settings_lock_queue"), queue)
 	return true, err
@@ -189,7 +184,6 @@ func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, se
 		return fmt.Errorf("write group settings: %w", err)
 	}
 
-	// The columns may not exist while both have the defaults.
 	if jobs := settings.JobSettings; jobs != (JobSettings{}) || jobs != before.Settings.JobSettings {
 		_, err := tx.Exec(ctx, statement("settings_write_jobs"),
 			id, jobs.MaxOpen, jobs.Fair, jobs.MaxInFlightPerPartition, jobs.HistorySeconds)

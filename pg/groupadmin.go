@@ -66,7 +66,7 @@ func (d *DB) SeekGroup(ctx context.Context, seek Seek, size int) (moved Moved, e
 		var partitions int
 		from := after
 		err := d.write(ctx, func(tx pgx.Tx) (err error) {
-			page, partitions, after, err = d.seekPage(ctx, tx, seek, from, first, size)
+			page, partitions, after, err = seekPage(ctx, tx, seek, from, first, size)
 			audit.Count(tx, "partitions", int64(page.Cursors))
 			if err == nil && partitions == 0 && first {
 				err = ErrNoPartition
@@ -86,12 +86,11 @@ func (d *DB) SeekGroup(ctx context.Context, seek Seek, size int) (moved Moved, e
 	}
 }
 
-func (d *DB) seekPage(
+func seekPage(
 	ctx context.Context, tx pgx.Tx, seek Seek, after string, first bool, size int,
 ) (moved Moved, partitions int, last string, err error) {
 	last = after
-	hasKafka, err := evictKafkaGroup(ctx, tx, seek.Queue, seek.Group)
-	if err != nil {
+	if err := evictKafkaGroup(ctx, tx, seek.Queue, seek.Group); err != nil {
 		return moved, 0, last, err
 	}
 	if moved.Queue, err = holdNamed(ctx, tx, seek.Queue); err != nil {
@@ -115,7 +114,7 @@ func (d *DB) seekPage(
 	if seek.Partition != nil {
 		size = 1
 	}
-	jobs := dropped.Seek{Reason: d.recordable(reason), Queue: moved.Queue, Group: group}
+	jobs := dropped.Seek{Reason: reason, Queue: moved.Queue, Group: group}
 	if err := jobs.Read(ctx, tx, after, first, size); err != nil {
 		return moved, 0, last, err
 	}
@@ -127,7 +126,7 @@ func (d *DB) seekPage(
 		last = name
 		err = jobs.Record(ctx, tx)
 	}
-	if err == nil && partitions > 0 && hasKafka {
+	if err == nil && partitions > 0 {
 		_, err = tx.Exec(ctx, statement("kafka_forget_offsets"), moved.Queue, group, after, first, last)
 	}
 	if err == nil && partitions > 0 && TracksMessages(group) {
@@ -137,7 +136,7 @@ func (d *DB) seekPage(
 		err = forgetCancellations(ctx, tx, group, nameRange{after, first, &last})
 	}
 	if err == nil && partitions > 0 && seek.Group == taskinfo.Group && TracksMessages(group) {
-		err = d.forgetReread(ctx, tx, moved.Queue, group, nameRange{after, first, &last})
+		err = forgetReread(ctx, tx, moved.Queue, group, nameRange{after, first, &last})
 	}
 	if err == nil && partitions > 0 {
 		err = returnReplays(ctx, tx, moved.Queue, []string{seek.Group}, nameRange{after, first, &last})
@@ -167,7 +166,7 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 	}
 
 	err = d.write(ctx, func(tx pgx.Tx) (err error) {
-		if _, err := evictKafkaGroup(ctx, tx, queue, group); err != nil {
+		if err := evictKafkaGroup(ctx, tx, queue, group); err != nil {
 			return err
 		}
 		if moved.Queue, err = holdNamed(ctx, tx, queue); err != nil {
@@ -188,7 +187,7 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 		if err != nil {
 			return err
 		}
-		jobs := dropped.Seek{Reason: d.recordable(jobinfo.ReasonRemoved), Queue: moved.Queue, Group: id}
+		jobs := dropped.Seek{Reason: jobinfo.ReasonRemoved, Queue: moved.Queue, Group: id}
 		if err := jobs.Read(ctx, tx, "", true, math.MaxInt32); err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ type ListedGroup struct {
 	ListedSettings
 }
 
-// ListedSettings are a group's settings. They are the defaults before schema step 16.
+// ListedSettings are a group's settings.
 type ListedSettings struct {
 	// Delivery is partition, key or message.
 	Delivery string

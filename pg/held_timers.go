@@ -2,13 +2,11 @@ package pg
 
 import (
 	"context"
-	"errors"
 	"strconv"
 
-	"waggle/internal/domain/audit"
-	"waggle/internal/storage/migration"
-
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/domain/audit"
 )
 
 // HeldKeyPrefix begins the key of every held timer: one that holds a delayed SQS message for one queue row. The rest
@@ -25,14 +23,6 @@ func HeldTimerPrefix(queue int64) string { return HeldKeyPrefix + strconv.Format
 // CancelHeldTimers removes the held timers of a queue row in batches, and waits for those that are being fired. It
 // returns how many it removed, also with an error.
 func (d *DB) CancelHeldTimers(ctx context.Context, name QueueName, queue int64) (cancelled int64, err error) {
-	err = d.RequireStep(ctx, migration.KVTimers)
-	if errors.Is(err, ErrNotFinalized) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-
 	prefix := HeldTimerPrefix(queue)
 	after := prefix
 	for {

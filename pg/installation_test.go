@@ -10,11 +10,12 @@ import (
 
 	"waggle/pg"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 func openDB(t *testing.T, url string) *pg.DB {
 	t.Helper()
-	db, err := pg.Open(t.Context(), pg.Config{URL: url, MaxConns: 8, ApplicationName: "test", Knows: pg.Knows{System: 1, Record: 1}})
+	db, err := pg.Open(t.Context(), pg.Config{URL: url, MaxConns: 8, ApplicationName: "test", Knows: pg.Knows{System: schema.BuildKnows, Record: 1}})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	return db

@@ -3,14 +3,12 @@ package pg
 import (
 	"context"
 	"encoding/json"
-
-	"waggle/internal/storage/migration"
 )
 
 // protectKafkaBacklog keeps a topic's new completed retention from deleting what its first groups have not committed.
 // It takes the queue's stored options before and after a change.
-func (d *DB) protectKafkaBacklog(ctx context.Context, tx Tx, queue int64, before, after []byte) error {
-	if !d.HasStep(migration.Kafka) || isTopicWithCompletedRetention(before) || !isTopicWithCompletedRetention(after) {
+func protectKafkaBacklog(ctx context.Context, tx Tx, queue int64, before, after []byte) error {
+	if isTopicWithCompletedRetention(before) || !isTopicWithCompletedRetention(after) {
 		return nil
 	}
 	_, err := tx.Exec(ctx, statement("kafka_protect_backlog"), queue)

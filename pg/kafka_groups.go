@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"waggle/internal/storage/migration"
-
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
@@ -38,19 +36,12 @@ type KafkaMembership struct {
 
 // KafkaMemberships returns an entry for each topic in which a group has a row, if the group has live members.
 func (d *DB) KafkaMemberships(ctx context.Context, tenant uuid.UUID, group string) ([]KafkaMembership, error) {
-	if !d.HasStep(migration.Kafka) {
-		return nil, nil
-	}
 	return collect(ctx, d.pool, "kafka_memberships", pgx.RowToStructByPos[KafkaMembership], [16]byte(tenant), group)
 }
 
 // CleanKafkaGroups deletes a batch of Kafka groups that nobody has used for an hour, with their members. Their offsets
 // stay. If there is none, it sends one read.
 func (f *Fenced) CleanKafkaGroups(ctx context.Context) (rows int64, more bool, err error) {
-	if !f.db.HasStep(migration.Kafka) {
-		return 0, false, nil
-	}
-
 	abandoned, err := ReadValue[bool](ctx, f.db, statement("kafka_any_abandoned"), kafkaAbandonedAfter.Seconds())
 	if err != nil || !abandoned {
 		return 0, false, err
@@ -130,7 +121,7 @@ func (d *DB) DeleteKafkaGroup(ctx context.Context, queue QueueName, group string
 
 // holdKafkaGroup locks a consumer group, after making sure that no member or open transaction can commit for it.
 func holdKafkaGroup(ctx context.Context, tx pgx.Tx, queue QueueName, group string) (id int64, held Moved, err error) {
-	if _, err := evictKafkaGroup(ctx, tx, queue, group); err != nil {
+	if err := evictKafkaGroup(ctx, tx, queue, group); err != nil {
 		return 0, held, err
 	}
 	held.Queue, err = holdNamed(ctx, tx, queue)
@@ -157,45 +148,25 @@ func deleteUnusedGroup(ctx context.Context, tx pgx.Tx, queue, id int64, name str
 	return err
 }
 
-// kafkaGroupsExist reports whether the schema has Kafka groups. A cached schema version could be out of date.
-func kafkaGroupsExist(ctx context.Context, tx pgx.Tx) (exist bool, err error) {
-	err = tx.QueryRow(ctx, statement("kafka_tables_exist")).Scan(&exist)
-	return exist, err
-}
-
 // evictKafkaGroup removes the members of a Kafka group, so that none can commit over cursors that the transaction
-// moves. It must come before any other lock. It reports whether the schema has Kafka groups. A group whose members
-// subscribe only to other queues is spared.
-func evictKafkaGroup(ctx context.Context, tx pgx.Tx, queue QueueName, group string) (exist bool, err error) {
-	exist, err = kafkaGroupsExist(ctx, tx)
-	if err != nil || !exist {
-		return false, err
-	}
-	return true, evictKafkaMembers(ctx, tx, queue.Tenant, queue.Name, []string{group})
+// moves. It must come before any other lock. A group whose members subscribe only to other queues is spared.
+func evictKafkaGroup(ctx context.Context, tx pgx.Tx, queue QueueName, group string) error {
+	return evictKafkaMembers(ctx, tx, queue.Tenant, queue.Name, []string{group})
 }
 
 // forgetPendingOffsets keeps open Kafka transactions from committing over a group's cursors. partition may be nil.
 func forgetPendingOffsets(ctx context.Context, tx pgx.Tx, queue int64, group string, partition *string) error {
-	var exist bool
-	if err := tx.QueryRow(ctx, statement("kafka_transactions_exist")).Scan(&exist); err != nil || !exist {
-		return err
-	}
 	_, err := tx.Exec(ctx, statement("kafka_forget_pending"), queue, group, partition)
 	return err
 }
 
 // evictKafkaConsumers is evictKafkaGroup for every group of a queue.
 func evictKafkaConsumers(ctx context.Context, tx pgx.Tx, queue int64) error {
-	exist, err := kafkaGroupsExist(ctx, tx)
-	if err != nil || !exist {
-		return err
-	}
-
 	var tenant [16]byte
 	var name string
 	var groups []string
 	into := []any{&tenant, &name, &groups}
-	err = forEach(ctx, tx, "kafka_groups_of_queue", []any{queue}, into, func() error { return nil })
+	err := forEach(ctx, tx, "kafka_groups_of_queue", []any{queue}, into, func() error { return nil })
 	if err != nil || len(groups) == 0 {
 		return err
 	}
@@ -205,7 +176,9 @@ func evictKafkaConsumers(ctx context.Context, tx pgx.Tx, queue int64) error {
 // evictAllKafkaMembers sends every Kafka group back to its committed offsets, and returns how many had members. It
 // takes no turns, which could fill the server's lock table. Few commits compete with it: they wait for the new epoch.
 func evictAllKafkaMembers(ctx context.Context, tx pgx.Tx) (evicted int, err error) {
-	exist, err := kafkaGroupsExist(ctx, tx)
+	// New connections run this also on a restored dump that has yet to be migrated.
+	var exist bool
+	err = tx.QueryRow(ctx, statement("kafka_tables_exist")).Scan(&exist)
 	if err != nil || !exist {
 		return 0, err
 	}

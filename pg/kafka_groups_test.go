@@ -23,14 +23,10 @@ func TestCleanKafkaGroups(t *testing.T) {
 	b.enthrone(uuid.New())
 
 	clean := func() int64 {
-		_, err := db.SchemaVersion(ctx)
-		require.NoError(t, err)
 		rows, _, err := b.fenced.CleanKafkaGroups(ctx)
 		require.NoError(t, err)
 		return rows
 	}
-	require.Zero(t, clean(), "before the tables exist")
-	database.Finalize(t)
 
 	for _, age := range []string{"59 minutes", "61 minutes"} {
 		b.exec(`insert into waggle.kafka_group (tenant, name, check_at) values ($1, 'g', now() - $2::text::interval)`,

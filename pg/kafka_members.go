@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"waggle/internal/storage/migration"
-
 	"github.com/jackc/pgx/v5"
 )
 
@@ -32,9 +30,6 @@ type KafkaMember struct {
 
 // KafkaMembers returns up to limit members, or nothing unless a Kafka group of that name reads the queue.
 func (d *DB) KafkaMembers(ctx context.Context, queue QueueName, group string, limit int) ([]KafkaMember, error) {
-	if !d.HasStep(migration.Kafka) {
-		return nil, nil
-	}
 	return collect(ctx, d.pool, "kafka_member_list", pgx.RowToStructByPos[KafkaMember],
 		[16]byte(queue.Tenant), queue.Name, group, limit, maxListedAssignment)
 }

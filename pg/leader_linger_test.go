@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/schema"
 )
 
 // lingerBundle is a leader, as another broker finds it in the database.
@@ -21,7 +22,7 @@ func newLinger(t *testing.T) *lingerBundle {
 	t.Helper()
 	b := newLock(t)
 	leader, _ := b.lead("first", lease)
-	db, err := pg.Open(b.ctx, pg.Config{URL: b.url, Knows: pg.Knows{System: 1, Record: 1}})
+	db, err := pg.Open(b.ctx, pg.Config{URL: b.url, Knows: pg.Knows{System: schema.BuildKnows, Record: 1}})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	return &lingerBundle{b, db, leader}

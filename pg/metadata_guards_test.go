@@ -9,12 +9,6 @@ import (
 	"waggle/pg/pgtest"
 )
 
-func TestMetadataIsRefusedBeforeFinalize(t *testing.T) {
-	t.Parallel()
-	b := newFlushBundle(t)
-	require.ErrorIs(t, b.db.EnableMetadata(t.Context(), b.queue.ID, []byte("{}")), pg.ErrNotFinalized)
-}
-
 func TestHoldsMessagesWaitsForConcurrentWrites(t *testing.T) {
 	t.Parallel()
 	b := newFlushBundle(t)

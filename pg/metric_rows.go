@@ -113,7 +113,7 @@ type QueuePoint struct {
 
 // QueueSeries reads what was done, newest first.
 func (d *DB) QueueSeries(ctx context.Context, f SeriesFilter) ([]QueuePoint, error) {
-	return collectMetrics(ctx, d, "queue_metric_read", func(row pgx.CollectableRow) (p QueuePoint, err error) {
+	return collect(ctx, d.pool, "queue_metric_read", func(row pgx.CollectableRow) (p QueuePoint, err error) {
 		into := []any{&p.Bucket, &p.Name, &p.Broker}
 		for _, field := range p.fields() {
 			into = append(into, field)
@@ -235,7 +235,7 @@ type QueueMinute struct {
 
 // QueueMinutes reads it, for limit names at most.
 func (d *DB) QueueMinutes(ctx context.Context, limit int) ([]QueueMinute, error) {
-	return collectMetrics(ctx, d, "queue_minutes", func(row pgx.CollectableRow) (m QueueMinute, err error) {
+	return collect(ctx, d.pool, "queue_minutes", func(row pgx.CollectableRow) (m QueueMinute, err error) {
 		err = row.Scan(&m.Name, &m.PushMessages, &m.PushRequests, &m.PopMessages, &m.PopEmpty, &m.AckSuccess, &m.AckFailed, &m.Transactions,
 			&m.Parked, &m.LagSumMillis, &m.LagCount, &m.LagMaxMillis, &m.Letters, &m.Conflated, &m.Age)
 		return m, err

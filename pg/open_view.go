@@ -30,20 +30,13 @@ func (d *DB) FindOpenGroup(ctx context.Context, q QueueName, group string, parti
 type OpenView struct {
 	tx    pgx.Tx
 	group int64
-	// jobControl says that the schema has step 23.
-	jobControl bool
 }
 
-// ViewOpenMessages calls read with a view that is valid until read returns. It needs schema step 16.
+// ViewOpenMessages calls read with a view that is valid until read returns.
 func (d *DB) ViewOpenMessages(ctx context.Context, group int64, read func(OpenView) error) error {
-	jobControl, err := d.hasJobControl(ctx)
-	if err != nil {
-		return err
-	}
-
 	options := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
 	return pgx.BeginTxFunc(ctx, d.pool, options, func(tx pgx.Tx) error {
-		return read(OpenView{tx: tx, group: group, jobControl: jobControl})
+		return read(OpenView{tx: tx, group: group})
 	})
 }
 
@@ -73,7 +66,7 @@ type ViewedRow struct {
 
 // Each visits the rows of a partition, or of all for the ID 0, ordered by partition and first offset.
 func (v OpenView) Each(ctx context.Context, partition int64, visit func(ViewedRow)) error {
-	rows, err := v.tx.Query(ctx, withJobParts(statement("open_view_rows"), v.jobControl), v.group, partition)
+	rows, err := v.tx.Query(ctx, statement("open_view_rows"), v.group, partition)
 	if err != nil {
 		return err
 	}
@@ -131,7 +124,7 @@ type OpenMembers struct {
 	LeaseExpires *time.Time
 }
 
-// OpenWithin returns all open messages in the ranges, and possibly some next to them. It needs schema step 16.
+// OpenWithin returns all open messages in the ranges, and possibly some next to them.
 func (d *DB) OpenWithin(ctx context.Context, ranges []GroupRange) ([]OpenMembers, error) {
 	return collect(ctx, d.pool, "open_view_ranges", pgx.RowToStructByPos[OpenMembers], rangeColumns(ranges)...)
 }

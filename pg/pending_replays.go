@@ -3,24 +3,12 @@ package pg
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
-
-	"waggle/internal/storage/migration"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
-
-// HasReplayTable reports whether replays for one group can exist.
-func (d *DB) HasReplayTable(ctx context.Context) (bool, error) {
-	err := d.RequireStep(ctx, migration.OpenMessages)
-	if errors.Is(err, ErrNotFinalized) {
-		return false, nil
-	}
-	return err == nil, err
-}
 
 // PendingReplayFilter selects pending replays. A nil field selects all.
 type PendingReplayFilter struct {
@@ -49,16 +37,12 @@ type PendingReplayCount struct {
 	PartitionID int64
 	// Oldest is when the first of them was replayed.
 	Oldest time.Time
-	// Seconds is the time since then. It is zero before schema step 25.
+	// Seconds is the time since then.
 	Seconds float64
 }
 
-// PendingReplays omits groups and partitions that have none. It runs at any schema step.
+// PendingReplays omits groups and partitions that have none.
 func (d *DB) PendingReplays(ctx context.Context, f PendingReplayFilter) ([]PendingReplayCount, error) {
-	exists, err := d.HasReplayTable(ctx)
-	if !exists {
-		return nil, err
-	}
 	return pendingReplays(ctx, d.pool, f)
 }
 
@@ -108,7 +92,7 @@ type ViewedReplay struct {
 	Error []byte
 }
 
-// FindReplay returns nil if the group has no replay at that position. It needs schema step 16.
+// FindReplay returns nil if the group has no replay at that position.
 func (d *DB) FindReplay(ctx context.Context, group int64, at OffsetPlace) (*ViewedReplay, error) {
 	scan := pgx.RowToStructByPos[ViewedReplay]
 	return first(ctx, d.pool, "open_view_replay", scan, group, at.Partition, at.Offset)

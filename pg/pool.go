@@ -157,10 +157,9 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 	}
 	d := &DB{config: config, schema: name, knows: config.Knows, historyOver: make(chan struct{})}
 	d.epochs = kafkaepoch.New(kafkaepoch.Config{
-		Gate:    d.passGate,
-		Evict:   forgetLostWrites,
-		HasStep: d.HasStep,
-		Logger:  cmp.Or(config.Logger, zap.NewNop()),
+		Gate:   d.passGate,
+		Evict:  forgetLostWrites,
+		Logger: cmp.Or(config.Logger, zap.NewNop()),
 	})
 	d.sequences = sequences.NewKeeper(cmp.Or(config.Logger, zap.NewNop()))
 	d.replays = &replayBounds{}
@@ -214,8 +213,8 @@ func (d *DB) enterEpoch(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // ConfirmServer returns once Kafka groups have no members from before the last failover, restore or crash. New
-// connections see to that, so it usually sends nothing. It has work after the migration that adds epochs, and after
-// the database has refused writes.
+// connections see to that, so it usually sends nothing. It has work after the database was migrated at start-up, and after
+// it has refused writes.
 func (d *DB) ConfirmServer(ctx context.Context) error {
 	if d.epochs.Entered(d.newestServer().epochIdentity()) {
 		return nil

@@ -151,7 +151,7 @@ func (f *Fenced) DropPrefixes(ctx context.Context, q Queue, prefixes []LogPrefix
 	var takings []taking
 	err := f.Do(ctx, func(ctx context.Context, tx pgx.Tx) (err error) {
 		limit := retentionSegments / len(due)
-		takings, err = f.db.removeSegments(ctx, tx, "flush_lock_wait", due, limit, jobinfo.ReasonSizeLimit)
+		takings, err = removeSegments(ctx, tx, "flush_lock_wait", due, limit, jobinfo.ReasonSizeLimit)
 		return err
 	})
 	if err != nil {

@@ -26,8 +26,8 @@ var pushStatements = []statementName{
 // KeepReady keeps connections open and their statements planned from now on, so that a push after a quiet time waits
 // for neither. It does not wait. Call it once the schema is installed.
 func (d *DB) KeepReady() {
-	d.flushes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: d.planner()})
-	d.probes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: d.planner(statement("hydrate"))})
+	d.flushes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: planner()})
+	d.probes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: planner(statement("hydrate"))})
 	d.keepsReady.Store(true)
 }
 
@@ -39,21 +39,21 @@ func (d *DB) ExpectJobs(both, bundles []string) {
 	}
 
 	both = slices.Concat([]string{statement("flush_gate"), "begin", "commit"}, both)
-	d.flushes.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: d.planner(both...)})
+	d.flushes.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: planner(both...)})
 	bundles = slices.Concat(both, bundles)
-	d.bundles.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: d.planner(bundles...)})
+	d.bundles.KeepReady(pgconnect.Readiness{Connections: readyForJobs, Warm: planner(bundles...)})
 }
 
 // planner returns a function that prepares and plans the texts, and a flush connection's pushStatements. It stops at a
 // failure, which the first request to need the statement reports. Behind a pooler, a connection has no backend to warm.
-func (d *DB) planner(texts ...string) func(context.Context, *pgx.Conn) {
+func planner(texts ...string) func(context.Context, *pgx.Conn) {
 	return func(ctx context.Context, conn *pgx.Conn) {
 		if pgsettings.BehindPooler(conn.PgConn()) {
 			return
 		}
 
 		explains := []string{"set local lock_timeout = '100ms'", defineSettings} // they form one transaction
-		explains = append(explains, d.explainPushes(ctx, conn.PgConn())...)
+		explains = append(explains, explainPushes(ctx, conn.PgConn())...)
 		for _, text := range texts {
 			description, err := conn.Prepare(ctx, text, text)
 			if err != nil {
@@ -68,12 +68,12 @@ func (d *DB) planner(texts ...string) func(context.Context, *pgx.Conn) {
 }
 
 // explainPushes covers records with and without timestamps. It returns nil unless the connection is for flushes.
-func (d *DB) explainPushes(ctx context.Context, conn *pgconn.PgConn) (explains []string) {
+func explainPushes(ctx context.Context, conn *pgconn.PgConn) (explains []string) {
 	if conn.CustomData()[preparedKey] == nil {
 		return nil
 	}
 
-	for _, v := range []variant{{}, d.variantOf(&Flush{Appends: []Append{{MaxTimestamp: 1}}})} {
+	for _, v := range []variant{{}, variantOf(&Flush{Appends: []Append{{MaxTimestamp: 1}}})} {
 		prepared, err := v.prepared(ctx, conn)
 		if err != nil {
 			return nil

@@ -20,7 +20,7 @@ func TestANewConnectionPlansStatementsThatReadSettings(t *testing.T) {
 	// Every version of PostgreSQL reads a setting to estimate such a comparison.
 	const last = `select from waggle.queue
 		where id > $1 and name > current_setting('waggle.locked') and name < current_setting('waggle.direct')`
-	db.planner(last)(t.Context(), conn.Conn())
+	planner(last)(t.Context(), conn.Conn())
 
 	var plans int
 	row := conn.QueryRow(t.Context(), "select generic_plans from pg_prepared_statements where statement = $1", last)

@@ -185,24 +185,12 @@ func (r *Records) checkBinaryLetters(ctx context.Context, tx pgx.Tx) error {
 		return nil
 	}
 
-	hasReplays, err := replaysCanExist(ctx, tx)
-	if err != nil {
-		return err
-	}
-	query := statement("records_binary_letters")
-	if hasReplays {
-		query = statement("replay_has_binary")
-	}
-
 	var found bool
-	if err := tx.QueryRow(ctx, query, r.queue).Scan(&found); err != nil {
+	if err := tx.QueryRow(ctx, statement("replay_has_binary"), r.queue).Scan(&found); err != nil {
 		return err
-	}
-	if found && hasReplays {
-		return r.blameSuspendedJobs(ctx, tx, binaryMark, errLettersAreBinary)
 	}
 	if found {
-		return errLettersAreBinary
+		return r.blameSuspendedJobs(ctx, tx, binaryMark, errLettersAreBinary)
 	}
 	return nil
 }

@@ -6,13 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/schema"
 )
 
 // Most of a long log is in the earlier format already. The disk is slow: a job's statement, which may last a second, does not get past it.
 func TestRecordsPassALongLogThatNeedsNoRewriting(t *testing.T) {
 	t.Parallel()
 	b := newLog(t, "{}")
-	db, err := pg.Open(b.ctx, pg.Config{URL: b.url, Knows: pg.Knows{System: 1, Record: 2}})
+	db, err := pg.Open(b.ctx, pg.Config{URL: b.url, Knows: pg.Knows{System: schema.BuildKnows, Record: 2}})
 	require.NoError(t, err)
 	defer db.Close()
 	b.exec("update waggle.gate set record_floor = 2")

@@ -7,12 +7,11 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // Withhold keeps the partition from the group for the delay. Call it after Write has released the lease.
 func (a *AckTx) Withhold(delay time.Duration) error {
-	_, err := a.tx.Exec(a.ctx, withhold.Text(a.stamped), a.Cursor.ID, delay.Milliseconds())
+	_, err := a.tx.Exec(a.ctx, statement("withhold"), a.Cursor.ID, delay.Milliseconds())
 	return err
 }
 
@@ -36,15 +35,11 @@ type Isolation struct {
 	Attempts int
 }
 
-// Isolation reads the cursor's state. It returns ErrNotFinalized if the schema cannot hold it yet.
+// Isolation reads the cursor's state.
 func (a *AckTx) Isolation() (state Isolation, err error) {
-	const undefinedColumn = "42703"
 	err = a.tx.QueryRow(a.ctx, statement("isolation_read"), a.Cursor.ID, a.Cursor.Generation).Scan(&state.To, &state.Offset, &state.Attempts)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return Isolation{To: -1, Offset: -1}, nil
-	}
-	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Code == undefinedColumn {
-		return state, ErrNotFinalized
 	}
 	return state, err
 }

@@ -10,7 +10,6 @@ import (
 
 	"waggle/internal/domain/health"
 	"waggle/internal/domain/switches"
-	"waggle/internal/storage/migration"
 	"waggle/pg/schema"
 )
 
@@ -100,10 +99,10 @@ func (d *DB) Admit(ctx context.Context, r Registration) error {
 		source, fingerprint, ring := r.Keys.row()
 		_, err = tx.Exec(ctx, statement("registry_admit"), r.StartID, r.Name, r.Build.Version, r.HTTP, r.Mesh,
 			r.Build.Needs, r.Build.Knows, r.Build.RecordKnows, r.FrameMin, r.FrameMax, source, fingerprint, ring)
-		if err == nil && r.Connections != 0 && state.Current >= migration.ConnectionShares {
+		if err == nil && r.Connections != 0 {
 			_, err = tx.Exec(ctx, statement("registry_connections"), r.StartID, r.Connections)
 		}
-		if err != nil || r.ObjectStore == "" || state.Current < migration.Objects {
+		if err != nil || r.ObjectStore == "" {
 			return err
 		}
 		_, err = tx.Exec(ctx, statement("registry_object_store"), r.StartID, r.ObjectStore)
@@ -150,10 +149,7 @@ func (d *DB) Heartbeat(ctx context.Context, startID uuid.UUID, build schema.Buil
 	return beat, schema.Check(build, state)
 }
 
-// KafkaStep is the migration that the Kafka listener needs.
-const KafkaStep = migration.Kafka
-
-// PublishKafkaAddress records the advertised address of a broker's Kafka listener. It needs migration.Kafka.
+// PublishKafkaAddress records the advertised address of a broker's Kafka listener.
 func (d *DB) PublishKafkaAddress(ctx context.Context, startID uuid.UUID, address string) error {
 	if _, err := d.pool.Exec(ctx, statement("registry_kafka"), startID, address); err != nil {
 		return fmt.Errorf("publish Kafka address: %w", err)

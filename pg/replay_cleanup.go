@@ -11,7 +11,7 @@ import (
 )
 
 // A replay may be the only copy of its message. An operation that discards a group's unfinished messages therefore
-// turns its replays back into dead letters. All functions here also run before schema step 16.
+// turns its replays back into dead letters.
 
 // nameRange selects partitions by name.
 type nameRange struct {
@@ -31,9 +31,6 @@ func (d *DB) ReturnReplays(ctx context.Context, queue int64) error {
 	}
 
 	return d.write(ctx, func(tx pgx.Tx) error {
-		if exists, err := replaysCanExist(ctx, tx); err != nil || !exists {
-			return err
-		}
 		if err := holdQueue(ctx, tx, queue); err != nil {
 			return err
 		}
@@ -48,10 +45,6 @@ func (d *DB) ReturnReplays(ctx context.Context, queue int64) error {
 
 // returnReplays needs the groups to be locked, with a new generation.
 func returnReplays(ctx context.Context, tx pgx.Tx, queue int64, groups []string, partitions nameRange) error {
-	if exists, err := replaysCanExist(ctx, tx); err != nil || !exists {
-		return err
-	}
-
 	selection := []any{queue, groups, partitions.from, partitions.inclusive, partitions.to}
 	for _, step := range []statementName{"replay_return_lock", "replay_return_hold"} {
 		if _, err := tx.Exec(ctx, statement(step), selection...); err != nil {
@@ -74,31 +67,16 @@ func (d *DB) deleteReplays(ctx context.Context, tx pgx.Tx, queue int64) error {
 		}
 	}
 
-	if exists, err := replaysCanExist(ctx, tx); err != nil || !exists {
-		return err
-	}
 	_, err := tx.Exec(ctx, statement("replay_delete_queue"), queue)
 	return err
 }
 
 // withoutReplays returns those of the locked partitions that have no replay.
 func withoutReplays(ctx context.Context, tx pgx.Tx, partitions []int64) ([]int64, error) {
-	if exists, err := replaysCanExist(ctx, tx); err != nil || !exists {
-		return partitions, err
-	}
 	return collect(ctx, tx, "replay_free_partitions", pgx.RowTo[int64], partitions)
 }
 
 func replaysHaveMetadata(ctx context.Context, tx pgx.Tx, queue int64) (found bool, err error) {
-	if exists, err := replaysCanExist(ctx, tx); err != nil || !exists {
-		return false, err
-	}
 	err = tx.QueryRow(ctx, statement("replay_has_metadata"), queue).Scan(&found)
 	return found, err
-}
-
-// replaysCanExist asks the catalog, because the cached schema version may be older than a peer's first replay.
-func replaysCanExist(ctx context.Context, tx pgx.Tx) (exists bool, err error) {
-	err = tx.QueryRow(ctx, statement("replay_table_exists")).Scan(&exists)
-	return exists, err
 }

@@ -133,7 +133,7 @@ func (d *DB) ReplayForGroups(
 		if err := tx.QueryRow(ctx, statement("replay_move"), ids, hashes).Scan(&result.Replayed); err != nil {
 			return err
 		}
-		if err := d.resumeFlows(ctx, tx, queue, letters[:len(ids)], nil, nil); err != nil {
+		if err := resumeFlows(ctx, tx, queue, letters[:len(ids)], nil, nil); err != nil {
 			return err
 		}
 		audit.Count(tx, "deadLetters", int64(result.Replayed))
@@ -201,11 +201,9 @@ func (d *DB) lockReplayTargets(ctx context.Context, tx pgx.Tx, queue int64, lett
 	batch.Queue(statement("replay_lock_cursors"), queue, partitions, names).Query(each(func() {
 		targets.cursors[replayTarget{number, name}] = true
 	}))
-	if d.HasStep(migration.Kafka) {
-		batch.Queue(statement("replay_kafka_cursors"), queue, partitions, names).Query(each(func() {
-			targets.kafka[replayTarget{number, name}] = true
-		}))
-	}
+	batch.Queue(statement("replay_kafka_cursors"), queue, partitions, names).Query(each(func() {
+		targets.kafka[replayTarget{number, name}] = true
+	}))
 	batch.Queue(countPending, queue, names, maxPending-len(letters)).Query(each(func() {
 		targets.pending[name] = int(number)
 	}))

@@ -156,14 +156,14 @@ func (a *AckTx) firstReplay(partition int64, group string, own uuid.UUID, withPa
 // LeaseReplay counts a delivery, and stores r.Lease and r.Expiries. leaseRow says that the lease ID does not name the
 // cursor.
 func (a *AckTx) LeaseReplay(r *Replay, seconds int, leaseRow bool) error {
-	_, err := a.tx.Exec(a.ctx, replayLease.Text(a.stamped),
+	_, err := a.tx.Exec(a.ctx, statement("replay_lease"),
 		r.ID, a.Cursor.ID, [16]byte(r.Lease), seconds, r.Expiries, leaseRow)
 	return err
 }
 
 // RetryReplay ends the replay's lease, stores r.Attempts and r.Failures, and makes it due after the delay.
 func (a *AckTx) RetryReplay(r *Replay, delay time.Duration) error {
-	_, err := a.tx.Exec(a.ctx, replayRetry.Text(a.stamped), r.ID, r.Attempts, r.Failures, delay.Milliseconds())
+	_, err := a.tx.Exec(a.ctx, statement("replay_retry"), r.ID, r.Attempts, r.Failures, delay.Milliseconds())
 	if err != nil {
 		return err
 	}

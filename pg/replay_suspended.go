@@ -29,7 +29,7 @@ func recordReturnedJobs(ctx context.Context, tx pgx.Tx, selection []any) error {
 	return err
 }
 
-// suspendedCanExist asks the catalog, as replaysCanExist does.
+// suspendedCanExist asks the catalog, because the cached schema version may be older than a peer's first suspended job.
 func suspendedCanExist(ctx context.Context, tx pgx.Tx) (canExist bool, err error) {
 	err = tx.QueryRow(ctx, statement("replay_steps_exist")).Scan(&canExist)
 	return canExist, err
@@ -37,7 +37,7 @@ func suspendedCanExist(ctx context.Context, tx pgx.Tx) (canExist bool, err error
 
 // forgetReread follows a seek of an app's group. A job that the group will read again continues from the log, with its
 // steps. Its replay, or the dead letter that an earlier seek has made of that, would be a second job.
-func (d *DB) forgetReread(ctx context.Context, tx pgx.Tx, queue, group int64, partitions nameRange) error {
+func forgetReread(ctx context.Context, tx pgx.Tx, queue, group int64, partitions nameRange) error {
 	if canExist, err := suspendedCanExist(ctx, tx); err != nil || !canExist {
 		return err
 	}
@@ -52,7 +52,7 @@ func (d *DB) forgetReread(ctx context.Context, tx pgx.Tx, queue, group int64, pa
 	if len(ofFlows) == 0 {
 		return err
 	}
-	return d.resumeFlows(ctx, tx, queue, ofFlows, nil, nil)
+	return resumeFlows(ctx, tx, queue, ofFlows, nil, nil)
 }
 
 // suspendedScope selects suspended jobs. The zero value selects all.

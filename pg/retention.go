@@ -386,7 +386,7 @@ func (r *Retention) step(ctx context.Context, due []overdue, report *RetentionRe
 	var takings []taking
 	err = r.fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		limit := retentionSegments / len(due)
-		takings, err = r.fenced.db.removeSegments(ctx, tx, lock, due, limit, jobinfo.ReasonRetention)
+		takings, err = removeSegments(ctx, tx, lock, due, limit, jobinfo.ReasonRetention)
 		return err
 	})
 	if err != nil {

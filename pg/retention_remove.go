@@ -6,7 +6,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/storage/migration"
 	"waggle/pg/internal/dropped"
 )
 
@@ -22,16 +21,8 @@ type taking struct {
 	Released []int64
 }
 
-// recordable returns the reason, or nothing if the schema cannot record dropped jobs.
-func (d *DB) recordable(reason jobinfo.Reason) jobinfo.Reason {
-	if !d.HasStep(migration.JobEndings) {
-		return ""
-	}
-	return reason
-}
-
 // removeSegments locks the partitions and removes up to limit segments from each, according to its rules.
-func (d *DB) removeSegments(
+func removeSegments(
 	ctx context.Context, tx pgx.Tx, lock statementName, due []overdue, limit int, reason jobinfo.Reason,
 ) (takings []taking, err error) {
 	var partitions, queues, versions, below []int64
@@ -43,7 +34,7 @@ func (d *DB) removeSegments(
 		maxWait, ids = append(maxWait, d.rules.maxWait), append(ids, d.rules.ids)
 		below = append(below, d.rules.below)
 	}
-	jobs := dropped.Removal{Reason: d.recordable(reason)}
+	jobs := dropped.Removal{Reason: reason}
 	batch := &pgx.Batch{}
 	batch.Queue(statement(lock), partitions)
 	jobs.Lock(batch, partitions, below, retention, maxWait)

@@ -77,8 +77,8 @@ func TestCleaningDeadLettersVisitsEveryQueueInTurn(t *testing.T) {
 	b := newLog(t, "{}")
 	ctx := sweep.WithPositions(b.ctx)
 	b.exec(`insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id,
-			transaction_id, payload, error, retry_count)
-		select n, n, 'g', 0, gen_random_uuid(), '', '', '', 0 from generate_series(1, 700) n`)
+			transaction_id, payload, error, retry_count, pushed_at)
+		select n, n, 'g', 0, gen_random_uuid(), '', '', '', 0, now() from generate_series(1, 700) n`)
 	const age = "update waggle.dead_letter set failed_at = now() - interval '1 day' where queue_id = any ($1)"
 	clean := func() int {
 		rows, more, err := b.fenced.CleanDeadLetters(ctx, time.Hour)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 // Messages without ids leave no known head to search from.
@@ -63,7 +64,7 @@ func TestWhatALostCommitWroteIsSoughtAmongTheNewestOnly(t *testing.T) {
 func TestPlannerLearnsOfTablesThatHaveGrown(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	db, err := Open(t.Context(), Config{URL: database.URL, Knows: Knows{System: 1, Record: 1}})
+	db, err := Open(t.Context(), Config{URL: database.URL, Knows: Knows{System: schema.BuildKnows, Record: 1}})
 	require.NoError(t, err)
 	defer db.Close()
 	conn, err := pgtest.Connect(t.Context(), database.URL)

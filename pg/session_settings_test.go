@@ -12,6 +12,7 @@ import (
 
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 // What a database sets for its sessions does not matter to the one that holds the lock: it sets its own, and reads it back.
@@ -93,7 +94,7 @@ func TestPooledConnectionsDoNotKeepLocksForABrokerThatIsGone(t *testing.T) {
 func TestPoolRecyclingLeavesTheLeaderAlone(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	knows := Knows{System: 1, Record: 1}
+	knows := Knows{System: schema.BuildKnows, Record: 1}
 	db, err := Open(t.Context(), Config{URL: database.URL, Knows: knows})
 	require.NoError(t, err)
 	defer db.Close()

@@ -33,16 +33,10 @@ type SQSCounts struct {
 	Delayed int64
 }
 
-// CountSQSMessages counts in one snapshot. It needs schema step 16.
+// CountSQSMessages counts in one snapshot.
 func (d *DB) CountSQSMessages(ctx context.Context, q SQSCountQuery) (SQSCounts, error) {
-	jobControl, err := d.hasJobControl(ctx)
-	if err != nil {
-		return SQSCounts{}, fmt.Errorf("count messages: %w", err)
-	}
-
 	prefix := HeldTimerPrefix(q.QueueID)
-	query := withJobParts(statement("count_sqs_messages"), jobControl)
-	rows, err := Read(ctx, d, pgx.RowToStructByPos[SQSCounts], query,
+	rows, err := Read(ctx, d, pgx.RowToStructByPos[SQSCounts], statement("count_sqs_messages"),
 		q.QueueID, q.Group, q.DelaySeconds, q.Compacted,
 		q.WithTimers, [16]byte(q.Queue.Tenant), q.Queue.Name, prefix, PrefixEnd(prefix))
 	if err != nil {

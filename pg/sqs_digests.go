@@ -5,14 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"waggle/internal/storage/migration"
-
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
-
-// SQSStep is the migration that the SQS listener needs.
-const SQSStep = migration.SQS
 
 // ClaimSQSDigests records the message of each deduplication digest for a number of seconds. It returns the digests that
 // an earlier message still holds, with the ID of that message.

@@ -4,20 +4,15 @@ import (
 	"context"
 	"fmt"
 
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sweep"
 )
 
 // sqsExpiryBatch is larger than cleanBatch, because a busy queue leaves one small row per message.
 const sqsExpiryBatch = 5000
 
-// ExpireSQSDigests deletes one batch of the deduplication IDs of FIFO queues whose window has passed. It does nothing
-// before migration.SQS. Sends ignore expired rows, so it only frees space.
+// ExpireSQSDigests deletes one batch of the deduplication IDs of FIFO queues whose window has passed. Sends ignore
+// expired rows, so it only frees space.
 func (f *Fenced) ExpireSQSDigests(ctx context.Context) (rows int64, more bool, err error) {
-	if !f.db.HasStep(migration.SQS) {
-		return 0, false, nil
-	}
-
 	rows, more, err = sweep.Run(ctx, f, statement("sqs_expire_digests"), sqsExpiryBatch)
 	if err != nil {
 		return 0, false, fmt.Errorf("expire SQS digests: %w", err)

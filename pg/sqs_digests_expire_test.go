@@ -24,8 +24,6 @@ func TestExpireSQSDigests(t *testing.T) {
 
 	expire := func(wantRows int, wantMore bool) {
 		t.Helper()
-		_, err := db.SchemaVersion(ctx)
-		require.NoError(t, err)
 		rows, more, err := b.fenced.ExpireSQSDigests(ctx)
 		require.NoError(t, err)
 		require.EqualValues(t, wantRows, rows)
@@ -36,9 +34,6 @@ func TestExpireSQSDigests(t *testing.T) {
 			select $1, gen_random_uuid(), gen_random_uuid(), now() + $3::text::interval from generate_series(1, $2)`,
 			queue, count, expiresIn)
 	}
-
-	expire(0, false) // the table does not exist yet
-	database.Finalize(t)
 
 	const expired, live, renewed = 1, 2, 3
 	insert(expired, 5001, "-1 second")

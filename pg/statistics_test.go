@@ -15,6 +15,7 @@ import (
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 func (b *logBundle) refresh() {
@@ -267,7 +268,7 @@ func TestStatisticsCostNothingWhenNothingChanges(t *testing.T) {
 
 	passes := func(n int) int {
 		before := b.touchedBuffers()
-		db, err := pg.Open(b.ctx, pg.Config{URL: b.url, MaxConns: 1, ApplicationName: "test", Knows: pg.Knows{System: 1, Record: 1}})
+		db, err := pg.Open(b.ctx, pg.Config{URL: b.url, MaxConns: 1, ApplicationName: "test", Knows: pg.Knows{System: schema.BuildKnows, Record: 1}})
 		require.NoError(t, err)
 		for range n {
 			report, err := db.Fenced(b.reign).Statistics().Pass(b.ctx)

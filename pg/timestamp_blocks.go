@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sweep"
 )
 
@@ -13,10 +12,6 @@ const timestampBlockBatch = 10_000
 
 // CleanTimestampBlocks deletes a batch of the maxima that searches by time have stored for records that are gone.
 func (f *Fenced) CleanTimestampBlocks(ctx context.Context) (rows int64, more bool, err error) {
-	if !f.db.HasStep(migration.KafkaTransactions) {
-		return 0, false, nil
-	}
-
 	rows, more, err = sweep.Run(ctx, f, statement("clean_timestamp_blocks"), timestampBlockBatch)
 	if err != nil {
 		return 0, false, fmt.Errorf("delete timestamp blocks: %w", err)

@@ -26,7 +26,7 @@ func (d *DB) ListTopics(ctx context.Context, tenant uuid.UUID, limit int) ([]Lis
 }
 
 // KafkaUsers returns a group that has Kafka offsets in a topic with that many partitions, if any, and whether a Kafka
-// producer has used it within the window. It needs the migration of Kafka transactions.
+// producer has used it within the window.
 func (c ConfigureTx) KafkaUsers(ctx context.Context, partitions int, window time.Duration,
 ) (group string, produced bool, err error) {
 	row := c.tx.QueryRow(ctx, statement("kafka_topic_users"), c.queue, partitions, window.Seconds())

@@ -2,8 +2,7 @@
 // which alone would not tell those jobs from completed ones. The caller therefore reads what is unfinished before its
 // change, and records afterwards what the change has passed, in the same transaction.
 //
-// It concerns groups with key or message delivery, whose IDs are negative. An empty reason, for a schema without
-// migration.JobEndings, turns every method off.
+// It concerns groups with key or message delivery, whose IDs are negative.
 package dropped
 
 import (
@@ -36,16 +35,11 @@ type Removal struct {
 // The batch must have locked the partitions. Each loses what is below its offset, or older than one of its two ages in
 // seconds. Missing ages select nothing.
 func (r *Removal) Lock(batch *pgx.Batch, partitions, below []int64, retention, maxWait []*float64) {
-	if r.Reason != "" {
-		batch.Queue(sql("lock_groups"), partitions, below, retention, maxWait)
-	}
+	batch.Queue(sql("lock_groups"), partitions, below, retention, maxWait)
 }
 
 // Read adds the reading of the groups' positions, which must directly precede the removal.
 func (r *Removal) Read(batch *pgx.Batch, partitions []int64) {
-	if r.Reason == "" {
-		return
-	}
 	batch.Queue(sql("read_unread"), partitions).QueryRow(func(row pgx.Row) error {
 		return row.Scan(&r.partitions, &r.groups, &r.firsts, &r.forAll)
 	})
@@ -73,7 +67,7 @@ type Seek struct {
 
 // Read precedes the move. It covers up to limit partitions after a name, or from it if inclusive.
 func (s *Seek) Read(ctx context.Context, tx pgx.Tx, after string, inclusive bool, limit int) error {
-	if s.Reason == "" || s.Group >= 0 {
+	if s.Group >= 0 {
 		return nil
 	}
 	return tx.QueryRow(ctx, sql("read_page"), s.Queue, s.Group, after, inclusive, limit).Scan(&s.partitions, &s.firsts)

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"waggle/internal/storage/migration"
-
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 )
@@ -18,8 +16,6 @@ type Config struct {
 	// Evict removes the members of all Kafka groups, and returns the number of groups that had any. It is called once
 	// for each new history, before any broker uses that.
 	Evict func(context.Context, pgx.Tx) (groups int, err error)
-	// HasStep reports whether a migration is known to be applied.
-	HasStep func(step int) bool
 	// Logger gets a line when this broker evicts members.
 	Logger *zap.Logger
 }
@@ -50,7 +46,7 @@ func New(config Config) *Keeper {
 // Entered reports whether Enter has nothing left to do on a server.
 func (k *Keeper) Entered(identity Identity) bool {
 	last := k.last.Load()
-	return last != nil && last.Identity == identity && (last.recorded || !k.config.HasStep(migration.KafkaEpoch))
+	return last != nil && last.Identity == identity && last.recorded
 }
 
 // Enter returns once the server behind an idle connection has an epoch for its history, and no Kafka group has a member

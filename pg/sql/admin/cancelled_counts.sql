@@ -1,5 +1,5 @@
 -- CountCancelled: the cancelled messages that the groups of tenant $1 have yet to read, for each partition. The names of a queue
--- $2, a group $3 and a partition $4 may be null. Needs schema step 23. Locks nothing.
+-- $2, a group $3 and a partition $4 may be null. Locks nothing.
 select q.name, g.name, p.name, count(*)
 from ((select * from waggle.queue where tenant = any (array[$1::uuid]) and name = $2::text order by tenant limit 1)
       union all select * from waggle.queue where $2::text is null) q

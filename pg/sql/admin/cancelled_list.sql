@@ -1,5 +1,5 @@
 -- ListCancelled: up to $5 cancelled messages that group $1 has not passed, in partition $2, or in all for 0, from offset $4 of
--- partition $3 on. They are unread, or were cancelled during a lease. Needs schema step 23. Locks nothing.
+-- partition $3 on. They are unread, or were cancelled during a lease. Locks nothing.
 (select m.partition_id, m.record_offset
  from waggle.cancelled_message m
  cross join lateral (select from waggle.partition p where p.id = m.partition_id limit 1) p

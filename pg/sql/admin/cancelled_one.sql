@@ -1,5 +1,5 @@
 -- IsCancelled: a row if group $1 has cancelled the message at offset $3 of partition $2. The history counts only if the group has
--- passed it ($4), because a seek forgets cancellations but keeps the history. Needs schema step 23. Locks nothing.
+-- passed it ($4), because a seek forgets cancellations but keeps the history. Locks nothing.
 select true
 from waggle.consumer_group g
 where g.id = $1 and g.cancels and (

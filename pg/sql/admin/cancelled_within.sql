@@ -1,5 +1,5 @@
 -- CancelledWithin: the messages that the groups $1 cancelled before reading them, at the offsets [$3, $4) of the partitions $2.
--- Needs schema step 23. Locks nothing.
+-- Locks nothing.
 select m.group_id, m.partition_id, m.record_offset
 from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[]) as r (group_id, partition_id, low, high)
 cross join lateral (

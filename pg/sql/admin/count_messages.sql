@@ -14,8 +14,7 @@
 --
 -- Compaction leaves rows without a body between the others. They are no messages, so no count exceeds messages.
 --
--- stored_bytes is the size of a body that is in the object store. It has no table name, so that it resolves to the null of
--- `absent` while the column does not exist. PostgreSQL resolves names again after a migration, in either direction.
+-- stored_bytes is the size of a body that is in the object store.
 with logs as (
   select p.id, p.queue_id, q.group_ids, q.named, q.registered,
          coalesce(k.segments - k.gone_segments, 0) + added.segments as segments,
@@ -51,10 +50,9 @@ with logs as (
     where s.partition_id = p.id and s.base_offset >= oldest.base_offset and s.body is not null
     order by s.base_offset desc limit 1
   ) newest on true
-  cross join (select null::int as stored_bytes) absent
   cross join lateral (
     select count(*) as segments, coalesce(sum(s.base_offset + s.count - greatest(s.base_offset, f.live_offset)), 0) as messages,
-           coalesce(sum(coalesce(stored_bytes, octet_length(s.body))), 0) as bytes
+           coalesce(sum(coalesce(s.stored_bytes, octet_length(s.body))), 0) as bytes
     from waggle.segment s
     where newest.next > coalesce(k.next, 0) and s.partition_id = p.id and s.body is not null
       and s.base_offset >= greatest(k.next, oldest.base_offset) and s.base_offset < newest.next

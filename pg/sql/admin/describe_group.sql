@@ -1,23 +1,16 @@
 -- DescribeGroup: where the group $2 of tenant $1 stands in each partition of its queues, by queue and partition, at
 -- most $3 rows. A queue without partitions is a row without one. Four index probes a partition; locks nothing.
--- Key and message delivery are counted as in measure_lag.sql, and the settings are read as in list_groups.sql.
+-- Key and message delivery are counted as in measure_lag.sql.
 -- The topics and the filter can be long, so only the first row of a queue has them.
--- The columns for Kafka are read through JSON, because a later schema step adds them.
 -- $4 limits the queues; see grant.Inspectable.
 with groups as materialized (
   select g.id, g.queue_id, q.name as queue_name, g.conflation, g.registered_at,
-         coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition') as delivery,
-         coalesce((j.fields ->> 'max_in_flight')::int, 0) as max_in_flight,
-         coalesce((j.fields ->> 'rate_per_second')::float8, 0) as rate,
-         coalesce((j.fields ->> 'paused')::boolean, false) as paused,
-         j.fields ->> 'topics' as topics, coalesce(j.fields ->> 'filter', '') as filter,
-         coalesce((j.fields ->> 'max_open')::int, 0) as max_open,
-         coalesce((j.fields ->> 'fair')::boolean, false) as fair,
-         coalesce((j.fields ->> 'max_in_flight_per_partition')::int, 0) as max_in_flight_per_partition,
-         coalesce((j.fields ->> 'history_seconds')::int, 0) as history_seconds
+         coalesce(nullif(g.delivery, 'unset'), 'partition') as delivery,
+         g.max_in_flight, g.rate_per_second as rate, g.paused,
+         to_jsonb(g.topics)::text as topics, g.filter,
+         g.max_open, g.fair, g.max_in_flight_per_partition, g.history_seconds
   from waggle.queue q
   cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id and g.name = $2 limit 1) g
-  cross join lateral (select to_jsonb(g) as fields offset 0) j
   where q.tenant = $1
     and ($4::text[] is null or q.name like any ($4))
 )
@@ -26,7 +19,7 @@ select g.queue_name, g.conflation, p.name, coalesce(c.committed, -1) + 1,
        case when coalesce(n.next, 0) > a.first then greatest(extract(epoch from clock_timestamp() - o.created_at), 0) else 0 end::float8,
        coalesce(case when g.id < 0 then c.retry > 0 else c.lease <> '00000000-0000-0000-0000-000000000000' end
                 and c.lease_expires_at > clock_timestamp(), false),
-       coalesce(to_jsonb(c) @> jsonb_build_object('kafka_offset', -1, 'kafka_committed', c.committed), false),
+       coalesce(c.kafka_offset = -1 and c.kafka_committed = c.committed, false),
        g.delivery, g.max_in_flight, g.rate, g.paused,
        case when lag(g.id) over listing is distinct from g.id then g.topics end,
        case when lag(g.id) over listing is distinct from g.id then g.filter else '' end,

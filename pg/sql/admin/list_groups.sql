@@ -1,25 +1,19 @@
 -- ListGroups: the groups of tenant $1 with how far each is behind, in all of its queues, or in the one called $2. A
 -- group that only pops single partitions is behind only where it has a cursor. Three index probes a partition, one more
 -- where a group is several segments behind; locks nothing. How long a queue holds messages back does not count.
--- Key and message delivery are counted as in measure_lag.sql. The settings have no columns before schema step 16.
+-- Key and message delivery are counted as in measure_lag.sql.
 -- $3 limits the queues; see grant.Inspectable.
 with groups as materialized (
   select g.id, g.queue_id, g.name, q.name as queue_name, g.registered_at, g.start_mode, g.start_at, g.conflation,
          greatest(case when jsonb_typeof(q.options -> 'delayedProcessing') = 'number' then (q.options ->> 'delayedProcessing')::float8 end,
                   case when jsonb_typeof(q.options -> 'windowBuffer') = 'number' then (q.options ->> 'windowBuffer')::float8 end, 0) as held,
-         coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition') as delivery,
-         coalesce((j.fields ->> 'max_in_flight')::int, 0) as max_in_flight,
-         coalesce((j.fields ->> 'rate_per_second')::float8, 0) as rate,
-         coalesce((j.fields ->> 'paused')::boolean, false) as paused,
-         j.fields ->> 'topics' as topics, coalesce(j.fields ->> 'filter', '') as filter,
-         coalesce((j.fields ->> 'max_open')::int, 0) as max_open,
-         coalesce((j.fields ->> 'fair')::boolean, false) as fair,
-         coalesce((j.fields ->> 'max_in_flight_per_partition')::int, 0) as max_in_flight_per_partition,
-         coalesce((j.fields ->> 'history_seconds')::int, 0) as history_seconds
+         coalesce(nullif(g.delivery, 'unset'), 'partition') as delivery,
+         g.max_in_flight, g.rate_per_second as rate, g.paused,
+         to_jsonb(g.topics)::text as topics, g.filter,
+         g.max_open, g.fair, g.max_in_flight_per_partition, g.history_seconds
   from (select * from waggle.queue where name = $2::text
         union all select * from waggle.queue where $2::text is null) q
   cross join lateral (select * from waggle.consumer_group g where g.queue_id = q.id order by g.name offset 0) g
-  cross join lateral (select to_jsonb(g) as fields offset 0) j
   where q.tenant = $1
     and ($3::text[] is null or q.name like any ($3))
 ), sums as materialized (

@@ -2,7 +2,6 @@
 -- come after the place ($4, $5, $6) in the order newest first; at most $7. Within a partition times do not fall, so both
 -- ends are found by halving the offsets (see seek_page.sql), and no more than $7 segments of each partition are read.
 -- Bodies are not. Locks nothing.
--- stored_bytes has no table name, as in count_messages.sql.
 with recursive ends as materialized (
   select p.id, f.base_offset as first, f.created_at as first_at, l.base_offset as last, l.created_at as last_at
   from unnest($1::bigint[]) as p (id)
@@ -39,9 +38,8 @@ with recursive ends as materialized (
 select s.partition_id, s.base_offset, s.count, s.created_at, coalesce(s.stored_bytes, octet_length(s.body)),
        greatest((select l.live_offset from waggle.log_start l where l.partition_id = s.partition_id) - s.base_offset, 0)
 from ranges r
-cross join (select null::int as stored_bytes) absent
 cross join lateral (
-  select s.partition_id, s.base_offset, s.count, s.created_at, s.body, stored_bytes from waggle.segment s
+  select s.partition_id, s.base_offset, s.count, s.created_at, s.body, s.stored_bytes from waggle.segment s
   where s.partition_id = r.id and s.base_offset >= r.low and s.base_offset < r.high and s.body is not null
     and (s.created_at, s.partition_id, s.base_offset) < ($4::timestamptz, $5::bigint, $6::bigint)
   order by s.base_offset desc limit $7::int

@@ -2,11 +2,9 @@
 -- message_partitions.sql, $7 to $11. What lies within the time and is not meant is passed over: a queue with few
 -- messages among many of others takes as long as those. Locks nothing.
 -- $12 limits the queues; see grant.Inspectable.
--- stored_bytes has no table name, as in count_messages.sql.
 with newest as (
-  select s.partition_id, s.base_offset, s.count, s.created_at, coalesce(s.moved_bytes, octet_length(s.body)) as bytes
-  from (select null::int as stored_bytes) absent
-  cross join lateral (select s.*, stored_bytes as moved_bytes from waggle.segment s) s
+  select s.partition_id, s.base_offset, s.count, s.created_at, coalesce(s.stored_bytes, octet_length(s.body)) as bytes
+  from waggle.segment s
   cross join lateral (select p.queue_id, p.name from waggle.partition p where p.id = s.partition_id limit 1) p
   cross join lateral (select q.tenant, q.name, q.namespace, q.task from waggle.queue q where q.id = p.queue_id limit 1) q
   where s.created_at >= $1::timestamptz and s.created_at < $2::timestamptz and s.created_at <= $3::timestamptz

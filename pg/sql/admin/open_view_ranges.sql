@@ -1,5 +1,5 @@
 -- OpenWithin: the rows of the groups $1 that may have open messages at the offsets [$3, $4) of the partitions $2, each with the
--- end of its lease if that is live. Reads all rows of these groups once. Needs schema step 16. Locks nothing.
+-- end of its lease if that is live. Reads all rows of these groups once. Locks nothing.
 with held as materialized (
   select o.group_id, o.partition_id, o.first_offset, o.members, o.leased, o.due_at
   from waggle.open_message o where o.group_id = any ($1::bigint[]) and o.partition_id = any ($2::bigint[])

@@ -1,5 +1,5 @@
 -- FindReplay: the replay of group $1 at offset $3 of partition $2. The payload comes only if it begins with metadata. The error of a
--- woken job is that of a dead letter which it has not become. Needs schema step 16. Locks nothing.
+-- woken job is that of a dead letter which it has not become. Locks nothing.
 -- Before step 32 the table has no job, and that name means the null of before_step.
 select r.group_name, r.message_id, r.transaction_id, r.sealed, case when substring(r.payload for 1) = '\x00'::bytea then r.payload end,
        case when r.woken then '' else substring(r.error for 2048) end

@@ -1,7 +1,7 @@
 -- OpenView.Each: the open messages of group $1 in partition $2, or in all for 0, without their errors, each row with the first
--- retained offset of its partition. Replays that have no such row come with their negated ID. Needs schema step 16. Locks nothing.
+-- retained offset of its partition. Replays that have no such row come with their negated ID. Locks nothing.
 select o.id, o.partition_id, o.first_offset, o.members, coalesce(f.live_offset, 0), o.leased, o.attempts, o.failures,
-       o.expiries, o.due_at, o.lease, o.hashes, o.replayed, false /*jobs or o.cancelled jobs*/
+       o.expiries, o.due_at, o.lease, o.hashes, o.replayed, o.cancelled
 from waggle.open_message o
 left join lateral (select * from waggle.log_start f where f.partition_id = o.partition_id limit 1) f on true
 where o.group_id = $1 and $2::bigint in (0, o.partition_id)

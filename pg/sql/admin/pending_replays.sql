@@ -1,7 +1,6 @@
 -- PendingReplays: counts the replays of tenant $1, queue $2, group $3 and partition $4 with the transaction or message ID $5; null
 -- selects all. One row for each group, or with $6 for each group and partition. An idle partition is one in which the group has nothing
--- unfinished in the log. Leases of key and message delivery are counted whatever $5 is. Needs schema step 16. Locks nothing.
--- Before step 25 the table has no replayed_at, and that name means the null of before_step.
+-- unfinished in the log. Leases of key and message delivery are counted whatever $5 is. Locks nothing.
 with recursive replayed (queue_id) as (
   select 0::bigint
   union all
@@ -24,7 +23,6 @@ with recursive replayed (queue_id) as (
       and (select true from waggle.replay r where r.queue_id = q.id order by r.group_name limit 1)
     offset 0
   ) g
-  cross join (select null::timestamptz as replayed_at) before_step
   -- Suspended jobs lie between these two ranges of the index.
   cross join lateral (
     (select partition_id, lease, transaction_id, message_id, replayed_at as since from waggle.replay

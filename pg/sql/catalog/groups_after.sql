@@ -1,11 +1,8 @@
--- GroupsAfter: up to $4 groups of tenant $1 that follow group $3 of queue $2, by queue and name. Reads the settings as
--- find_group.sql does. Locks nothing.
+-- GroupsAfter: up to $4 groups of tenant $1 that follow group $3 of queue $2, by queue and name. Locks nothing.
 select p.queue, g.name, g.registered_at is not null, g.conflation,
-       coalesce(s.row ->> 'delivery', 'partition'), coalesce((s.row ->> 'max_in_flight')::int, 0),
-       coalesce((s.row ->> 'rate_per_second')::float8, 0), coalesce((s.row ->> 'paused')::boolean, false),
-       coalesce(nullif(s.row ->> 'topics', '[]'), ''), coalesce(s.row ->> 'filter', ''),
-       coalesce((s.row ->> 'max_open')::int, 0), coalesce((s.row ->> 'fair')::boolean, false),
-       coalesce((s.row ->> 'max_in_flight_per_partition')::int, 0), coalesce((s.row ->> 'history_seconds')::int, 0)
+       g.delivery, g.max_in_flight, g.rate_per_second, g.paused,
+       coalesce(nullif(to_jsonb(g.topics)::text, '[]'), ''), g.filter,
+       g.max_open, g.fair, g.max_in_flight_per_partition, g.history_seconds
 from (
   select q.name as queue, c.id
   from (
@@ -23,5 +20,4 @@ from (
   limit $4
 ) p
 cross join lateral (select * from waggle.consumer_group g where g.id = p.id limit 1) g
-cross join lateral (select to_jsonb(g) as row offset 0) s
 order by p.queue, g.name

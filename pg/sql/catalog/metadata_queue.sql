@@ -1,8 +1,8 @@
 -- PrepareQueue: moves queue $1 to record format $2, unless a downgrade from it is under way, and merges $3 into its options. It first
--- raises the record floor to that format. Returns false, and changes nothing, if the system floor is below $4.
+-- raises the record floor to that format.
 -- Locks the gate's row, and then the queue's.
 with raised as (
-  update waggle.gate set record_floor = greatest(record_floor, $2::smallint) where system_floor >= $4::int returning true
+  update waggle.gate set record_floor = greatest(record_floor, $2::smallint) returning true
 ), changed as (
   update waggle.queue
   set write_format = greatest(write_format, $2::smallint), read_floor = greatest(read_floor, $2::smallint),
@@ -14,4 +14,4 @@ with raised as (
   insert into waggle.setting (name, value)
   select format('change:%20s:%s', pg_current_xact_id(), id), 'null' from changed on conflict do nothing
 )
-select exists (select from raised)
+select from raised

@@ -10,7 +10,7 @@ from (
 cross join (select q.version from waggle.queue q where q.id = $1 limit 1) q
 cross join lateral (
   select c.id, c.committed, c.batch_end, c.lease, c.lease_expires_at, c.retry,
-         coalesce(/*failed c.isolated_offset, -1, failed*/ -2)::bigint as failed_offset
+         coalesce(c.isolated_offset, -1) as failed_offset
   from waggle.cursor c
   where c.partition_id = $2 and c.group_id >= g.id and c.group_id <= g.id order by c.group_id desc limit 1
   for no key update

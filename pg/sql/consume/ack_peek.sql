@@ -10,7 +10,7 @@ cross join lateral (
 ) g
 cross join lateral (
   select c.id, c.committed, c.batch_end, c.lease, c.lease_expires_at, c.retry,
-         coalesce(/*failed c.isolated_offset, -1, failed*/ -2)::bigint as failed_offset
+         coalesce(c.isolated_offset, -1) as failed_offset
   from waggle.cursor c
   where c.partition_id = i.partition_id and c.group_id >= g.id and c.group_id <= g.id order by c.group_id desc limit 1
 ) c

@@ -16,9 +16,9 @@ with named as (
   where c.lease = $1 and c.lease_expires_at > clock_timestamp() and q.tenant = $3
 ), renewed as (
   update waggle.cursor c
-  set /*stamp stamp = case when c.stamp <= clock_timestamp() and c.lease_expires_at > clock_timestamp() + make_interval(secs => $4)
-                           then c.stamp else clock_timestamp() end, stamp*/
-      lease_expires_at = greatest(c.lease_expires_at /*stamp - greatest(c.stamp - clock_timestamp(), '0') stamp*/,
+  set stamp = case when c.stamp <= clock_timestamp() and c.lease_expires_at > clock_timestamp() + make_interval(secs => $4)
+                           then c.stamp else clock_timestamp() end,
+      lease_expires_at = greatest(c.lease_expires_at - greatest(c.stamp - clock_timestamp(), '0'),
                                   clock_timestamp() + make_interval(secs => $4))
   from held h where c.ctid = h.place
   returning c.partition_id, c.group_id, c.lease_expires_at

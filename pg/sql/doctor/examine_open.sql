@@ -1,11 +1,11 @@
 -- CrowdedGroups: up to $2 groups with key or message delivery that have at least $1 open messages, or proportionally fewer if their
 -- maxOpen is below the default $3, the fullest first. Each comes with the partition that has the most waiting messages among those
--- with open and unread ones. Reads the cursors of these groups only, and runs before schema step 16. Locks nothing.
+-- with open and unread ones. Reads the cursors of these groups only. Locks nothing.
 -- $4 has the IDs of the queues to read, or is null for all.
 -- scans cursor: without $4, the result ranks every group
 -- scans partition: likewise
 with groups as materialized (
-  select g.id, g.queue_id, g.name, coalesce(nullif((to_jsonb(g) ->> 'max_open')::int, 0), $3::int) as max_open
+  select g.id, g.queue_id, g.name, coalesce(nullif(g.max_open, 0), $3::int) as max_open
   from waggle.consumer_group g where g.id < 0 and ($4::bigint[] is null or g.queue_id = any ($4))
 ), crowded as materialized (
   select g.id, g.queue_id, g.name, g.max_open, sum(c.attempt)::bigint as open, sum(c.attempt)::float8 / g.max_open as share

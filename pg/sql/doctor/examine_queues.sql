@@ -12,11 +12,11 @@ with unread as materialized (
 select q.tenant::text, q.name, u.pushed, coalesce((select s.pending from waggle.queue_stat s where s.queue_id = q.id), 0)
 from unread u join waggle.queue q on q.id = u.queue_id
 where not q.options @> '{"kafka": true}' -- Kafka consumers do not pop
-  /*idle and (
+  and (
     select true from waggle.idle_period p
     where p.queue_id = q.id and p.group_name = '' and p.until > now() - make_interval(secs => $1::float8 + 300)
       and coalesce(nullif(p.until, 'infinity'), (select r.seen_at from waggle.idle_run r where r.id = p.run))
         > now() - make_interval(secs => $1::float8 + 300)
-    limit 1) is null idle*/
+    limit 1) is null
 order by 3 desc, 2
 limit $2

@@ -110,7 +110,7 @@ with input as materialized (
       batch_end = case when g.flags & 1 <> 0 then null else g.last end,
       lease = case when g.flags & 1 <> 0 then null else g.lease end,
       lease_expires_at = case when g.flags & 1 <> 0 then null else clock_timestamp() + make_interval(secs => g.lease_seconds) end,
-      /*stamp stamp = clock_timestamp(), stamp*/
+      stamp = clock_timestamp(),
       attempt_offset = greatest(c.attempt_offset, g.last),
       attempt = g.new_attempt,
       retry = case when g.flags & 1 <> 0 then 0 else c.retry end

@@ -39,7 +39,7 @@ with found as materialized (
       batch_end = case when not g.auto_ack then g.last end,
       lease = case when not g.auto_ack then g.lease end,
       lease_expires_at = case when not g.auto_ack then clock_timestamp() + make_interval(secs => g.lease_seconds) end,
-      /*stamp stamp = clock_timestamp(), stamp*/
+      stamp = clock_timestamp(),
       attempt_offset = greatest(c.attempt_offset, g.last),
       attempt = case when g.attempt_offset >= g.first then g.attempt + 1 else 1 end,
       retry = case when g.auto_ack then 0 else c.retry end

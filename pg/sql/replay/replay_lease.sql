@@ -4,8 +4,7 @@ with replay as (
   update waggle.replay set lease = $3, attempts = attempts + 1, expiries = $5, due_at = clock_timestamp()
   where ctid = (select n.ctid from waggle.replay n where n.id between $1 and $1 order by n.id desc limit 1)
 ), leased as (
-  update waggle.cursor set lease = $3, batch_end = committed, lease_expires_at = clock_timestamp() + make_interval(secs => $4)
-    /*stamp , stamp = clock_timestamp() stamp*/
+  update waggle.cursor set lease = $3, batch_end = committed, lease_expires_at = clock_timestamp() + make_interval(secs => $4), stamp = clock_timestamp()
   where ctid = (select n.ctid from waggle.cursor n where n.id between $2 and $2 order by n.id desc limit 1)
   returning id, lease_expires_at
 )

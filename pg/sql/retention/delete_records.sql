@@ -32,7 +32,7 @@ with log as materialized (
   update waggle.segment s set body = null
   where s.partition_id = $1 and s.body is not null and s.base_offset >= (select min(t.base_offset) from taken t)
     and s.base_offset <= (select max(t.base_offset) from taken t, goal g where t.next <= g.start)
-  returning s.base_offset, case when s.format >= 5 then to_jsonb(s) ->> 'object_id' is not null end as tiered
+  returning s.base_offset, case when s.format >= 5 then s.object_id is not null end as tiered
 ), raised as (
   insert into waggle.log_start as l (partition_id, live_offset)
   select $1, g.start from goal g where g.start > g.live

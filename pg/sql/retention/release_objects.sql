@@ -1,5 +1,5 @@
 -- releaseObjects: the segments at offsets $2 of partitions $1, one entry each, no longer use their objects. This transaction has removed
--- their references and holds their locks. The statements that remove bodies cannot do this, because they also run before migration 26.
+-- their references and holds their locks.
 update waggle.segment s set object_id = null, stored_bytes = null
 from unnest($1::bigint[], $2::bigint[]) as i (partition_id, base_offset)
 cross join lateral (

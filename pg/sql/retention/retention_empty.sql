@@ -8,7 +8,7 @@
 -- What the counters of the partition include of it is noted there, under the lock that retention_counters took.
 -- Locks segment rows, which only the jobs records and compaction write besides, log_start, then cursors in (partition, group) order; a cursor that
 -- somebody holds is skipped: claims go past log_start by themselves. Answers a row for each partition that was locked.
--- stored_bytes has no table name, as in count_messages.sql. The last column is for release_objects.sql.
+-- The last column is for release_objects.sql.
 -- While append times lie in the future, a segment ages from its sighting; see feature/sizelimit/sighting.
 with clock as materialized (
   select clock_timestamp() as now
@@ -65,13 +65,12 @@ with clock as materialized (
          f.created_at < p.ids and f.base_offset <> p.newest as forget,
          sum(f.bytes) over (order by f.turn, p.partition_id) - f.bytes < $9::bigint as fits
   from part p
-  cross join (select null::int as stored_bytes) absent
   cross join lateral (
     select s.base_offset, s.base_offset + s.count - 1 as last, s.created_at,
            least(s.created_at, p.seen[width_bucket(s.base_offset + s.count - 1, p.ends) + 1]) as since,
            -- Compaction has accounted for those without a body, and DeleteRecords for those below the start.
            case when s.body is null then 0 else s.base_offset + s.count - greatest(s.base_offset, p.live) end as messages,
-           coalesce(stored_bytes, octet_length(s.body), 0)::bigint as bytes, row_number() over (order by s.base_offset) as turn
+           coalesce(s.stored_bytes, octet_length(s.body), 0)::bigint as bytes, row_number() over (order by s.base_offset) as turn
     from waggle.segment s
     where s.partition_id = p.partition_id and s.base_offset + s.count > p.live
       and s.base_offset >= coalesce((select max(b.base_offset) from waggle.segment b
@@ -90,7 +89,7 @@ with clock as materialized (
   update waggle.segment s set body = null from taken t
   where s.partition_id = any (array[t.partition_id]) and s.base_offset = t.base_offset and not t.forget
   returning t.partition_id, t.messages, t.cause, t.base_offset,
-            case when s.format >= 5 then to_jsonb(s) ->> 'object_id' is not null end as tiered
+            case when s.format >= 5 then s.object_id is not null end as tiered
 ), released as materialized (
   select e.partition_id, e.base_offset from emptied e where e.tiered
 ), done as materialized (

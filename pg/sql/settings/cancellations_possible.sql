@@ -1,2 +1,2 @@
--- mayHaveCancellations: the flag of group $1, which has no column before schema step 23. Locks nothing.
-select exists (select from waggle.consumer_group g where g.id = $1 and to_jsonb(g) -> 'cancels' = 'true')
+-- mayHaveCancellations: the flag of group $1. Locks nothing.
+select exists (select from waggle.consumer_group g where g.id = $1 and g.cancels)

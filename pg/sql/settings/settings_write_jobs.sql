@@ -1,4 +1,4 @@
--- ConfigureGroup, under the group's lock: as settings_write.sql, for the columns of schema step 23.
+-- ConfigureGroup, under the group's lock: as settings_write.sql, for the settings of jobs.
 with changed as (
   update waggle.consumer_group g
   set max_open = $2, fair = $3, max_in_flight_per_partition = $4, history_seconds = $5, generation = g.generation + (g.id < 0)::int

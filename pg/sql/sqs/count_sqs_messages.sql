@@ -56,10 +56,10 @@ with recursive consumer as materialized (
     from halving group by id
   ) h on h.id = l.id
 ), unread as (
-  select r.state, greatest(r.high - r.low - coalesce(gaps.offsets, 0) /*jobs - (
+  select r.state, greatest(r.high - r.low - coalesce(gaps.offsets, 0) - (
            select count(*) from waggle.cancelled_message m
            where m.group_id = (select id from consumer) and m.partition_id = b.id and m.record_offset >= r.low and m.record_offset < r.high
-         ) jobs*/, 0) as messages
+         ), 0) as messages
   from bounds b
   cross join lateral (values ('visible', b.first, b.ripe), ('delayed', b.ripe, b.next)) as r (state, low, high)
   cross join lateral (
@@ -78,7 +78,7 @@ with recursive consumer as materialized (
                                               else least(greatest(f.live_offset - o.first_offset, 0), 64)::int end) as messages
   from waggle.open_message o
   left join lateral (select f.live_offset from waggle.log_start f where f.partition_id = o.partition_id limit 1) f on true
-  where o.group_id = (select id from consumer) /*jobs and not (o.cancelled and o.due_at <= now()) jobs*/
+  where o.group_id = (select id from consumer) and not (o.cancelled and o.due_at <= now())
 ), counted as (
   select state, messages from unread
   union all

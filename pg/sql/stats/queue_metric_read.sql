@@ -44,7 +44,7 @@ with chosen as materialized (
     where not (select most from share)
     offset 0
   ) m
-  /*idle union all -- A row for each bucket of an idle period. The empty pops are rounded so that they add up.
+  union all -- A row for each bucket of an idle period. The empty pops are rounded so that they add up.
   select 1, b.low, p.queue_id, p.broker, 0, 0, e.pops, 0, e.pops, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, p.parked, 0,
          (select names from chosen) ->> p.queue_id::text
   from unnest((select ids from chosen)) as i (id)
@@ -65,7 +65,7 @@ with chosen as materialized (
     select (p.empty_pops * extract(epoch from b.high - p.start) / 60)::bigint
          - (p.empty_pops * extract(epoch from b.low - p.start) / 60)::bigint as pops
   ) e
-  where b.low < b.high idle*/
+  where b.low < b.high
 )
 select date_bin(make_interval(mins => $4::int), m.bucket, 'epoch'), case when $9::boolean then m.name else '' end,
     case when $10::boolean then m.broker else '' end,

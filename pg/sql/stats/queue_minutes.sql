@@ -9,7 +9,7 @@ with minute as (
   select queue_id, broker, parked, pop_empty, push_messages, push_requests, pop_messages, ack_success, ack_failed, transactions,
          lag_sum_ms, lag_count, lag_max_ms, conflated
   from (select * from waggle.queue_metric where minutes = 1 and bucket = (select at from minute) order by queue_id, broker offset 0) m
-  /*idle union all
+  union all
   select p.queue_id, p.broker, p.parked, p.empty_pops::bigint, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0
   from (values (false), (true)) k (brief)
   cross join lateral (
@@ -18,7 +18,7 @@ with minute as (
   ) p
   where p.group_name = '' and p.since < (select at from minute) + interval '1 minute'
     and (p.until < 'infinity' or p.run::text = any (array(
-      select r.id::text from waggle.idle_run r where r.seen_at >= (select at from minute)))) idle*/
+      select r.id::text from waggle.idle_run r where r.seen_at >= (select at from minute))))
 ), done as (
   select q.name, sum(m.push_messages) as push_messages, sum(m.push_requests) as push_requests, sum(m.pop_messages) as pop_messages,
          sum(m.pop_empty) as pop_empty, sum(m.ack_success) as ack_success, sum(m.ack_failed) as ack_failed,

@@ -4,7 +4,6 @@
 -- live lease, which ends without a word, is touched again for the next pass. Groups and cursors are read from the end of their indexes, as in
 -- flush_claim_each.sql.
 -- Writes the locked rows, touched, then queue_stat in queue order.
--- stored_bytes has no table name, as in count_messages.sql.
 with held as materialized (
   select s.partition_id, s.queue_id, s.next, s.segments, s.messages, s.bytes, s.pending, s.processing, s.consumed,
          s.gone_segments, s.gone_messages, s.gone_bytes, s.newest, s.counted_at is null as fresh, p.id is not null as lives,
@@ -19,13 +18,12 @@ tails as materialized (
          greatest(coalesce(t.last, 0), case when h.known then h.next end, h.live) as new_next,
          coalesce(t.stamp, h.newest) as new_newest, t.new_segments = $2::int as cut
   from held h
-  cross join (select null::int as stored_bytes) absent
   cross join lateral (
     select count(*) as new_segments, coalesce(sum(x.base_offset + x.count - greatest(x.base_offset, h.live)), 0)::bigint as new_messages,
            coalesce(sum(x.bytes), 0)::bigint as new_bytes,
            max(x.base_offset + x.count) as last, max(x.created_at) as stamp
     from (
-      select n.base_offset, n.count, n.created_at, coalesce(stored_bytes, octet_length(n.body))::bigint as bytes
+      select n.base_offset, n.count, n.created_at, coalesce(n.stored_bytes, octet_length(n.body))::bigint as bytes
       from waggle.segment n
       where n.partition_id = h.partition_id and n.body is not null
         and n.base_offset + n.count > h.live
