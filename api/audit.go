@@ -8,7 +8,6 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
-	"waggle/fault"
 	"waggle/feature/audittrail"
 )
 
@@ -34,9 +33,6 @@ func (s *Server) listAudit(x *exchange) {
 		x.marshal(page, nil)
 	case errors.Is(err, audittrail.ErrBadPosition):
 		x.fail(http.StatusBadRequest, err.Error(), "")
-	case broker.CauseOf(err).Reason == fault.MigrationRequired:
-		const text = "only the brokers' logs have the audit trail until `waggle migrate finalize` has run"
-		x.fail(http.StatusConflict, text, fault.MigrationRequired)
 	default:
 		x.failBroker("could not read the audit trail", broker.Unavailable(err))
 	}

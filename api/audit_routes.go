@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"waggle/broker"
-	"waggle/fault"
 	"waggle/feature"
 	"waggle/internal/domain/audit"
 )
@@ -66,7 +64,7 @@ func (x *exchange) record(change audit.Change) {
 // asked what became of a failed statement.
 func (x *exchange) recordOutbox(action string, rows int64, details audit.Values, err error) {
 	_, refused := errors.AsType[*feature.Error](err)
-	inDoubt := err != nil && !refused && broker.CauseOf(err).Reason != fault.MigrationRequired
+	inDoubt := err != nil && !refused
 
 	details["rows"] = rows
 	change := audit.Change{Cluster: true, Action: action, Target: x.names[0], Details: details}

@@ -54,7 +54,6 @@ func (s *Server) configure(x *exchange) {
 
 func (s *Server) failConfigure(x *exchange, err error) {
 	var invalid *broker.InvalidOptionError
-	var notKnown *broker.OptionNotKnownError
 	var conflict *broker.StorageConflictError
 	switch {
 	case errors.As(err, &conflict):
@@ -72,17 +71,8 @@ func (s *Server) failConfigure(x *exchange, err error) {
 			dst = appendStrings(dst, `,"invalid":`, invalid.Invalid)
 			return append(dst, '}')
 		})
-	case errors.As(err, &notKnown):
-		x.answer(http.StatusConflict, func(dst []byte) []byte {
-			dst = appendField(dst, `{"error":`, notKnown.Error())
-			dst = appendStrings(dst, `,"code":"option_not_known","options":`, notKnown.Options)
-			dst = appendStrings(dst, `,"brokers":`, notKnown.Brokers)
-			return append(dst, '}')
-		})
 	case errors.Is(err, broker.ErrKeyedMessages):
 		x.fail(http.StatusConflict, err.Error(), "keyed_messages")
-	case errors.Is(err, broker.ErrNotFinalized):
-		x.fail(http.StatusConflict, err.Error(), "migration_required")
 	case errors.Is(err, broker.ErrQueueExists):
 		x.fail(http.StatusConflict, err.Error(), "queue_exists")
 	case errors.Is(err, broker.ErrVersionConflict):

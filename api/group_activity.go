@@ -11,7 +11,6 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
-	"waggle/fault"
 	"waggle/feature/groupstats"
 )
 
@@ -48,12 +47,9 @@ func (s *Server) showGroupActivity(x *exchange) {
 
 	span := time.Duration(minutes) * time.Minute
 	report, err := s.parts.GroupActivity.GroupActivity(x.r.Context(), x.tenant, queue, group, span)
-	switch {
-	case errors.Is(err, groupstats.ErrNoGroup):
+	if errors.Is(err, groupstats.ErrNoGroup) {
 		x.fail(http.StatusNotFound, err.Error(), "group_not_found")
-	case err != nil && broker.CauseOf(err).Reason == fault.MigrationRequired:
-		x.fail(http.StatusConflict, err.Error(), fault.MigrationRequired)
-	default:
-		x.marshal(report, err)
+		return
 	}
+	x.marshal(report, err)
 }

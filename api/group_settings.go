@@ -18,7 +18,6 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/fault"
 	"waggle/feature/workerfilter"
 	"waggle/internal/domain/jobinfo"
 )
@@ -139,8 +138,6 @@ func (s *Server) failConfigureGroup(x *exchange, err error) {
 		x.fail(http.StatusConflict, err.Error(), "filter_conflict")
 	case errors.Is(err, broker.ErrDeliveryChange):
 		x.fail(http.StatusConflict, err.Error(), "delivery_change")
-	case broker.CauseOf(err).Reason == fault.MigrationRequired:
-		x.failPop(err)
 	default:
 		x.failBroker("configure group failed", err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/fault"
 	"waggle/feature"
 	"waggle/feature/compaction"
 )
@@ -93,11 +92,6 @@ func (x *exchange) failLatest(err error) {
 		return
 	}
 
-	if broker.CauseOf(err).Reason == fault.MigrationRequired {
-		const text = "reading by key needs a finalized database: run `waggle migrate finalize`"
-		x.fail(http.StatusConflict, text, fault.MigrationRequired)
-		return
-	}
 	x.failBroker("key not read", broker.Unavailable(err))
 }
 

@@ -95,7 +95,7 @@ func (x *exchange) failPushBody(err error) {
 // pushNothing serves a push without items. Its header lets a client find out, without any risk, that no broker of the
 // cluster would ignore a delay.
 func (s *Server) pushNothing(x *exchange) {
-	if s.parts.Timers != nil && s.parts.Timers.TakesPushes(x.r.Context()) {
+	if s.parts.Timers != nil {
 		x.w.Header().Set(delayHeader, "true")
 	}
 	x.json(http.StatusCreated, []byte("[]"))

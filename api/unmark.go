@@ -36,8 +36,6 @@ func (s *Server) unmarkQueue(x *exchange) {
 		x.fail(http.StatusNotFound, "Queue not found", "queue_not_found")
 	case errors.Is(err, broker.ErrTopicInUse):
 		x.fail(http.StatusConflict, err.Error(), "topic_in_use")
-	case errors.Is(err, broker.ErrNotFinalized):
-		x.fail(http.StatusConflict, err.Error(), "migration_required")
 	case err != nil:
 		x.failBroker("Kafka mark not removed", err)
 	default:

@@ -10,7 +10,6 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
-	"waggle/fault"
 	"waggle/feature/workerfilter"
 	"waggle/internal/domain/grant"
 )
@@ -149,8 +148,6 @@ func (x *exchange) writeWorkerFilters(filters client.WorkerFilters, err error) {
 		x.fail(http.StatusBadRequest, err.Error(), "")
 	case errors.Is(err, workerfilter.ErrNoGroup):
 		x.fail(http.StatusNotFound, err.Error(), "group_not_found")
-	case broker.CauseOf(err).Reason == fault.MigrationRequired:
-		x.fail(http.StatusConflict, err.Error(), fault.MigrationRequired)
 	default:
 		x.failBroker("check worker filters failed", err)
 	}

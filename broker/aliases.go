@@ -18,13 +18,6 @@ import (
 
 // `make docs` generates the comments in this file from the types that the aliases name.
 
-// OptionNotKnownError refuses options that a running broker would ignore.
-//
-//	Options []string               // Options are their names.
-//	Brokers []string               // Brokers are the names and versions of those brokers.
-//	Error() string
-type OptionNotKnownError = contract.OptionNotKnownError
-
 // InvalidOptionError refuses the options of a configure.
 //
 //	Invalid []string               // Invalid holds the names of the options that cannot be taken.

@@ -7,6 +7,7 @@ import (
 	"waggle/broker/internal/dispatch"
 	"waggle/broker/internal/manage"
 	"waggle/broker/internal/sqs"
+	"waggle/broker/internal/tail"
 	"waggle/broker/internal/topic"
 )
 
@@ -71,10 +72,8 @@ const (
 )
 
 const (
-	// CompactionStep is the migration that compaction needs.
-	CompactionStep = manage.CompactionStep
 	// CompactedCacheAge is how long a broker serves a segment of a compacted queue from its cache.
-	CompactedCacheAge = manage.CompactedCacheAge
+	CompactedCacheAge = tail.CompactedAge
 )
 
 // Limits of group settings.

@@ -21,9 +21,6 @@ var ErrQueueExists = contract.ErrQueueExists
 // ErrVersionConflict says that a configure named a version of the options which is not the stored one.
 var ErrVersionConflict = contract.ErrVersionConflict
 
-// ErrNotFinalized refuses an option whose state the database cannot hold yet.
-var ErrNotFinalized = contract.ErrNotFinalized
-
 // Unavailable wraps an error to say that the database is unavailable. Front ends recognize the result by its method
 // Unavailable() bool.
 func Unavailable(cause error) error {

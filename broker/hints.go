@@ -60,11 +60,6 @@ func (b *Broker) NoteCompacted(history pg.History, queue int64, segment pg.Place
 	b.sweeper.DropCompacted(history, queue, segment, lows, highs)
 }
 
-// HandleTracedWake is HandleWake for a wake that a traced push led to. The span says when the wake came.
-func (b *Broker) HandleTracedWake(tenant uuid.UUID, queue, partition string, push TracedPush) {
-	b.HandlePushWake(PushWake{Tenant: tenant, Queue: queue, Partition: partition, Trace: &push})
-}
-
 // NeedsWake reports whether the queue has recent pops or fetches here, other than those of the claimed groups.
 func (b *Broker) NeedsWake(tenant uuid.UUID, queue string, claimed []int64) bool {
 	return b.dispatcher.Wakes().NeedsWake(tenant, queue, claimed)

@@ -77,7 +77,7 @@ func CheckFilter(topics []string, expression string) error {
 }
 
 // ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker. Its errors
-// include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
+// include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange and ErrLimit.
 func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
 	return b.manage.ConfigureGroup(ctx, req)
 }

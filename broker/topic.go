@@ -30,7 +30,7 @@ func (b *Broker) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic TopicS
 }
 
 // UnmarkTopic removes the mark that UseTopic sets, and reports whether the queue had it. It may return
-// ErrUnknownTopic, ErrTopicInUse or ErrNotFinalized. A client that still uses the queue marks it again.
+// ErrUnknownTopic or ErrTopicInUse. A client that still uses the queue marks it again.
 func (b *Broker) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name string) (removed bool, err error) {
 	return b.topics.UnmarkTopic(ctx, tenant, name)
 }

@@ -15,7 +15,6 @@ import (
 	"waggle/feature"
 	"waggle/feature/apikey"
 	"waggle/feature/audittrail"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -111,7 +110,7 @@ func (a *keyAccess) useDatabase(ctx context.Context, s *Session, scope apikey.Sc
 		return databaseError(err)
 	}
 	defer db.Close()
-	if err := requireMigration(ctx, db, build, migration.Teams); err != nil {
+	if err := requireSchema(ctx, db, build); err != nil {
 		return err
 	}
 
@@ -126,7 +125,8 @@ func (a *keyAccess) useDatabase(ctx context.Context, s *Session, scope apikey.Sc
 	return databaseError(err)
 }
 
-func requireMigration(ctx context.Context, db *pg.DB, build schema.Build, step int) error {
+// requireSchema refuses a database that this build cannot use.
+func requireSchema(ctx context.Context, db *pg.DB, build schema.Build) error {
 	if err := db.CheckServer(ctx); err != nil {
 		return databaseError(err)
 	}
@@ -137,8 +137,6 @@ func requireMigration(ctx context.Context, db *pg.DB, build schema.Build, step i
 		return databaseError(err)
 	case state.Current == 0:
 		return Fail(ExitRefused, errors.New("the database has no waggle schema; run `waggle migrate up` first"))
-	case state.Current < step:
-		return Fail(ExitRefused, pg.ErrNotFinalized)
 	}
 	return databaseError(schema.Check(build, state))
 }

@@ -14,7 +14,6 @@ import (
 	"waggle/cli/bench"
 	"waggle/feature/audittrail"
 	"waggle/feature/tiering"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -70,7 +69,7 @@ func (a *objectAccess) use(ctx context.Context, s *Session, run func(context.Con
 		return databaseError(err)
 	}
 	defer db.Close()
-	if err := requireMigration(ctx, db, build, migration.Objects); err != nil {
+	if err := requireSchema(ctx, db, build); err != nil {
 		return err
 	}
 

@@ -71,7 +71,7 @@ headers, schemaVersion, wire and transactionId. Flags take precedence.
 
 A line's transactionId is a hash of the source name, line number and text. Pushing the same source again within the
 queue's deduplication window creates no duplicates, so you can rerun an interrupted push or resume it with --from.
-For delayed messages, the window starts at their delivery; before ` + "`waggle migrate finalize`" + ` it ends there.
+For delayed messages, the window starts at their delivery.
 Do not add or remove lines in between: lines with new numbers are stored again.
 The source name defaults to the file's absolute path. To store identical lines from files with the same path, for example
 on several hosts, give each file its own --source. Standard input and pipes get a new source name on every run unless

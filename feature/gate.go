@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 
 	"github.com/google/uuid"
@@ -64,14 +63,6 @@ func (g *Gate) usage(tenant uuid.UUID) *usage {
 		g.tenants[tenant] = &usage{limiter: rate.NewLimiter(rate.Limit(g.env.Rate), max(g.env.Rate, minBurst))}
 	}
 	return g.tenants[tenant]
-}
-
-// Admit checks the grant, the rate limit and the schema version.
-func (g *Gate) Admit(ctx context.Context, tenant uuid.UUID, operations int) error {
-	if err := g.Allow(tenant, operations); err != nil {
-		return err
-	}
-	return g.env.DB.RequireStep(ctx, migration.KVTimers)
 }
 
 // Allow checks the grant and the rate limit.

@@ -11,7 +11,6 @@ import (
 	"waggle/feature/apikey"
 	"waggle/feature/spool"
 	"waggle/internal/lib/browser"
-	"waggle/internal/storage/migration"
 )
 
 // A broker without authentication is anonymous. Unless Config.AllowAnonymous is set, it serves only this machine, and
@@ -89,9 +88,6 @@ func (n *Node) checkIgnoredKeysOffline() error {
 }
 
 func (n *Node) hasAPIKeys(ctx context.Context) (bool, error) {
-	if !n.db.HasStep(migration.Teams) {
-		return false, nil
-	}
 	count, err := apikey.Count(ctx, n.db)
 	return count > 0, err
 }

@@ -6,9 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/storage/migration"
 	"waggle/mesh"
-	"waggle/pg"
 )
 
 const (
@@ -26,9 +24,6 @@ func (c *Config) authenticates() bool { return c.JWTEnabled || c.APIKeys }
 func (n *Node) startAPIKeys(ctx context.Context) error {
 	if !n.config.APIKeys {
 		return nil
-	}
-	if !n.db.HasStep(migration.Teams) {
-		return &ConfigError{Flag: apiKeysFlag, Value: "true", Cause: pg.ErrNotFinalized.Error()}
 	}
 	if err := n.apiKeys.Load(ctx); err != nil {
 		return &DatabaseError{fmt.Errorf("read API keys: %w", err)}

@@ -144,7 +144,7 @@ type Config struct {
 	// JWTEnabled makes requests need a token; JWT says of what kind.
 	JWTEnabled bool
 	JWT        auth.Settings
-	// APIKeys makes requests need an API key or, with JWTEnabled, a token. The database must be finalized.
+	// APIKeys makes requests need an API key or, with JWTEnabled, a token.
 	APIKeys bool
 	// AllowAnonymous lets a broker without authentication listen beyond loopback, and serve a database that has API
 	// keys. It has no effect on a broker with authentication.

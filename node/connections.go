@@ -11,7 +11,6 @@ import (
 
 	"waggle/internal/lib/retry"
 	"waggle/internal/storage/connshare"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -30,8 +29,6 @@ type connections struct {
 	fixed int
 	// waitsForRoom is set only during the first registration.
 	waitsForRoom bool
-	// published says that the registry has fixed. The heartbeat owns it.
-	published bool
 	// peers is the last reading of the registry.
 	peers atomic.Pointer[[]pg.Broker]
 }
@@ -99,16 +96,6 @@ func (n *Node) startDivider(ctx context.Context) {
 	n.connections.divider.Refresh(ctx)
 	divider := n.parts.start("connection share", n.connections.divider.Run)
 	n.parts.undo("connection share", divider.stop)
-}
-
-// publishConnections completes a registration that may have preceded the registry's column for it.
-func (n *Node) publishConnections(ctx context.Context) {
-	c := &n.connections
-	if !n.db.HasStep(migration.ConnectionShares) {
-		c.published = false
-	} else if c.fixed != 0 && !c.published && !n.draining.Load() {
-		c.published = n.register(ctx) == nil // the next heartbeat tries again
-	}
 }
 
 // notePeers takes each reading of the registry.

@@ -11,7 +11,6 @@ import (
 
 	"waggle/feature/ephemeral"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/mesh"
 	"waggle/pg"
 )
@@ -68,24 +67,24 @@ type ephemeralPeers struct {
 	refreshed  time.Time
 }
 
-// Members leaves out brokers without a listener, and releases without the feature, which came with migration.KVTimers.
+// Members leaves out brokers without a listener.
 func (p *ephemeralPeers) Members() (members ephemeral.Members) {
 	n := p.node
-	add := func(url string, knows int) {
+	add := func(url string) {
 		member := ephemeral.Member{URL: url}
-		if url != "" && url != n.httpURL && knows >= migration.KVTimers && !slices.Contains(members, member) {
+		if url != "" && url != n.httpURL && !slices.Contains(members, member) {
 			members = append(members, member)
 		}
 	}
 	if n.mesh == nil {
 		for _, b := range p.registered() {
-			add(b.HTTP, b.Build.Knows)
+			add(b.HTTP)
 		}
 	} else {
 		for _, m := range n.mesh.View().Members {
 			listed := m.State == mesh.StateAlive || m.State == mesh.StateSuspect
 			if listed && n.peers.Trusts(m.StartID) {
-				add(m.HTTP, int(m.Schema.Knows))
+				add(m.HTTP)
 			}
 		}
 	}

@@ -6,16 +6,11 @@ import (
 	"net"
 	"sync"
 	"syscall"
-	"time"
 
 	"go.uber.org/zap"
 
 	"waggle/api/frontend"
-	"waggle/internal/lib/retry"
 )
-
-// frontendOpenEvery is how often a closed listener checks whether it can open.
-const frontendOpenEvery = time.Second
 
 // wireProtocol is what differs between the listeners of Kafka and SQS.
 type wireProtocol interface {
@@ -23,27 +18,21 @@ type wireProtocol interface {
 	serve(ctx context.Context, listener net.Listener) (frontend.Server, error)
 	// run does the protocol's background work from when its listener is open until ctx ends.
 	run(ctx context.Context) error
-	// logClosed reports that the listener waits for `waggle migrate finalize`.
-	logClosed()
-	// logFailure reports that the listener could not be opened after startup.
-	logFailure(err error)
 }
 
-// frontendListener opens the listener of one protocol as soon as the schema allows it, and closes it at shutdown.
+// frontendListener is the listener of one protocol.
 type frontendListener struct {
 	node     *Node
 	protocol wireProtocol
 	// name is the prefix of the protocol's flags.
 	name    string
 	address string
-	// step is the migration that the protocol needs.
-	step int
 
 	mu     sync.Mutex      // guards server
 	server frontend.Server // nil until the listener is open
 }
 
-// startFrontends opens the configured listeners, or has them opened once the schema is finalized.
+// startFrontends opens the configured listeners.
 func (n *Node) startFrontends(ctx context.Context) error {
 	if n.config.Kafka.Listen != "" {
 		n.frontends = append(n.frontends, n.kafkaListener())
@@ -112,29 +101,13 @@ func (n *Node) frontendHost(logger *zap.Logger) frontend.Host {
 }
 
 func (l *frontendListener) start(ctx context.Context) error {
-	open := l.open
-	if !l.node.db.HasStep(l.step) {
-		open = l.checkAddress
-	}
-	if err := open(ctx); err != nil {
+	if err := l.open(ctx); err != nil {
 		return err
 	}
 
-	running := l.node.parts.start(l.name, l.run)
+	running := l.node.parts.start(l.name, l.protocol.run)
 	l.node.parts.undo(l.name, running.stop)
 	return nil
-}
-
-// checkAddress finds an address in use at startup, although the listener stays closed.
-func (l *frontendListener) checkAddress(context.Context) error {
-	listener, err := l.listen()
-	if err != nil {
-		return err
-	}
-
-	err = listener.Close()
-	l.protocol.logClosed()
-	return err
 }
 
 func (l *frontendListener) listen() (net.Listener, error) {
@@ -146,28 +119,6 @@ func (l *frontendListener) listen() (net.Listener, error) {
 		return nil, &AddressError{Flag: l.name + "-listen", Address: l.address, Cause: err}
 	}
 	return listener, nil
-}
-
-// run waits until the listener is open, and then runs the protocol's background work.
-func (l *frontendListener) run(ctx context.Context) error {
-	var logged bool
-	for l.current() == nil {
-		if retry.Sleep(ctx, frontendOpenEvery) != nil {
-			return nil
-		}
-		if !l.node.db.HasStep(l.step) || l.node.draining.Load() {
-			continue
-		}
-
-		// The broker already serves HTTP, so a failure must not stop it.
-		err := l.open(ctx)
-		if err != nil && !logged && ctx.Err() == nil {
-			logged = true
-			l.protocol.logFailure(err)
-		}
-	}
-
-	return l.protocol.run(ctx)
 }
 
 func (l *frontendListener) open(ctx context.Context) error {

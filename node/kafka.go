@@ -13,7 +13,6 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api/frontend"
-	"waggle/internal/storage/migration"
 )
 
 // KafkaConfig configures the Kafka listener. Only `waggle serve` can supply the protocol.
@@ -87,7 +86,7 @@ type kafkaProtocol struct {
 func (n *Node) kafkaListener() *frontendListener {
 	protocol := &kafkaProtocol{node: n, logger: n.logger.Named("kafka"), peers: &kafkaPeers{node: n}}
 	address := n.config.Kafka.Listen
-	return &frontendListener{node: n, protocol: protocol, name: "kafka", address: address, step: migration.Kafka}
+	return &frontendListener{node: n, protocol: protocol, name: "kafka", address: address}
 }
 
 func (k *kafkaProtocol) serve(ctx context.Context, listener net.Listener) (frontend.Server, error) {
@@ -104,8 +103,6 @@ func (k *kafkaProtocol) serve(ctx context.Context, listener net.Listener) (front
 	host.Address = address
 	host.Peers = k.peers.leaders
 	host.Listed = k.peers.listed
-	host.AgreedAt = k.peers.agreedAt
-	host.Upgraded = k.peers.upgraded
 	server := n.config.Kafka.Start(host, listener)
 
 	k.logger.Info("kafka listener open", zap.Stringer("listen", listener.Addr()), zap.String("advertise", address),
@@ -125,15 +122,6 @@ func (k *kafkaProtocol) serve(ctx context.Context, listener net.Listener) (front
 func (k *kafkaProtocol) run(ctx context.Context) error {
 	k.peers.follow(ctx)
 	return nil
-}
-
-func (k *kafkaProtocol) logClosed() {
-	k.logger.Warn("the Kafka listener stays closed until `waggle migrate finalize` has run",
-		zap.String("code", "WG0900"))
-}
-
-func (k *kafkaProtocol) logFailure(err error) {
-	k.logger.Error("cannot open the Kafka listener; retrying", zap.String("code", "WG0901"), zap.Error(err))
 }
 
 func (k *kafkaProtocol) advertised(listener net.Listener) (string, error) {

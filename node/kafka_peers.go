@@ -32,8 +32,6 @@ type kafkaPeers struct {
 	// address is the advertised address of this broker.
 	address string
 	last    atomic.Pointer[registrySnapshot]
-	// upgrade is used by join, and then only by follow.
-	upgrade *kafkanode.Upgrade
 	roster  *kafkanode.Roster
 }
 
@@ -41,12 +39,9 @@ type kafkaPeers struct {
 type registrySnapshot struct {
 	brokers []pg.Broker
 	readAt  time.Time
-	// upgraded says that no broker of an earlier release has a listener.
-	upgraded bool
-	scheme   kafkanode.Scheme
 	// nodes has the addresses of the rows and of this broker.
 	nodes []kafkanode.Node
-	// assignedAt is when their IDs were read from the database. It is zero while the IDs are hashes.
+	// assignedAt is when their IDs were read from the database.
 	assignedAt time.Time
 }
 
@@ -58,7 +53,6 @@ func (s *registrySnapshot) node(address string) kafkanode.Node {
 // join publishes the address of this broker, and reads those of the others.
 func (p *kafkaPeers) join(ctx context.Context, address string) error {
 	p.address = address
-	p.upgrade = kafkanode.NewUpgrade(p.node.db.HasLeft)
 
 	if err := p.node.db.PublishKafkaAddress(ctx, p.node.startID, address); err != nil {
 		return &DatabaseError{err}
@@ -81,33 +75,14 @@ func (p *kafkaPeers) read(ctx context.Context) ([]pg.Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	upgraded, err := p.upgrade.Observe(ctx, brokers, began)
-	if err != nil {
-		return nil, err
-	}
 
-	scheme, err := p.nextScheme(ctx, upgraded)
-	if err != nil {
-		return nil, err
-	}
-
-	next := &registrySnapshot{brokers: brokers, readAt: began, upgraded: upgraded, scheme: scheme}
+	next := &registrySnapshot{brokers: brokers, readAt: began}
 	if err := p.identify(ctx, next); err != nil {
 		return nil, err
 	}
 
-	if previous := p.last.Swap(next); previous != nil && previous.scheme.Assigned != scheme.Assigned {
-		p.node.logger.Info("kafka node IDs changed", zap.Bool("all_upgraded", upgraded),
-			zap.Int32("node_id", next.node(p.address).ID))
-	}
+	p.last.Store(next)
 	return brokers, nil
-}
-
-func (p *kafkaPeers) nextScheme(ctx context.Context, upgraded bool) (kafkanode.Scheme, error) {
-	if last := p.last.Load(); last != nil {
-		return last.scheme.Next(ctx, p.node.db, upgraded)
-	}
-	return kafkanode.FirstScheme(ctx, p.node.db, upgraded)
 }
 
 // identify fills in the nodes of a new snapshot.
@@ -119,9 +94,6 @@ func (p *kafkaPeers) identify(ctx context.Context, next *registrySnapshot) error
 		}
 	}
 	next.nodes = kafkanode.Hashed(addresses, p.node.config.Kafka.NodeID)
-	if !next.scheme.Assigned {
-		return nil
-	}
 
 	last := p.last.Load()
 	same := func(a, b kafkanode.Node) bool { return a.Address == b.Address }
@@ -181,10 +153,6 @@ func (p *kafkaPeers) refresh(ctx context.Context) error {
 	defer cancel()
 	return p.node.db.PublishKafkaAddress(ctx, p.node.startID, p.address)
 }
-
-func (p *kafkaPeers) upgraded() bool { return p.last.Load().upgraded }
-
-func (p *kafkaPeers) agreedAt() time.Time { return p.last.Load().scheme.AgreedAt }
 
 func (p *kafkaPeers) leaders() []kafkanode.Node {
 	leaders, _ := p.roster.Update(p.nodes(), time.Now())

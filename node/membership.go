@@ -173,7 +173,6 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 	}
 	if err == nil {
 		n.confirmServer(ctx)
-		n.publishConnections(ctx)
 		err = n.broker.CheckLanes(ctx)
 		if n.mesh == nil {
 			_, _ = (*registry)(n).Live(ctx) // for waitPeers and the directory, which otherwise keep the last list

@@ -14,7 +14,6 @@ import (
 	"waggle/api/frontend"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/secreturl"
-	"waggle/internal/storage/migration"
 )
 
 // SQSConfig configures the SQS listener. Only `waggle serve` can supply the protocol.
@@ -129,7 +128,7 @@ func (n *Node) sqsListener() (*frontendListener, error) {
 		Origins:   origins,
 		Hosts:     hosts,
 	}}
-	return &frontendListener{node: n, protocol: protocol, name: "sqs", address: config.Listen, step: migration.SQS}, nil
+	return &frontendListener{node: n, protocol: protocol, name: "sqs", address: config.Listen}, nil
 }
 
 // sqsHosts adds the host of queue URLs to a configured list, because clients send requests to it.
@@ -160,11 +159,3 @@ func (s *sqsProtocol) serve(_ context.Context, listener net.Listener) (frontend.
 
 // run has nothing to do, because SQS clients are never sent to other brokers.
 func (s *sqsProtocol) run(context.Context) error { return nil }
-
-func (s *sqsProtocol) logClosed() {
-	s.logger.Warn("the SQS listener stays closed until `waggle migrate finalize` has run", zap.String("code", "WG0944"))
-}
-
-func (s *sqsProtocol) logFailure(err error) {
-	s.logger.Error("cannot open the SQS listener; retrying", zap.String("code", "WG0945"), zap.Error(err))
-}

@@ -6,15 +6,12 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/domain/longpoll"
-	"waggle/internal/storage/migration"
 	"waggle/mesh"
 )
 
 const (
 	// endWaitPrefix and a key make a queue name that stands, under no tenant, for the end of a pop in invalidations.
 	endWaitPrefix = "\x00end:"
-	// forwardsWaitsFrom is the newest migration of the first release that passes those on.
-	forwardsWaitsFrom = migration.JobEndings
 )
 
 // waitPeers connects the registry of waiting pops to the mesh.
@@ -57,7 +54,7 @@ func (p *waitPeers) mayShareClients(url string) bool { return url != "" || p.htt
 // forwards needs frame version 2, because only its beacons show that packets arrive.
 func (p *waitPeers) forwards(member mesh.Member) bool {
 	hasBeacons := member.Frames.Max > 1 && p.config.MeshFrameMax != 1
-	return member.State == mesh.StateAlive && hasBeacons && member.Schema.Knows >= forwardsWaitsFrom
+	return member.State == mesh.StateAlive && hasBeacons
 }
 
 // Forward implements longpoll.Peers.

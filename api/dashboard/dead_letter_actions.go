@@ -171,7 +171,7 @@ func (v *visit) confirmedUntil() time.Time {
 
 // countAll counts the dead letters that a bulk action would cover.
 func (v *visit) countAll(ctx context.Context) (client.ReplayCounts, error) {
-	// Counting is the same in both scopes, but only this one works before the upgrade is finalized.
+	// Counting is the same in both scopes.
 	return v.client.ReplayDeadLetters(ctx, client.ReplayManyRequest{
 		Queue: v.param("queue"), Group: v.param("group"), Task: v.param("task"), To: v.confirmedUntil(),
 		Scope: client.ScopeQueue, DryRun: true,

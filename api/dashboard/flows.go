@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"errors"
 	"fmt"
 
 	"waggle/api/frontend/exists"
@@ -37,10 +36,6 @@ func (v *visit) flows() {
 	v.Filters = append(v.Filters, field{Name: "state", Type: "hidden", Value: v.param("state")})
 
 	page, err := v.client.Flows(v.ctx, query)
-	if errors.Is(err, client.ErrUnsupported) {
-		v.section("No flows").orElse("Flows are available once the upgrade is finalized:", "waggle migrate finalize")
-		return
-	}
 	if !v.ok(err) || len(page.Rows) == 0 && !v.found(exists.Queue(v.ctx, v.client, query.Queue)) {
 		return
 	}

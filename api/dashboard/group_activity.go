@@ -25,11 +25,6 @@ func (v *visit) groupActivity(queue, group string) {
 	age := v.jobCountsAge()
 	report, err := get[groupReport](v, "analytics/group-activity",
 		"queue", queue, "group", group, "minutes", strconv.Itoa(int(span.Minutes())))
-	if needsFinalize(err) {
-		v.section("Jobs").orElse("Jobs and workers are recorded once the upgrade is finalized:",
-			"waggle migrate finalize")
-		return
-	}
 	if !v.permitted(err) {
 		return
 	}

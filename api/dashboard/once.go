@@ -15,7 +15,6 @@ import (
 
 	"waggle/client"
 	"waggle/feature/submission"
-	"waggle/pg"
 )
 
 const (
@@ -70,7 +69,7 @@ func (v *visit) runOnce(name string) (outcome string, err error) {
 	switch {
 	case errors.Is(err, submission.ErrUnfinished):
 		return "", errUnfinished
-	case errors.Is(err, pg.ErrNotFinalized), err != nil && actions[name].worksOffline:
+	case err != nil && actions[name].worksOffline:
 		return v.run(name)
 	case outcome == secretShown:
 		return "", errSecretShown

@@ -114,19 +114,15 @@ func (v *visit) replayAll() error {
 	return v.explainReplay(err)
 }
 
-// explainReplay names both remedies for a database that is not finalized. The dashboard never changes the scope itself.
+// explainReplay words the refusals that the user can do something about.
 func (v *visit) explainReplay(err error) error {
 	refused, ok := errors.AsType[*client.Error](err)
 	if !ok && errors.Is(err, client.ErrConflict) {
 		return refuse(http.StatusConflict, err.Error())
 	}
-	if !ok || refused.Reason != fault.MigrationRequired {
+	if !ok || refused.Reason != fault.MigrationRequired || !v.restarts() {
 		return err
 	}
-	if v.restarts() {
-		return refuse(http.StatusConflict, "Nothing was replayed: a restart needs a finalized upgrade. "+
-			"Run `waggle migrate finalize`. Until then no job has steps, so a replay starts from the beginning anyway.")
-	}
-	return refuse(http.StatusConflict, "Nothing was replayed: replay for one group needs a finalized upgrade. "+
-		"Run `waggle migrate finalize`, or deliver to "+everyGroup+".")
+	return refuse(http.StatusConflict, "Nothing was replayed: a restart needs a finalized upgrade. "+
+		"Run `waggle migrate finalize`. Until then no job has steps, so a replay starts from the beginning anyway.")
 }

@@ -9,7 +9,6 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
-	"time"
 
 	"waggle/api/auth"
 	"waggle/feature"
@@ -43,10 +42,6 @@ type Host struct {
 	Peers func() []kafkanode.Node
 	// Listed returns Peers and the brokers that have just started or stopped. It does not block.
 	Listed func() []kafkanode.Node
-	// AgreedAt returns the time from which all brokers use the IDs of Peers. It does not block.
-	AgreedAt func() time.Time
-	// Upgraded reports whether no broker of release 0.5.0 or earlier serves the protocol. It does not block.
-	Upgraded func() bool
 }
 
 // Start serves a protocol on a plain TCP listener, which the Server then owns.

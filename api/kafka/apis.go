@@ -15,10 +15,6 @@ import (
 type api struct {
 	key      kmsg.Key
 	min, max int16
-	// step, unless 0, is the migration without which the request is not advertised.
-	step int
-	// needsUpgrade keeps it from being advertised while a broker of an earlier release runs.
-	needsUpgrade bool
 	// start runs when the request has been read, in the order of arrival, and must not wait for the database.
 	// ctx ends when a reply closes the connection or the server stops. See longPolls for the requests that end sooner.
 	start func(ctx context.Context, c *call, request kmsg.Request) pending
@@ -95,12 +91,6 @@ func (s *Server) versions(version int16) *kmsg.ApiVersionsResponse {
 	response := kmsg.NewPtrApiVersionsResponse()
 	response.Version = version
 	for _, key := range slices.Sorted(maps.Keys(s.apis)) {
-		if step := s.apis[key].step; step != 0 && !s.env.DB.HasStep(step) {
-			continue
-		}
-		if s.apis[key].needsUpgrade && !s.isUpgraded() {
-			continue
-		}
 
 		entry := kmsg.NewApiVersionsResponseApiKey()
 		entry.ApiKey = key

@@ -2,21 +2,17 @@ package kafka
 
 import (
 	"cmp"
-	"context"
 	"encoding/binary"
 	"net"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
-
-	"waggle/internal/lib/retry"
 )
 
 // Broker is an advertised address, as Kafka clients see it.
 type Broker struct {
-	// ID is the number that clients see. An upgrade can change it; see package kafkanode.
+	// ID is the number that clients see. See package kafkanode.
 	ID int32
 	// Host is a name or an IP address.
 	Host string
@@ -44,31 +40,6 @@ func (s *Server) brokers() []Broker {
 
 	slices.SortFunc(brokers, func(a, b Broker) int { return cmp.Compare(a.hash, b.hash) })
 	return slices.CompactFunc(brokers, func(a, b Broker) bool { return a.ID == b.ID })
-}
-
-// agreedBrokers returns the brokers that lead, and those that Metadata lists. It waits while the IDs switch.
-// Package kafkanode has the reasons.
-func (s *Server) agreedBrokers(ctx context.Context) (leaders, listed []Broker, err error) {
-	for {
-		// The brokers are read first, so that a switch in between cannot go unnoticed.
-		leaders = s.brokers()
-		listed = s.withListed(leaders)
-		wait := s.untilAgreed()
-		if wait <= 0 {
-			return leaders, listed, nil
-		}
-		if err := retry.Sleep(ctx, wait); err != nil {
-			return nil, nil, err
-		}
-	}
-}
-
-// untilAgreed is positive while the IDs switch.
-func (s *Server) untilAgreed() time.Duration {
-	if s.config.AgreedAt == nil {
-		return 0
-	}
-	return time.Until(s.config.AgreedAt())
 }
 
 // withListed appends the brokers that have just started or stopped.

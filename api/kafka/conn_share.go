@@ -24,9 +24,8 @@ func takesTurns(key kmsg.Key) bool {
 // enterGate waits for a request's turn. Only the reader calls it, so no request waits for a later one's share.
 func (c *conn) enterGate(ctx context.Context, request *started, key kmsg.Key, size int) (err error) {
 	mayWait := c.behindPoll > 0 && c.behindPoll <= c.unfinished.Load()
-	held := key == kmsg.Metadata && c.server.untilAgreed() > 0
 	switch {
-	case longPolls(key), held:
+	case longPolls(key):
 		c.behindPoll = 1
 	case mayWait:
 		c.behindPoll++

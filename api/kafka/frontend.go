@@ -21,8 +21,6 @@ func Frontend(autoCreate bool, maxTimeout time.Duration) frontend.Start {
 			Self:         brokerAt(host.Address),
 			Peers:        func() []Broker { return brokersAt(host.Peers()) },
 			Listed:       func() []Broker { return brokersAt(host.Listed()) },
-			AgreedAt:     host.AgreedAt,
-			Upgraded:     host.Upgraded,
 			AutoCreate:   autoCreate,
 			TLS:          host.TLS,
 			Verifier:     host.Verifier,

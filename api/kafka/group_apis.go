@@ -12,8 +12,6 @@ import (
 
 	"waggle/api/kafka/group"
 	"waggle/api/kafka/group/state"
-	"waggle/internal/storage/migration"
-	"waggle/pg"
 )
 
 // The types of key that FindCoordinator knows.
@@ -41,10 +39,10 @@ func (s *Server) groupAPIs(ctx context.Context) []api {
 		handle(kmsg.SyncGroup, 0, 5, h.sync),
 		handle(kmsg.Heartbeat, 0, 4, h.heartbeat),
 		handle(kmsg.LeaveGroup, 0, 5, h.leave),
-		afterUpgrade(handle(kmsg.ConsumerGroupHeartbeat, 0, 1, h.consumerHeartbeat)),
-		afterUpgrade(handle(kmsg.ConsumerGroupDescribe, 0, 1, h.describeConsumers)),
+		handle(kmsg.ConsumerGroupHeartbeat, 0, 1, h.consumerHeartbeat),
+		handle(kmsg.ConsumerGroupDescribe, 0, 1, h.describeConsumers),
 		handle(kmsg.OffsetCommit, 0, 9, h.commit),
-		transactional(handle(kmsg.TxnOffsetCommit, 0, 3, h.commitInTransaction)),
+		handle(kmsg.TxnOffsetCommit, 0, 3, h.commitInTransaction),
 		handle(kmsg.OffsetFetch, 0, 9, h.fetchOffsets),
 		handle(kmsg.OffsetDelete, 0, 0, settled(s, h.deleteOffsets)),
 		handle(kmsg.DescribeGroups, 0, 5, h.describe),
@@ -124,9 +122,6 @@ func (h *groupHandlers) coordinatorOf(c *call, brokers []Broker, keyType int8, k
 	case keyType != groupKeyType && keyType != transactionKeyType:
 		found.ErrorCode = kerr.InvalidRequest.Code
 		found.ErrorMessage = new("waggle only coordinates consumer groups and transactions")
-	case keyType == transactionKeyType && !h.server.env.DB.HasStep(migration.KafkaTransactions):
-		found.ErrorCode = h.server.transactions.code(c.transactionKey(key), pg.ErrNotFinalized, false)
-		found.ErrorMessage = new("transactions need `waggle migrate finalize`")
 	case keyType == groupKeyType && !c.mayUseGroup(key, inspectGroup):
 		found.ErrorCode = kerr.GroupAuthorizationFailed.Code
 		found.ErrorMessage = new("consumer groups need the read-write role, or a grant consume:TOPIC@GROUP; " +

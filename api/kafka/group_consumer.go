@@ -14,14 +14,6 @@ import (
 	"waggle/api/kafka/group/state"
 )
 
-// afterUpgrade declares a request type that is advertised only once every broker serves it.
-func afterUpgrade(a api) api {
-	a.needsUpgrade = true
-	return a
-}
-
-func (s *Server) isUpgraded() bool { return s.config.Upgraded == nil || s.config.Upgraded() }
-
 func (h *groupHandlers) consumerHeartbeat(ctx context.Context, c *call, request *kmsg.ConsumerGroupHeartbeatRequest,
 ) kmsg.Response {
 	var reply state.Reply
@@ -63,9 +55,6 @@ func (h *groupHandlers) checkHeartbeat(request *kmsg.ConsumerGroupHeartbeatReque
 	}
 
 	switch {
-	case request.MemberEpoch == state.JoinEpoch && !h.server.isUpgraded():
-		return state.Refuse(kerr.UnsupportedVersion,
-			"a broker of an earlier release is running; upgrade it, or set group.protocol=classic")
 	case owned > state.MaxPartitions:
 		return state.Refuse(kerr.InvalidRequest, "a member owns at most %d partitions", state.MaxPartitions)
 	case isEmpty(request.InstanceID) || isEmpty(request.RackID):

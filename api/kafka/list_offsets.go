@@ -13,7 +13,6 @@ import (
 	"waggle/api/kafka/timesearch"
 	"waggle/broker"
 	"waggle/internal/domain/grant"
-	"waggle/internal/storage/migration"
 )
 
 // Timestamps of a ListOffsets request.
@@ -105,7 +104,7 @@ func (s *Server) fillOffsets(
 		return err
 	}
 
-	rules := listRules{version: version, epochs: epochs, finalized: s.env.DB.HasStep(migration.KafkaTransactions)}
+	rules := listRules{version: version, epochs: epochs}
 	for i, slot := range slots {
 		queries[i].Since = rules.appendedSince(slot.asked.Timestamp)
 	}
@@ -139,17 +138,15 @@ func (s *Server) fillOffsets(
 type listRules struct {
 	version int16
 	epochs  leaderepoch.Epochs
-	// finalized says that the schema supports package timesearch.
-	finalized bool
 }
 
 // searches reports whether a timestamp is looked up among those of the records. Otherwise a time means that of the
-// append, as it does on a 0.4.0 broker, and in Kafka for version 0.
+// append, as it does in Kafka for version 0.
 func (r listRules) searches(timestamp int64) bool {
 	if timestamp == timesearch.Highest {
-		return r.finalized && r.version >= listHighestFrom
+		return r.version >= listHighestFrom
 	}
-	return r.finalized && r.version > 0 && timestamp >= 0
+	return r.version > 0 && timestamp >= 0
 }
 
 // appendedSince returns the append time to look up for a timestamp, or zero for none.

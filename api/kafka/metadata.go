@@ -77,11 +77,8 @@ func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRe
 		outcome.release = func() { memory.Release(size) }
 	}
 
-	outcome.response, err = s.metadataResponse(ctx, request, topics, epoch)
-	if err != nil && outcome.release != nil {
-		outcome.release()
-	}
-	return outcome, err
+	outcome.response = s.metadataResponse(request, topics, epoch)
+	return outcome, nil
 }
 
 // limitPartitions refuses the topics whose partitions exceed the limit of a response. It returns the number of topics
@@ -100,13 +97,9 @@ func limitPartitions(topics []metadataTopic) int64 {
 	return int64(len(topics) + partitions)
 }
 
-func (s *Server) metadataResponse(ctx context.Context, request *kmsg.MetadataRequest, topics []metadataTopic,
-	epoch int32,
-) (kmsg.Response, error) {
-	brokers, listed, err := s.agreedBrokers(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metadataTopic, epoch int32) kmsg.Response {
+	brokers := s.brokers()
+	listed := s.withListed(brokers)
 
 	response := request.ResponseKind().(*kmsg.MetadataResponse)
 	response.ClusterID = kmsg.StringPtr(s.config.ClusterID)
@@ -119,7 +112,7 @@ func (s *Server) metadataResponse(ctx context.Context, request *kmsg.MetadataReq
 	}
 
 	response.Topics = metadataEntries(brokers, topics, epoch, request.Version)
-	return response, nil
+	return response
 }
 
 // metadataTopics returns the topics that a request asks for.

@@ -34,13 +34,8 @@ type Config struct {
 	// Peers returns the live brokers that have a listener and are not draining, this one included. It must not block.
 	// If it is nil or returns none, clients are sent to Self.
 	Peers func() []Broker
-	// Upgraded reports whether all those brokers serve the consumer protocol. It must not block. Nil means yes.
-	Upgraded func() bool
 	// Listed, unless nil, returns brokers that Metadata lists even if Peers does not have them. It must not block.
 	Listed func() []Broker
-	// AgreedAt, unless nil, returns the time until which Metadata waits, because other brokers may still use other
-	// IDs than those of Peers. It must not block.
-	AgreedAt func() time.Time
 	// AutoCreate lets Metadata requests create topics.
 	AutoCreate bool
 	// TLS, unless nil, is required of every connection.

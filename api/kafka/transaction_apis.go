@@ -19,8 +19,6 @@ import (
 	"waggle/feature/kafkatxn"
 	"waggle/feature/kafkatxn/store"
 	"waggle/internal/domain/grant"
-	"waggle/internal/storage/migration"
-	"waggle/pg"
 )
 
 // transactionHandlers translates between the requests of transactions and their service.
@@ -38,18 +36,13 @@ func (s *Server) transactionAPIs() []api {
 	s.transactions = h
 
 	return []api{
-		transactional(handle(kmsg.AddPartitionsToTxn, 0, 3, timed(h.addPartitions))),
-		transactional(handle(kmsg.AddOffsetsToTxn, 0, 3, timed(h.addGroup))),
-		transactional(handle(kmsg.EndTxn, 0, 3, timed(h.end))),
-		transactional(handle(kmsg.DescribeProducers, 0, 0, timed(h.describeProducers))),
-		transactional(handle(kmsg.DescribeTransactions, 0, 0, timed(h.describe))),
-		transactional(handle(kmsg.ListTransactions, 0, 0, timed(h.list))),
+		handle(kmsg.AddPartitionsToTxn, 0, 3, timed(h.addPartitions)),
+		handle(kmsg.AddOffsetsToTxn, 0, 3, timed(h.addGroup)),
+		handle(kmsg.EndTxn, 0, 3, timed(h.end)),
+		handle(kmsg.DescribeProducers, 0, 0, timed(h.describeProducers)),
+		handle(kmsg.DescribeTransactions, 0, 0, timed(h.describe)),
+		handle(kmsg.ListTransactions, 0, 0, timed(h.list)),
 	}
-}
-
-func transactional(a api) api {
-	a.step = migration.KafkaTransactions
-	return a
 }
 
 // timed bounds the database work of a handler.
@@ -97,8 +90,6 @@ func (h *transactionHandlers) code(key kafkatxn.Key, err error, knowsFenced bool
 		return kerr.ProducerFenced.Code
 	case refusal != nil:
 		return refusal.Code
-	case errors.Is(err, pg.ErrNotFinalized):
-		return kerr.TransactionalIDAuthorizationFailed.Code
 	case broker.CauseOf(err).Reason == fault.Contention:
 		return kerr.ConcurrentTransactions.Code
 	}

@@ -561,11 +561,6 @@ var table = []Code{
 		Remedy:  `No action needed. The messages are redelivered, or lost if the acks were committed after all.`,
 	},
 	{
-		ID: "WG0430", Text: `deliveryLimit is not enforced`,
-		Meaning: "The queue has a `deliveryLimit`, but the schema cannot store its state yet. Expired leases are redelivered as whole batches.",
-		Remedy:  "Upgrade all brokers, then run `waggle migrate finalize`.",
-	},
-	{
 		ID: "WG0440", Text: `database unavailable, spooling pushes`,
 		Meaning: "Pushes are written to the spool and return `buffered`. Consumers receive them after replay.",
 		Remedy:  "Restore the database; replay starts by itself. Keep the spool directory until it has finished.",
@@ -755,16 +750,6 @@ var table = []Code{
 			"`maxWaitTimeSeconds` with `completedRetentionSeconds`, which waits for the archive.",
 	},
 	{
-		ID: "WG0900", Text: "the Kafka listener stays closed until `waggle migrate finalize` has run",
-		Meaning: "Brokers of earlier releases may still run, and they would not protect Kafka offsets.",
-		Remedy:  "Upgrade all brokers, then run `waggle migrate finalize`. The listener opens without a restart.",
-	},
-	{
-		ID: "WG0901", Text: `cannot open the Kafka listener; retrying`,
-		Meaning: "The schema was finalized, but the address is in use. HTTP is unaffected.",
-		Remedy:  "Fix the error in the log entry, or change `--kafka-listen` or `--kafka-advertise`.",
-	},
-	{
 		ID: "WG0902", Text: `kafka connection closed`,
 		Meaning: "A request was malformed, oversized, unsupported or too slow, or a limit was reached; see `reason`. " +
 			"Logged at most once in 10 s per reason. An unsupported request is logged once in 10 s per type, " +
@@ -863,16 +848,6 @@ var table = []Code{
 		Remedy:  "Report the log entry with its stack.",
 	},
 	{
-		ID: "WG0944", Text: "the SQS listener stays closed until `waggle migrate finalize` has run",
-		Meaning: "Brokers of earlier releases may still run, and they do not know the leases of single messages.",
-		Remedy:  "Upgrade all brokers, then run `waggle migrate finalize`. The listener opens without a restart.",
-	},
-	{
-		ID: "WG0945", Text: `cannot open the SQS listener; retrying`,
-		Meaning: "The schema was finalized, but the address is in use or the keys file is invalid. HTTP is unaffected.",
-		Remedy:  "Fix the error in the log entry. The broker tries again every second.",
-	},
-	{
 		ID: "WG0947", Text: `SQS authentication failed`,
 		Meaning: "A request had no credentials, or its access key, signature or session token was refused. " +
 			"Logged at most once in 10 s.",
@@ -959,8 +934,8 @@ var table = []Code{
 	},
 	{
 		ID: "WG0977", Text: `new queue is not tiered`,
-		Meaning: "`--default-queue-options` has `storage=tiered` or `storage=direct`, but the upgrade is not " +
-			"finished or a live broker has no `--object-store`. The queue was created with `storage=database`.",
+		Meaning: "`--default-queue-options` has `storage=tiered` or `storage=direct`, but a live broker " +
+			"has no `--object-store`. The queue was created with `storage=database`.",
 		Remedy: "Fix the logged cause, then run `waggle queue configure QUEUE storage=tiered` (or `direct`).",
 	},
 	{

@@ -7,7 +7,6 @@ import (
 
 	"waggle/feature/tiering"
 	"waggle/internal/domain/health"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectref"
 	"waggle/internal/storage/objectstore"
 	"waggle/pg"
@@ -44,7 +43,7 @@ func (f *Facts) askObjectStore(ctx context.Context, config *Config) {
 
 // mayUseObjects may be called on nil.
 func (d *DatabaseFacts) mayUseObjects() bool {
-	if d == nil || d.Schema == nil || d.Schema.Database.Current < migration.Objects {
+	if d == nil || d.Schema == nil || d.Schema.Database.Current < schema.BuildNeeds {
 		return false
 	}
 	hasStore := func(b pg.Broker) bool { return b.ObjectStore != "" }

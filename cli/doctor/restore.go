@@ -6,7 +6,6 @@ import (
 
 	"waggle/internal/storage/compat"
 	leftovers "waggle/internal/storage/leftover/store"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/pgconnect"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -42,7 +41,7 @@ func (v *versionFacts) read(ctx context.Context, url string, at schema.DatabaseS
 		return err
 	}
 	v.undropped, err = leftovers.FindUndropped(ctx, conn)
-	if err != nil || at.Current < migration.Tasks {
+	if err != nil {
 		return err
 	}
 

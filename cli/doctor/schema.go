@@ -29,7 +29,7 @@ func gate(f *Facts) []Finding {
 				"If the schema should already exist, check the database name and --schema.")}
 	case b.Verdict == schema.Older:
 		out = append(out, found("gate-closed", "%s the database is at migration %d but waggle %s requires migration %d", b.Verdict, d.Current, b.Version, b.Needs).
-			with("`waggle migrate up`"))
+			with("Start a broker of this release, or run `waggle migrate up`."))
 	case b.Verdict != schema.Admitted:
 		out = append(out, found("gate-closed", "%s the database requires support for migration %d and record format %d; waggle %s supports up to migration %d and format %d",
 			b.Verdict, d.Floor, d.RecordFloor, b.Version, b.Knows, b.RecordKnows))

@@ -11,7 +11,6 @@ import (
 	clock "waggle/feature/clock/store"
 	"waggle/internal/domain/health"
 	"waggle/internal/domain/retryqueue"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -70,9 +69,6 @@ func (j *Job) checkLag(ctx context.Context, settings Settings, _ *state) (map[st
 
 func (j *Job) checkDeadTimers(ctx context.Context, _ Settings, _ *state) (map[string]*observation, error) {
 	db := j.service.env.DB
-	if !db.HasStep(migration.SourceKeys) {
-		return nil, nil
-	}
 	counts, err := store.DeadTimers(ctx, db, maxListed, maxTimerCount)
 	if err != nil {
 		return nil, err

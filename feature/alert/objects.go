@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"waggle/feature/tiering"
-	"waggle/internal/storage/migration"
 )
 
 // checkObjects finds the problems of object storage. The subject of each is the name of its finding.
@@ -12,9 +11,6 @@ func (j *Job) checkObjects(ctx context.Context, _ Settings, _ *state) (map[strin
 	db := j.service.env.DB
 	seen := newObservation()
 	observations := map[string]*observation{kindObjects: seen}
-	if !db.HasStep(migration.Objects) {
-		return observations, nil
-	}
 
 	findings, err := tiering.CurrentFindings(ctx, db)
 	if err != nil {

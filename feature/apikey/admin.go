@@ -10,7 +10,6 @@ import (
 	"waggle/feature/apikey/store"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/keyset"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -54,10 +53,6 @@ func (a *Admin) CreateAPIKey(ctx context.Context, request client.CreateAPIKeyReq
 
 // APIKeys lists the keys, without secrets.
 func (a *Admin) APIKeys(ctx context.Context) ([]client.APIKey, error) {
-	if err := a.db.RequireStep(ctx, migration.Teams); err != nil {
-		return nil, err
-	}
-
 	tenant := &a.scope.Tenant
 	if a.scope.Cluster {
 		tenant = nil
@@ -119,10 +114,6 @@ func (a *Admin) RevokeAPIKey(ctx context.Context, name string) error {
 // change runs a transaction that raises the version, and then tells the brokers. Brokers end secrets by their own
 // clocks, so now is not the database's time: if that were ahead, a replaced secret would stay valid for as much longer.
 func (a *Admin) change(ctx context.Context, run func(tx pg.Tx, now time.Time) error) error {
-	if err := a.db.RequireStep(ctx, migration.Teams); err != nil {
-		return err
-	}
-
 	var committed int64
 	err := a.db.Write(ctx, func(tx pg.Tx) error {
 		version, err := store.Advance(ctx, tx)

@@ -12,7 +12,6 @@ import (
 	"waggle/internal/domain/keyset"
 	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -117,12 +116,6 @@ func (s *Service) report(ctx context.Context, err error) {
 }
 
 func (s *Service) poll(ctx context.Context) error {
-	if !s.db.HasStep(migration.Teams) { // `migrate down` has dropped the keys, or a restore has gone back before them
-		s.keys.Replace(nil)
-		s.loaded.Store(nil)
-		return nil
-	}
-
 	limited, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
 	mark, err := store.ReadMark(limited, s.db)

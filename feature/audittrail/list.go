@@ -10,7 +10,6 @@ import (
 
 	"waggle/client"
 	"waggle/feature/audittrail/store"
-	"waggle/internal/storage/migration"
 )
 
 const (
@@ -29,16 +28,13 @@ type Scope = store.Scope
 // Page is a part of the trail, newest first.
 type Page = client.Page[client.AuditEntry]
 
-// List returns one page. Its errors include ErrBadPosition and pg.ErrNotFinalized.
+// List returns one page. Its errors include ErrBadPosition.
 func (s *Service) List(ctx context.Context, scope Scope, query client.AuditQuery) (Page, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 
 	after, err := parsePosition(query.After)
 	if err != nil {
-		return Page{}, err
-	}
-	if err := s.db.RequireStep(ctx, migration.Teams); err != nil {
 		return Page{}, err
 	}
 

@@ -14,7 +14,6 @@ import (
 	"waggle/feature/audittrail/store"
 	"waggle/internal/domain/audit"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -72,7 +71,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 // Expire is one batch of the leader's job. A retention of zero keeps all entries.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced, retention time.Duration) (int64, bool, error) {
-	if retention == 0 || !s.db.HasStep(migration.Teams) {
+	if retention == 0 {
 		return 0, false, nil
 	}
 	return store.Expire(ctx, fenced, retention)

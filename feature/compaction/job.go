@@ -11,7 +11,6 @@ import (
 	"waggle/broker"
 	"waggle/feature/compaction/store"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -65,10 +64,6 @@ func (s *Service) Job(fenced *pg.Fenced) *Job {
 // Run is the batch of the leader job. It follows the compacted queues for the time Every, or returns at once if there
 // are none. A queue that fails does not stop the others; the run then ends with one such error.
 func (j *Job) Run(ctx context.Context) (rows int64, more bool, err error) {
-	if !j.env.DB.HasStep(migration.Compaction) {
-		return 0, false, nil
-	}
-
 	clear(j.failed)
 	for end := time.Now().Add(Every); time.Now().Before(end); {
 		complete, err := j.advance(ctx, end)

@@ -19,7 +19,6 @@ import (
 	"waggle/feature"
 	"waggle/feature/compaction/store"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 )
 
 // The refusals of Latest. Each is a *feature.Error, with the HTTP status and code to answer.
@@ -77,7 +76,7 @@ type Value struct {
 // Latest returns the latest message of a key, including every push that was acknowledged before the call. If partition
 // is nil, the latest append in any partition wins.
 //
-// Its errors include ErrNoQueue, ErrNotCompacted, ErrNoKey, ErrIndexing and pg.ErrNotFinalized. If this broker cannot
+// Its errors include ErrNoQueue, ErrNotCompacted, ErrNoKey and ErrIndexing. If this broker cannot
 // decrypt the queue, the error is a *feature.Error with the code "encryption_key_missing".
 func (s *Service) Latest(
 	ctx context.Context, tenant uuid.UUID, queue string, key []byte, partition *string,
@@ -85,9 +84,6 @@ func (s *Service) Latest(
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 
-	if err := s.env.DB.RequireStep(ctx, migration.Compaction); err != nil {
-		return nil, err
-	}
 	if !storable(queue) {
 		return nil, ErrNoQueue
 	}

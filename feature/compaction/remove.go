@@ -6,7 +6,6 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/feature/compaction/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -38,7 +37,7 @@ func (j *Job) removeRecords(ctx context.Context, q *queue) (int64, error) {
 	var written []int
 	changed, err := j.change(ctx, q, func(ctx context.Context, tx pg.Tx) (int64, error) {
 		var err error
-		written, err = store.Rewrite(ctx, tx, q.ID, replacements, j.env.DB.HasStep(migration.KafkaTransactions))
+		written, err = store.Rewrite(ctx, tx, q.ID, replacements)
 		return int64(len(replacements)), err
 	})
 	if err != nil {

@@ -121,7 +121,7 @@ func (s *Service) Put(ctx context.Context, tenant uuid.UUID, producerSub string,
 	if err != nil {
 		return nil, err
 	}
-	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
+	if err := s.gate.Allow(tenant, 1); err != nil {
 		return nil, err
 	}
 	if err := s.timers.Check(ctx, tenant, &d.Message); err != nil && (err != timer.ErrDisabled || !d.Paused) {
@@ -224,7 +224,7 @@ func (s *Service) inheritHold(ctx context.Context, tx *pg.BundleTx, old, schedul
 
 // Get returns a schedule and its message.
 func (s *Service) Get(ctx context.Context, tenant uuid.UUID, name string) (schedule *Schedule, message broker.PushItem, err error) {
-	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
+	if err := s.gate.Allow(tenant, 1); err != nil {
 		return nil, message, err
 	}
 	if schedule, err = store.Get(ctx, s.env.DB, tenant, name); schedule == nil {
@@ -248,7 +248,7 @@ func (s *Service) Message(schedule *Schedule) (broker.PushItem, error) {
 
 // List returns up to limit schedules by name, without content.
 func (s *Service) List(ctx context.Context, tenant uuid.UUID, after string, limit int) (schedules []*Schedule, truncated bool, err error) {
-	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
+	if err := s.gate.Allow(tenant, 1); err != nil {
 		return nil, false, err
 	}
 	schedules, err = store.List(ctx, s.env.DB, tenant, after, limit+1)
@@ -262,7 +262,7 @@ func (s *Service) List(ctx context.Context, tenant uuid.UUID, after string, limi
 
 // Delete reports whether the schedule existed. A tick that has become a timer still fires, unless it has failed.
 func (s *Service) Delete(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
-	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
+	if err := s.gate.Allow(tenant, 1); err != nil {
 		return false, err
 	}
 	if existed, err = store.Delete(ctx, s.env.DB, tenant, name); existed {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"waggle/feature/cron/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -15,10 +14,6 @@ const maxRepeat = 24 * time.Hour
 // Rewind brings forward the next ticks that were computed before the database's clock was set back. corrects says that
 // the clock had been ahead: ticks that fired then were early, and fire again at their time.
 func (s *Service) Rewind(ctx context.Context, corrects bool) error {
-	if !s.env.DB.HasStep(migration.KVTimers) {
-		return nil
-	}
-
 	for after := new(Schedule); after != nil; {
 		var last *Schedule
 		err := s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) error {

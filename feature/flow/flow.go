@@ -16,7 +16,6 @@ import (
 	"waggle/feature/timer"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -112,9 +111,6 @@ func (s *Service) followHints(ctx context.Context) (time.Duration, error) {
 
 // Expire is a batch of the leader job that deletes flows a week after their end.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !s.env.DB.HasStep(migration.Tasks) {
-		return 0, false, nil
-	}
 	return store.Expire(ctx, fenced)
 }
 
@@ -123,14 +119,8 @@ func (s *Service) find(ctx context.Context, tenant uuid.UUID, id string) (*store
 	if !validID.MatchString(id) {
 		return nil, ErrNotFound
 	}
-	if err := s.env.DB.RequireStep(ctx, migration.Tasks); err != nil {
-		return nil, err
-	}
 
 	flow, err := store.Find(ctx, s.env.DB, tenant, id)
-	if !s.env.DB.HasStep(migration.Tasks) { // the read has revealed the restore of an older dump
-		return nil, pg.ErrNotFinalized
-	}
 	if err == nil && flow == nil {
 		return nil, ErrNotFound
 	}

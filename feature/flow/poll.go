@@ -11,7 +11,6 @@ import (
 	"waggle/feature/flow/store"
 	"waggle/feature/lowerbound"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -63,10 +62,6 @@ type progress struct {
 
 // poll runs one round, and returns the time until the next.
 func (p *poller) poll(ctx context.Context) (time.Duration, error) {
-	if !p.env.DB.HasStep(migration.Tasks) {
-		return idlePoll, nil
-	}
-
 	ctx = pg.OneHistory(ctx)
 	began := time.Now()
 	cursors, err := store.Cursors(ctx, p.env.DB, pollCursors)

@@ -11,7 +11,6 @@ import (
 	"waggle/feature/flow/store"
 	"waggle/feature/job"
 	"waggle/internal/domain/grant"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -127,9 +126,6 @@ func (s *Service) List(
 	page := client.Page[client.Flow]{Rows: []client.Flow{}}
 	before, err := checkQuery(query)
 	if err != nil {
-		return page, err
-	}
-	if err := s.env.DB.RequireStep(ctx, migration.Tasks); err != nil {
 		return page, err
 	}
 

@@ -17,12 +17,10 @@ import (
 	"waggle/feature"
 	"waggle/feature/flow/store"
 	"waggle/feature/job"
-	"waggle/feature/lockout"
 	"waggle/feature/pushitem"
 	"waggle/feature/timer"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/storage/compat"
 	"waggle/pg"
 )
 
@@ -191,10 +189,7 @@ func (s *Service) admit(ctx context.Context, flow *store.Flow) error {
 			return err
 		}
 	}
-	if err := s.gate.Allow(flow.Tenant, 1); err != nil {
-		return err
-	}
-	return lockout.Require(ctx, s.env, compat.Named("flows"))
+	return s.gate.Allow(flow.Tenant, 1)
 }
 
 func (s *Service) insert(ctx context.Context, u *submission) error {

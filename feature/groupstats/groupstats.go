@@ -14,7 +14,6 @@ import (
 	"waggle/feature/groupstats/store"
 	"waggle/feature/idle"
 	"waggle/internal/domain/tally"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -23,9 +22,6 @@ import (
 func Flush(ctx context.Context, db *pg.DB, sheet *tally.Sheet, recorder *idle.Recorder) error {
 	ctx = pg.InHistory(ctx, db.CurrentHistory())
 	batch := sheet.Take()
-	if !db.HasStep(migration.Teams) {
-		return nil
-	}
 
 	members, err := store.KafkaMembers(ctx, db, batch.Kafka)
 	if err == nil {
@@ -41,9 +37,6 @@ func Flush(ctx context.Context, db *pg.DB, sheet *tally.Sheet, recorder *idle.Re
 
 // FlushCounts is Flush without the workers, and can be called at any time.
 func FlushCounts(ctx context.Context, db *pg.DB, sheet *tally.Sheet) error {
-	if !db.HasStep(migration.Teams) {
-		return nil
-	}
 	ctx = pg.InHistory(ctx, db.CurrentHistory())
 	counts := sheet.TakeCounts()
 
@@ -64,8 +57,5 @@ func giveBack(ctx context.Context, db *pg.DB, sheet *tally.Sheet, counts map[tal
 
 // Expire is a batch of the leader's job. It deletes old activity, which includes that of deleted queues.
 func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !db.HasStep(migration.Teams) {
-		return 0, false, nil
-	}
 	return store.Expire(ctx, fenced, FineSpan+time.Hour, MaxSpan+24*time.Hour)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/feature/groupstats/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -48,14 +47,11 @@ type Reader struct {
 	DB *pg.DB
 }
 
-// GroupActivity reports on the span before now. Its errors include ErrNoGroup and pg.ErrNotFinalized.
+// GroupActivity reports on the span before now. Its errors include ErrNoGroup.
 func (r Reader) GroupActivity(ctx context.Context, tenant uuid.UUID, queue, group string, span time.Duration,
 ) (Report, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), readTimeout)
 	defer cancel()
-	if err := r.DB.RequireStep(ctx, migration.Teams); err != nil {
-		return Report{}, err
-	}
 
 	found, err := store.FindGroup(ctx, r.DB, tenant, queue, group)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/feature/idle/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -65,7 +64,7 @@ func (r *Recorder) covers(state store.State) bool { return r.streaks[state].numb
 
 // record takes the states of one interval, with the empty pops of each.
 func (r *Recorder) record(ctx context.Context, observed map[store.State]int64) {
-	if history := pg.HistoryOf(ctx); history != r.history || !r.DB.HasStep(migration.IdleQueues) {
+	if history := pg.HistoryOf(ctx); history != r.history {
 		r.history = history
 		r.abandon()
 	}

@@ -16,7 +16,6 @@ import (
 	"waggle/feature/timer"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/keyhash"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -86,9 +85,6 @@ type located struct {
 
 // find reads the timer before the log. A timer fires in one transaction, so its job is found in one of them.
 func (s *Service) find(ctx context.Context, name Name) (located, error) {
-	if err := s.env.DB.RequireStep(ctx, migration.JobControl); err != nil {
-		return located{}, err
-	}
 	scope, err := store.FindScope(ctx, s.env.DB, name.Tenant, name.Queue, name.Group, name.timerKey())
 	var job located
 	switch {

@@ -135,11 +135,8 @@ func refusal(state jobinfo.State, err error) error {
 
 // Expire is a batch of the leader job that deletes old history and cancellations.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !s.env.DB.HasStep(migration.JobControl) {
-		return 0, false, nil
-	}
 	rows, more, err = store.Expire(ctx, s.env.DB, fenced)
-	if err != nil || !s.env.DB.HasStep(migration.JobEndings) {
+	if err != nil {
 		return rows, more, err
 	}
 

@@ -22,7 +22,7 @@ type Summary struct {
 }
 
 // Summarize returns a Summary for each of some jobs of one group, which should be sorted by partition. It needs
-// migration.JobEndings, and a context that is bound to the history in which the places were read.
+// a context that is bound to the history in which the places were read.
 func (s *Service) Summarize(ctx context.Context, jobs []jobinfo.Place) ([]Summary, error) {
 	standings, err := s.env.Broker.InspectJobs(ctx, jobs)
 	if err != nil {

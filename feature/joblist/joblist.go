@@ -32,7 +32,6 @@ import (
 	statstore "waggle/feature/taskstats/store"
 	"waggle/internal/domain/grant"
 	"waggle/internal/lib/textsearch"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
@@ -115,9 +114,6 @@ func (l *Lister) findQueues(ctx context.Context, tenant uuid.UUID, app string) (
 	}
 
 	db := l.jobs.Env().DB
-	if err := db.RequireStep(ctx, migration.Tasks); err != nil {
-		return nil, err
-	}
 	queues, err := store.FindQueues(ctx, db, tenant, names)
 	for _, queue := range queues {
 		if queue.Delivery == string(broker.PerPartition) {

@@ -7,12 +7,11 @@
 // choice, so a broker keeps its ID whichever others start or stop. If a restore loses that record, only addresses that
 // collided can change their IDs.
 //
-// Releases up to 0.5.0 use the 30-bit hash itself as the ID, and all brokers do so while one of those serves Kafka.
-// Leaders, coordinators and the controller are always chosen by hash, so the switch does not move them.
+// Leaders, coordinators and the controller are chosen by hash, not by ID.
 //
 // Brokers learn of a change at different times, and clients must not see it come and go. Since 2.10, librdkafka
 // destroys a node that a Metadata response omits, and then validates the offsets of its partitions at their next
 // leader. If that leader is omitted during the validation, the consumer can deadlock: rd_kafka_toppar_forget_leader and
 // the handler of OffsetForLeaderEpoch take two locks in opposite orders. [Roster] prevents that sequence when a broker
-// starts or stops, and [Scheme] when the IDs switch.
+// starts or stops.
 package kafkanode

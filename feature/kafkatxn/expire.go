@@ -11,7 +11,6 @@ import (
 
 	"waggle/feature"
 	"waggle/feature/kafkatxn/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -25,9 +24,6 @@ const (
 // Expire is a batch of the leader's job. It aborts overdue transactions and deletes idle IDs. If there are none, it
 // sends one read.
 func Expire(ctx context.Context, env feature.Env, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !env.DB.HasStep(migration.KafkaTransactions) {
-		return 0, false, nil
-	}
 	ids, err := store.Due(ctx, env.DB, nil, expireTogether, IdleLifetime)
 	if err != nil || len(ids) == 0 {
 		return 0, false, err
@@ -74,9 +70,6 @@ func (s *Service) abortIfOverdue(ctx context.Context, key Key, result error) err
 
 // abortOverdue keeps requests that read a tenant's transactions from depending on the leader.
 func (s *Service) abortOverdue(ctx context.Context, tenant uuid.UUID) error {
-	if err := s.env.DB.RequireStep(ctx, migration.KafkaTransactions); err != nil {
-		return err
-	}
 	ids, err := store.Due(ctx, s.env.DB, &tenant, expireTogether, IdleLifetime)
 	if err != nil || len(ids) == 0 {
 		return err

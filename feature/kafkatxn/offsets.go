@@ -12,8 +12,6 @@ import (
 
 	"waggle/feature/kafkatxn/store"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
-	"waggle/pg"
 )
 
 // AwaitCommits waits for at most awaitTimeout.
@@ -54,21 +52,9 @@ func (s *Service) AddOffsets(ctx context.Context, sender Sender, cursors store.C
 	return written, err
 }
 
-// available reports whether transactions can exist. A cached "no" could be out of date.
-func (s *Service) available(ctx context.Context) (bool, error) {
-	err := s.env.DB.RequireStep(ctx, migration.KafkaTransactions)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // PendingOffsets returns the partitions in which a transaction holds an offset of the group. Call it before reading the
 // committed offsets, so that a commit in between is seen by one of the two.
 func (s *Service) PendingOffsets(ctx context.Context, tenant uuid.UUID, group string) ([]store.Partition, error) {
-	if available, err := s.available(ctx); !available {
-		return nil, err
-	}
 	pending, err := store.PendingOffsets(ctx, s.env.DB, tenant, group)
 	if err != nil || len(pending) == 0 {
 		return nil, err
@@ -87,9 +73,6 @@ func (s *Service) PendingOffsets(ctx context.Context, tenant uuid.UUID, group st
 // owner of a task committed in between, the two would not match.
 func (s *Service) AwaitCommits(ctx context.Context, tenant uuid.UUID, partitions []store.Partition,
 ) (map[store.Partition]bool, error) {
-	if available, err := s.available(ctx); !available {
-		return nil, err
-	}
 	stages, err := store.ClosingStages(ctx, s.env.DB, tenant, partitions)
 	if err != nil || len(stages) == 0 {
 		return nil, err

@@ -19,7 +19,6 @@ import (
 	"waggle/feature"
 	"waggle/feature/kafkatxn/store"
 	"waggle/internal/domain/tally"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -152,9 +151,6 @@ func New(env feature.Env, limits Limits, writeCursors WriteCursors) *Service {
 func (s *Service) admit(ctx context.Context, key Key) error {
 	if key.Name == "" || len(key.Name) > maxName || !utf8.ValidString(key.Name) || strings.Contains(key.Name, "\x00") {
 		return ErrName
-	}
-	if err := s.env.DB.RequireStep(ctx, migration.KafkaTransactions); err != nil {
-		return err
 	}
 	return s.env.DB.ConfirmServer(ctx)
 }

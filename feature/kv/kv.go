@@ -19,7 +19,6 @@ import (
 	"waggle/feature/kv/store"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/switches"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -62,7 +61,7 @@ func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, operations []Op
 	if s.env.Switches.Current().Has(switches.KVDisabled) {
 		return nil, ErrDisabled
 	}
-	if err := s.Gate.Admit(ctx, tenant, len(operations)); err != nil {
+	if err := s.Gate.Allow(tenant, len(operations)); err != nil {
 		return nil, err
 	}
 	r = &Request{service: s, tenant: tenant, Operations: operations}
@@ -109,8 +108,5 @@ func (s *Service) Namespaces(ctx context.Context, tenant uuid.UUID) ([]store.Nam
 
 // Expire is the leader job that removes expired rows.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !s.env.DB.HasStep(migration.KVTimers) {
-		return 0, false, nil
-	}
 	return store.Expire(ctx, fenced)
 }

@@ -21,7 +21,6 @@ import (
 	"waggle/feature/outbox/store"
 	"waggle/internal/lib/retry"
 	"waggle/internal/lib/topicpattern"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/usertable/inspect"
 	tables "waggle/internal/storage/usertable/store"
 	"waggle/pg"
@@ -101,13 +100,6 @@ func (r *Relay) Run(ctx context.Context) {
 // step polls once.
 func (r *run) step(ctx context.Context) (relayed int, err error) {
 	r.skipsMore = false
-	if r.Table.Own == nil && !r.Env.DB.HasStep(migration.Outbox) {
-		r.check(ctx)
-		return 0, nil
-	}
-	if err := r.Env.DB.RequireStep(ctx, migration.Outbox); err != nil {
-		return 0, err
-	}
 
 	r.check(ctx)
 	if r.Table.Own != nil {
@@ -151,10 +143,6 @@ func (r *run) check(ctx context.Context) {
 	}
 
 	r.checked = time.Now()
-	if r.Table.Own == nil && !r.Env.DB.HasStep(migration.Outbox) {
-		r.problem = r.Table.CheckUnmigrated(ctx)
-		return
-	}
 	r.problem = r.Table.Check(ctx, r.Config.After == "delete" || r.Config.RetentionDays > 0)
 	r.adviseIndex(ctx)
 }

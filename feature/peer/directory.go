@@ -8,13 +8,10 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
 const (
-	// namesFrom is the newest migration of the first release that names its requests.
-	namesFrom = migration.JobEndings
 	// refreshEvery limits the readings that requests can cause.
 	refreshEvery = 100 * time.Millisecond
 	// forgetAfter is how long a trusted broker may be missing from the registry.

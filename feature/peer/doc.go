@@ -13,14 +13,14 @@
 //     one heartbeat. On a copy it never happens.
 //
 // Trust outlasts outages and failovers. It ends when the registry has not listed the broker for 30 s, during which
-// this broker could read and write it. The rules need nothing from the peer, so they also hold for earlier releases.
+// this broker could read and write it.
 //
 // # Requests
 //
 // [Directory.Transport] sends requests only to trusted brokers, and names the cluster, the sender and the receiver in
-// headers. [Directory.Guard] responds with 421 unless all three are right. Releases up to 0.5.0 ignore those headers,
-// so requests for a later release also have a path prefix that they do not serve. Their own requests name nothing,
-// and are accepted only while such a broker is trusted.
+// headers. [Directory.Guard] responds with 421 unless all three are right. A broker of another cluster that runs
+// 0.5.0 or earlier ignores those headers, so requests also have a path prefix that it does not serve. Its own requests
+// name nothing, and are refused.
 //
 // The names prevent accidents and are not credentials. The receiver still authenticates the client's token.
 package peer

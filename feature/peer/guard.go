@@ -26,7 +26,7 @@ var (
 	errOtherCluster  = errors.New("the request is for another cluster")
 	errOtherBroker   = errors.New("the request is for another broker")
 	errUnknownSender = errors.New("the sender is not registered in this broker's database")
-	errUnnamed       = errors.New("the request names no sender, and no broker of 0.5.0 or earlier is registered")
+	errUnnamed       = errors.New("the request names no sender")
 )
 
 // Guard refuses forwarded requests that are for another broker or from another cluster. Those of clients pass.
@@ -65,11 +65,7 @@ func (g *guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (g *guard) check(r *http.Request) error {
 	d := g.directory
 	if r.Header[ReceiverHeader] == nil {
-		isOlder := func(e entry) bool { return e.Build.Knows < namesFrom && !e.Left }
-		if !d.awaitTrusted(r.Context(), isOlder) {
-			return errUnnamed
-		}
-		return nil
+		return errUnnamed
 	}
 
 	// Doctor names only the receiver, to find out which broker has an address.

@@ -70,9 +70,7 @@ func (t *transport) named(request *http.Request, receiver *entry) *http.Request 
 	named.Header.Set(SenderHeader, t.directory.self.String())
 	named.Header.Set(ReceiverHeader, receiver.StartID.String())
 
-	if receiver.Build.Knows >= namesFrom {
-		named.URL.Path = pathPrefix + request.URL.Path
-		named.URL.RawPath = pathPrefix + request.URL.EscapedPath()
-	}
+	named.URL.Path = pathPrefix + request.URL.Path
+	named.URL.RawPath = pathPrefix + request.URL.EscapedPath()
 	return named
 }

@@ -24,7 +24,6 @@ import (
 	"waggle/feature"
 	"waggle/feature/sizelimit/sighting"
 	"waggle/feature/sizelimit/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -86,9 +85,6 @@ func (s *Service) Run(ctx context.Context, fenced *pg.Fenced) {
 
 // Step enforces the limits once, and returns the time until the next step. A queue that fails holds up no other.
 func (s *Service) Step(ctx context.Context, fenced *pg.Fenced) (time.Duration, error) {
-	if !s.env.DB.HasStep(migration.Teams) {
-		return idleEvery, nil
-	}
 	walk := s.walkPause.Add(-1) < 0
 	touchedFrom := s.touchedFrom.Load()
 	outdated, anyLimited, err := store.Outdated(ctx, s.env.DB, walk, touchedFrom, s.afterQueue.Load())

@@ -15,7 +15,6 @@ import (
 
 	"waggle/feature/submission/store"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -34,12 +33,8 @@ type Log struct{ db *pg.DB }
 func NewLog(db *pg.DB) *Log { return &Log{db: db} }
 
 // Claim returns an empty outcome if the caller now holds the claim, and must call Finish or Release. Otherwise it waits
-// for the outcome of the request that does. Its errors include ErrUnfinished and pg.ErrNotFinalized.
+// for the outcome of the request that does. Its errors include ErrUnfinished.
 func (l *Log) Claim(ctx context.Context, id string) (outcome string, err error) {
-	if err := l.db.RequireStep(ctx, migration.KVTimers); err != nil {
-		return "", err
-	}
-
 	delays := outcomePoll.Start()
 	for waited := false; ; waited = true {
 		claimed, outcome, err := store.Claim(ctx, l.db, id, lifetime)

@@ -11,10 +11,8 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/feature"
-	"waggle/feature/lockout"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/storage/compat"
 	"waggle/pg"
 )
 
@@ -47,9 +45,6 @@ func (s *Service) Declare(
 	}
 	queues, err := visibleQueues(ctx, app)
 	if err != nil {
-		return nil, err
-	}
-	if err := lockout.Require(ctx, s.env, compat.Named("tasks")); err != nil {
 		return nil, err
 	}
 

@@ -28,7 +28,6 @@ import (
 	"waggle/feature/timer"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -77,9 +76,6 @@ func (s *Service) Cancel(ctx context.Context, subject string, name job.Name) (jo
 
 // Expire is a batch of the leader job that deletes the values of jobs that have long ended.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !s.env.DB.HasStep(migration.Tasks) {
-		return 0, false, nil
-	}
 	return store.Expire(ctx, fenced)
 }
 

@@ -14,13 +14,11 @@ import (
 	"waggle/feature"
 	"waggle/feature/job"
 	jobstore "waggle/feature/job/store"
-	"waggle/feature/lockout"
 	"waggle/feature/task/store"
 	"waggle/feature/timer"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/keyhash"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/storage/compat"
 	"waggle/pg"
 )
 
@@ -100,9 +98,6 @@ func (u *submission) admit(ctx context.Context) error {
 	u.digest = digest[:]
 
 	if err := grant.Require(ctx, grant.ToProduce(u.Message.Queue)); err != nil {
-		return err
-	}
-	if err := lockout.Require(ctx, u.env, compat.Named("unique-jobs")); err != nil {
 		return err
 	}
 	return u.route(ctx)

@@ -7,7 +7,6 @@ import (
 	"io"
 
 	"waggle/feature/tiering/store"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
@@ -15,11 +14,11 @@ import (
 // ErrOtherLocation means that the database has recorded another bucket or prefix.
 var ErrOtherLocation = errors.New("WG0970 the database uses another object store")
 
-// Location returns the recorded bucket and prefix. It is empty before the first use, and before the migration.
+// Location returns the recorded bucket and prefix. It is empty before the first use.
 func Location(ctx context.Context, db *pg.DB) (string, error) {
 	state, err := store.ReadState(ctx, db)
 	if err != nil {
-		return "", unlessNotFinalized(err)
+		return "", err
 	}
 	return state.Location, nil
 }
@@ -35,9 +34,6 @@ func CheckLocation(ctx context.Context, db *pg.DB, bucket objectstore.Store) err
 
 // ForgetLocation lets the database use another store. It fails while an object is registered.
 func ForgetLocation(ctx context.Context, db *pg.DB) error {
-	if err := db.RequireStep(ctx, migration.Objects); err != nil {
-		return err
-	}
 	return store.ForgetLocation(ctx, db)
 }
 
@@ -74,11 +70,4 @@ func compareLocation(recorded string, bucket objectstore.Store) error {
 	}
 	return fmt.Errorf("%w: it has recorded %s, but --object-store names %s; use the recorded one",
 		ErrOtherLocation, recorded, bucket.Location())
-}
-
-func unlessNotFinalized(err error) error {
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return nil
-	}
-	return err
 }

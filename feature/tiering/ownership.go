@@ -22,7 +22,7 @@ var ErrWrongStore = errors.New("WG0974 the object store has neither the beacons 
 func CheckContents(ctx context.Context, db *pg.DB, bucket objectstore.Store) error {
 	state, err := store.ReadState(ctx, db)
 	if err != nil {
-		return unlessNotFinalized(err)
+		return err
 	}
 	_, err = recognize(ctx, db, bucket, state)
 	return err

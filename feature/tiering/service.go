@@ -12,7 +12,6 @@ import (
 
 	"waggle/feature"
 	"waggle/feature/tiering/store"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
@@ -78,9 +77,6 @@ func (s *Service) ResetGauges() {
 
 // begin reads the state for one run of a job. It is nil if the job cannot run.
 func (s *Service) begin(ctx context.Context) (*store.State, error) {
-	if !s.db.HasStep(migration.Objects) {
-		return nil, nil
-	}
 	if s.objects != nil {
 		return checkedState(ctx, s.db, s.objects.Store())
 	}

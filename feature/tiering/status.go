@@ -69,7 +69,7 @@ type QueueReport struct {
 	DatabaseBytes, TieredBytes int64
 }
 
-// Status scans no segments and does not contact the store. It returns pg.ErrNotFinalized before the migration.
+// Status scans no segments and does not contact the store.
 func Status(ctx context.Context, db *pg.DB) (*Report, error) {
 	return readReport(ctx, db, true)
 }

@@ -16,7 +16,6 @@ import (
 	"waggle/feature"
 	"waggle/feature/timer/store"
 	"waggle/internal/domain/retryqueue"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -25,28 +24,6 @@ const MaxPayloadBytes = 1 << 20
 
 // MaxMetadataBytes limits the key and headers of a timer, which in their wire form could exceed a batch of due timers.
 const MaxMetadataBytes = 1 << 20
-
-var errWireNotFinalized = fault.Cause{
-	Reason: fault.MigrationRequired,
-	Detail: "a timer or schedule with a binary payload or key needs a finalized database: " +
-		"upgrade all brokers, then run `waggle migrate finalize`",
-}
-
-// checkWire refuses a message that is too large to fire, or that a leader of an earlier release would fire wrongly.
-func (s *Service) checkWire(ctx context.Context, message *broker.PushItem) error {
-	if len(message.Metadata) > MaxMetadataBytes {
-		return feature.TooLarge("wire", MaxMetadataBytes)
-	}
-	if !message.NeedsWire() {
-		return nil
-	}
-
-	err := s.env.DB.RequireStep(ctx, migration.OpenMessages)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return errWireNotFinalized
-	}
-	return err
-}
 
 // The window is that of common streaming encoders. The output limit is checked separately.
 var decoder = sync.OnceValues(

@@ -16,7 +16,6 @@ import (
 	"waggle/feature/timer/store"
 	"waggle/internal/domain/switches"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/storage/migration"
 )
 
 const (
@@ -45,9 +44,9 @@ func (s *Service) Run(ctx context.Context) {
 	s.Loop.Run(ctx, func(ctx context.Context) (time.Duration, error) { return s.step(ctx, &p) })
 }
 
-// Firing reports whether the schema has timers and firing is switched on.
+// Firing reports whether firing is switched on.
 func (s *Service) Firing() bool {
-	return s.env.DB.HasStep(migration.KVTimers) && !s.env.Switches.Current().Has(switches.TimerFiringDisabled)
+	return !s.env.Switches.Current().Has(switches.TimerFiringDisabled)
 }
 
 func (s *Service) step(ctx context.Context, p *poller) (time.Duration, error) {

@@ -90,7 +90,7 @@ func (s *Service) prepareHold(
 	if len(pushes) > MaxHeld {
 		return nil, fault.Cause{Reason: fault.Internal, Detail: fmt.Sprintf("more than %d delayed messages", MaxHeld)}
 	}
-	if err := s.admitPushes(ctx, q.Tenant(), len(pushes)); err != nil {
+	if err := s.admitPushes(q.Tenant(), len(pushes)); err != nil {
 		return nil, err
 	}
 
@@ -149,7 +149,7 @@ func (s *Service) storeHolds(requests []*holdRequest) feature.Pipeline {
 		var current []store.QueueVersion
 		var needsKey bool
 		store.QueueLockQueues(batch, ids, &current)
-		store.QueueInsert(batch, s.stamped(), timers, map[uuid.UUID]bool{})
+		store.QueueInsert(batch, timers, map[uuid.UUID]bool{})
 		queueEncryptionCheck(batch, timers, &needsKey)
 
 		return func(ctx context.Context, _ *pg.BundleTx) error {

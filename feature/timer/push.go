@@ -18,7 +18,6 @@ import (
 	"waggle/feature"
 	"waggle/feature/timer/store"
 	"waggle/internal/domain/switches"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -37,11 +36,6 @@ const (
 	// pushTries bounds the attempts while the queue's configuration keeps changing.
 	pushTries = 4
 )
-
-var errPushNotFinalized = fault.Cause{
-	Reason: fault.MigrationRequired,
-	Detail: "delayMs and deliverAt need a finalized database: upgrade all brokers, then run `waggle migrate finalize`",
-}
 
 // Push is a validated push item with a delay.
 type Push struct {
@@ -96,13 +90,6 @@ func (s *Service) continuedPush(ctx context.Context, id ID, item *broker.PushIte
 		return stored.MessageID, nil
 	}
 	return uuid.Nil, nil // an unreadable timer can still be replaced
-}
-
-// TakesPushes reports whether the database is known to be ready for delayed pushes.
-func (s *Service) TakesPushes(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // an empty push does not wait for an outage to end
-	defer cancel()
-	return s.env.DB.RequireStep(ctx, migration.OpenMessages) == nil
 }
 
 // Push schedules the items that are not duplicates. Those of one queue commit in order, in batches: if one fails, so do
@@ -235,21 +222,11 @@ func (s *Service) attemptPushes(
 	return r, err
 }
 
-// admitPushes checks the grant, the rate limit, the schema version and the scheduling switch.
-func (s *Service) admitPushes(ctx context.Context, tenant uuid.UUID, count int) error {
+// admitPushes checks the grant, the rate limit and the scheduling switch.
+func (s *Service) admitPushes(tenant uuid.UUID, count int) error {
 	if err := s.Gate.Allow(tenant, count); err != nil {
 		return err
 	}
-
-	// The releases that this excludes fire every timer without deduplication.
-	err := s.env.DB.RequireStep(ctx, migration.OpenMessages)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return errPushNotFinalized
-	}
-	if err != nil {
-		return err
-	}
-
 	if s.env.Switches.Current().Has(switches.TimerSchedulingDisabled) {
 		return ErrDisabled
 	}

@@ -38,7 +38,7 @@ type pushRequest struct {
 func (s *Service) preparePushes(
 	ctx context.Context, tenant uuid.UUID, producerSub string, pushes []Push,
 ) (*pushRequest, error) {
-	if err := s.admitPushes(ctx, tenant, len(pushes)); err != nil {
+	if err := s.admitPushes(tenant, len(pushes)); err != nil {
 		return nil, err
 	}
 
@@ -114,7 +114,7 @@ func (s *Service) storePushes(requests []*pushRequest) feature.Pipeline {
 	return func(batch *pgx.Batch) feature.Finish {
 		stored := insertion{inserted: map[uuid.UUID]bool{}}
 		var needsKey bool
-		store.QueueInsert(batch, s.stamped(), timers, stored.inserted)
+		store.QueueInsert(batch, timers, stored.inserted)
 		queueEncryptionCheck(batch, timers, &needsKey)
 		finishLookups := s.env.Broker.QueueLookups(batch, lookups)
 

@@ -17,7 +17,6 @@ import (
 	"waggle/feature"
 	"waggle/feature/timer/store"
 	"waggle/internal/domain/switches"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -81,7 +80,7 @@ type Request struct {
 
 // Prepare admits the operations and encodes their messages.
 func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, producerSub string, operations []Operation) (r *Request, err error) {
-	if err := s.Gate.Admit(ctx, tenant, len(operations)); err != nil {
+	if err := s.Gate.Allow(tenant, len(operations)); err != nil {
 		return nil, err
 	}
 	r = &Request{
@@ -116,8 +115,8 @@ func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, producerSub str
 
 // Check returns an error if the message cannot be scheduled.
 func (s *Service) Check(ctx context.Context, tenant uuid.UUID, message *broker.PushItem) error {
-	if err := s.checkWire(ctx, message); err != nil {
-		return err
+	if len(message.Metadata) > MaxMetadataBytes {
+		return feature.TooLarge("wire", MaxMetadataBytes)
 	}
 	if s.env.Switches.Current().Has(switches.TimerSchedulingDisabled) {
 		return ErrDisabled
@@ -202,16 +201,15 @@ func (s *Service) storeRequests(requests []*Request) feature.Pipeline {
 // queueOperations adds all operations in key order, which is the lock order. Operations on one key keep the order of
 // their requests. The result is that of store.QueueUpsert.
 func (s *Service) queueOperations(batch *pgx.Batch, timers []*Timer) map[uuid.UUID]bool {
-	stamped := s.stamped()
 	slices.SortStableFunc(timers, func(a, b *Timer) int {
 		return cmp.Or(bytes.Compare(a.Tenant[:], b.Tenant[:]), cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Key, b.Key))
 	})
 	created, start := map[uuid.UUID]bool{}, 0
 	for i, t := range timers {
 		cancel := t.Content == nil
-		endsPush := strings.HasPrefix(t.Key, pushKeyPrefix) && s.env.DB.HasStep(migration.JobEndings)
+		endsPush := strings.HasPrefix(t.Key, pushKeyPrefix)
 		if endsPush || cancel || i > 0 && t.ID == timers[i-1].ID {
-			store.QueueUpsert(batch, stamped, timers[start:i], created)
+			store.QueueUpsert(batch, timers[start:i], created)
 			start = i
 		}
 		if endsPush {
@@ -225,12 +223,12 @@ func (s *Service) queueOperations(batch *pgx.Batch, timers []*Timer) map[uuid.UU
 			start++
 		}
 		if endsPush && t.Continues != uuid.Nil {
-			store.QueueUpsert(batch, stamped, timers[i:i+1], created)
+			store.QueueUpsert(batch, timers[i:i+1], created)
 			store.QueueKeepID(batch, t)
 			start++
 		}
 	}
-	store.QueueUpsert(batch, stamped, timers[start:], created)
+	store.QueueUpsert(batch, timers[start:], created)
 	return created
 }
 

@@ -20,7 +20,6 @@ import (
 
 	"waggle/feature"
 	"waggle/feature/timer/store"
-	"waggle/internal/storage/migration"
 )
 
 const (
@@ -75,12 +74,9 @@ func New(env feature.Env, maxTimers int64) *Service {
 	return s
 }
 
-// stamped reports whether timers are stored with a stamp.
-func (s *Service) stamped() bool { return s.env.DB.HasStep(migration.Stamps) }
-
 // Get returns nil if there is no such timer.
 func (s *Service) Get(ctx context.Context, id ID) (*Timer, error) {
-	if err := s.Gate.Admit(ctx, id.Tenant, 1); err != nil {
+	if err := s.Gate.Allow(id.Tenant, 1); err != nil {
 		return nil, err
 	}
 	return store.Get(ctx, s.env.DB, id)
@@ -88,7 +84,7 @@ func (s *Service) Get(ctx context.Context, id ID) (*Timer, error) {
 
 // List returns up to limit timers of a queue, by key and without content.
 func (s *Service) List(ctx context.Context, after ID, limit int, onlyDead bool) (timers []*Timer, truncated bool, err error) {
-	if err := s.Gate.Admit(ctx, after.Tenant, 1); err != nil {
+	if err := s.Gate.Allow(after.Tenant, 1); err != nil {
 		return nil, false, err
 	}
 	timers, err = store.List(ctx, s.env.DB, after, limit+1, onlyDead)
@@ -107,7 +103,7 @@ const MaxCount = store.MaxCount
 
 // Summarize returns up to limit queues, by name.
 func (s *Service) Summarize(ctx context.Context, after ID, limit int) (Summary, error) {
-	if err := s.Gate.Admit(ctx, after.Tenant, 1); err != nil {
+	if err := s.Gate.Allow(after.Tenant, 1); err != nil {
 		return Summary{}, err
 	}
 	queues, err := store.Queues(ctx, s.env.DB, after, limit+1)
@@ -120,7 +116,7 @@ func (s *Service) Summarize(ctx context.Context, after ID, limit int) (Summary, 
 
 // Count counts the timers of a queue whose keys have the prefix.
 func (s *Service) Count(ctx context.Context, prefix ID) (int64, error) {
-	if err := s.Gate.Admit(ctx, prefix.Tenant, 1); err != nil {
+	if err := s.Gate.Allow(prefix.Tenant, 1); err != nil {
 		return 0, err
 	}
 	return store.Count(ctx, s.env.DB, prefix)

@@ -64,7 +64,7 @@ const (
 )
 
 // Join admits a worker, stores its filter if it differs, and returns the group's. Its errors include *ConflictError,
-// ErrInvalid, pg.ErrNotFinalized and those of ConfigureGroup.
+// ErrInvalid and those of ConfigureGroup.
 func (r *Registry) Join(ctx context.Context, j Joiner) (client.GroupFilter, error) {
 	if err := broker.CheckFilter(j.Filter.Topics, j.Filter.Filter); err != nil {
 		return client.GroupFilter{}, err
@@ -197,7 +197,7 @@ func (r *Registry) Disown(ctx context.Context, tenant uuid.UUID, queue, group st
 // findIfAny is find, but returns nil without an error where no worker can have joined.
 func (r *Registry) findIfAny(ctx context.Context, tenant uuid.UUID, queue, group string) (*store.Group, error) {
 	found, err := r.find(ctx, tenant, queue, group)
-	if errors.Is(err, ErrNoGroup) || errors.Is(err, pg.ErrNotFinalized) {
+	if errors.Is(err, ErrNoGroup) {
 		return nil, nil
 	}
 	return found, err

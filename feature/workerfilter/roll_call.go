@@ -12,7 +12,6 @@ import (
 	"waggle/internal/domain/tally"
 	"waggle/internal/lib/fairshare"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -111,7 +110,7 @@ func describeConsumer(name string) string {
 // AnswerRollCalls names a consumer for each open roll call whose group is active on this broker. A broker without
 // consumers sends nothing.
 func AnswerRollCalls(ctx context.Context, db *pg.DB, sheet *tally.Sheet) error {
-	if !sheet.HasWorkers() || !db.HasStep(migration.Teams) {
+	if !sheet.HasWorkers() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), timeout)

@@ -35,7 +35,6 @@ import (
 
 	"waggle/client"
 	"waggle/feature/workerfilter/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -73,7 +72,7 @@ type Registry struct {
 	agreements agreements
 }
 
-// List returns the filters of a group and of its workers. Its errors include ErrNoGroup and pg.ErrNotFinalized.
+// List returns the filters of a group and of its workers. Its errors include ErrNoGroup.
 func (r *Registry) List(ctx context.Context, tenant uuid.UUID, queue, group string) (client.WorkerFilters, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -125,19 +124,10 @@ func (r *Registry) Announce(ctx context.Context, tenant uuid.UUID, queue, group,
 
 // Expire is a batch of the leader's job. It deletes the marks of deleted groups.
 func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !db.HasStep(migration.Teams) {
-		return 0, false, nil
-	}
 	return store.ExpireMarks(ctx, fenced)
 }
 
 func (r *Registry) find(ctx context.Context, tenant uuid.UUID, queue, group string) (*store.Group, error) {
-	if !r.DB.HasStep(migration.Teams) {
-		if err := r.DB.RequireStep(ctx, migration.Teams); err != nil {
-			return nil, err
-		}
-	}
-
 	found, err := store.Find(ctx, r.DB, tenant, queue, group, maxFilters)
 	if err == nil && found == nil {
 		return nil, ErrNoGroup

@@ -3,8 +3,8 @@
 // # Notices
 //
 // A statement writes a notice if it creates or deletes a queue, raises a queue's version or a group's generation,
-// deletes a group or a partition, adds replays, or raises the start of a log. A notice is a row of waggle.setting,
-// which exists at every supported schema step. Its name holds the transaction's ID and the queue's:
+// deletes a group or a partition, adds replays, or raises the start of a log. A notice is a row of waggle.setting.
+// Its name holds the transaction's ID and the queue's:
 //
 //	insert into waggle.setting (name, value)
 //	select format('change:%20s:%s', pg_current_xact_id(), queue_id), 'null' from changed on conflict do nothing
@@ -17,8 +17,8 @@
 // A [Feed] keeps the snapshot of its last read, and asks for the transactions that were open then or began later. It
 // therefore sees each notice once, however late it commits, and passes no deleted one.
 //
-// It reports that anything may have changed on its first read, in a new history of the database, after a pause in which
-// the [Cleaner] may have deleted notices, and while a broker of release 0.5.0 or earlier is registered.
+// It reports that anything may have changed on its first read, in a new history of the database, and after a pause in
+// which the [Cleaner] may have deleted notices.
 package changefeed
 
 import (
@@ -47,7 +47,7 @@ func (c Changes) Has(queue int64) bool { return c.All || c.Queues[queue] }
 
 // Feed is one reader's position among the notices. The zero value is ready. It is not safe for concurrent use.
 type Feed struct {
-	// snapshot is nil if the next read cannot rely on notices.
+	// snapshot is nil before the first read.
 	snapshot *string
 	history  pg.History
 	readAt   time.Time
@@ -71,10 +71,7 @@ func (f *Feed) ReadWithAppends(ctx context.Context, db *pg.DB, since time.Time, 
 	lastRead := f.readAt
 	continues := f.snapshot != nil && f.history == pg.HistoryOf(ctx) && time.Since(lastRead) < maxPause
 	*f = Feed{snapshot: &found.Snapshot, history: pg.HistoryOf(ctx), readAt: began}
-	if found.HasOldBroker {
-		f.snapshot = nil
-	}
-	if !continues || found.HasOldBroker {
+	if !continues {
 		return Changes{All: true}, nil
 	}
 

@@ -13,11 +13,8 @@ import (
 	"waggle/api/kafka/group/state"
 	"waggle/api/kafka/group/store"
 	"waggle/broker"
-	"waggle/feature"
-	"waggle/feature/lockout"
 	"waggle/internal/domain/tally"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/compat"
 )
 
 // maxSubscribed bounds the topics that one member names.
@@ -49,9 +46,6 @@ func (c *Coordinator) beat(ctx context.Context, key Key, request *state.Beat) (r
 
 	if request.Epoch != state.JoinEpoch {
 		ctx = asMember(ctx, request.MemberID)
-	} else if err := c.lockOutOlder(ctx); err != nil {
-		c.noteFailure(err)
-		return reply, err
 	}
 	_, err = c.transition(ctx, key, func(ctx context.Context, tx *store.Tx) (err error) {
 		if request.Epoch == state.JoinEpoch {
@@ -75,15 +69,6 @@ func (c *Coordinator) beat(ctx context.Context, key Key, request *state.Beat) (r
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	return reply, c.seedMissing(ctx, key, assigned)
-}
-
-// lockOutOlder precedes a join. An older broker that is live at that time has no Kafka listener, so it may stay.
-func (c *Coordinator) lockOutOlder(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-
-	_, err := lockout.Try(ctx, feature.Env{DB: c.db, Logger: c.log}, compat.Named("kafka-consumer-protocol"))
-	return err
 }
 
 // checkBeat also makes the request's texts fit for the database.

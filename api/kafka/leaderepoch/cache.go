@@ -2,13 +2,11 @@ package leaderepoch
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"waggle/api/kafka/leaderepoch/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -39,27 +37,13 @@ func (c *Cache) Get(ctx context.Context, named int32) (Epochs, error) {
 	if last != nil && last.history == c.db.History() && named <= last.epochs.Current() {
 		return last.epochs, nil
 	}
-	return c.load(ctx, named)
+	return c.Reload(ctx)
 }
 
 // Reload reads the epochs from the database.
-func (c *Cache) Reload(ctx context.Context) (Epochs, error) { return c.load(ctx, None) }
-
-func (c *Cache) load(ctx context.Context, named int32) (Epochs, error) {
-	if named <= 0 && !c.db.HasStep(migration.KafkaTransactions) {
-		return c.beforeRollback(), nil
-	}
-
+func (c *Cache) Reload(ctx context.Context) (Epochs, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-
-	err := c.db.RequireStep(ctx, migration.KafkaTransactions)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return c.beforeRollback(), nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the schema version: %w", err)
-	}
 
 	history := c.db.History()
 	epochs, err := store.Epochs(ctx, c.db)
@@ -70,13 +54,4 @@ func (c *Cache) load(ctx context.Context, named int32) (Epochs, error) {
 		c.last.Store(&snapshot{epochs: epochs, history: history})
 	}
 	return epochs, nil
-}
-
-// beforeRollback returns the epochs for a schema that is not finalized: none, unless it has been. Clients that have
-// seen an epoch would stall without one.
-func (c *Cache) beforeRollback() Epochs {
-	if last := c.last.Load(); last != nil {
-		return last.epochs
-	}
-	return nil
 }

@@ -7,9 +7,6 @@
 // All partitions share the epochs. A record belongs to the last one that started before its append. Append times never
 // fall within a partition, so neither do epochs. If the new server's clock is behind, an epoch seems to end early, and
 // consumers repeat records.
-//
-// Clients see no epochs until the database is finalized. A 0.4.0 broker neither reports nor checks them, and franz-go
-// ignores its metadata once it has seen an epoch.
 package leaderepoch
 
 import (

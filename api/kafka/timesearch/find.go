@@ -56,7 +56,7 @@ type Result struct {
 	Err error
 }
 
-// Find answers each query at the same index. It needs migration.KafkaTransactions.
+// Find answers each query at the same index.
 func Find(ctx context.Context, env feature.Env, tenant uuid.UUID, queries []Query) ([]Result, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), timeout)
 	defer cancel()

@@ -12,7 +12,6 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
@@ -81,7 +80,7 @@ func (c *Catalog) ApplyStorage(ctx context.Context, tx pg.ConfigureTx, before []
 	tiered := row
 	tiered.Options = document
 	tiered, err = ChangeStorage(ctx, tx, before, tiered)
-	if errors.Is(err, contract.ErrNotFinalized) || errors.As(err, new(*StorageConflictError)) {
+	if errors.As(err, new(*StorageConflictError)) {
 		c.log.Warn("new queue is not tiered", zap.String("code", "WG0977"),
 			zap.Stringer("tenant", row.Tenant), zap.String("queue", row.Name), zap.Error(err))
 		return row, nil
@@ -119,16 +118,8 @@ func ChangeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg
 
 func enableStorage(ctx context.Context, tx pg.ConfigureTx, storage string) error {
 	setting := "storage=" + storage
-	isDirect := storage == objectref.StorageDirect
-	enable := tx.EnableReferences
-	if isDirect {
-		enable = tx.EnableDirectWrites
-	}
 
-	unfit, err := enable(ctx)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return contract.NotFinalizedError(setting)
-	}
+	unfit, err := tx.EnableReferences(ctx)
 	if err != nil || len(unfit) == 0 {
 		return err
 	}
@@ -138,14 +129,10 @@ func enableStorage(ctx context.Context, tx pg.ConfigureTx, storage string) error
 		refusal.Brokers = append(refusal.Brokers, other.Name+" ("+other.Build.Version+")")
 	}
 	refusal.reason = setting + " needs the object store on every live broker: restart " +
-		strings.Join(refusal.Brokers, ", ") + " with this release and --object-store, then configure again"
+		strings.Join(refusal.Brokers, ", ") + " with --object-store, then configure again"
 	if slices.ContainsFunc(unfit, func(b pg.Broker) bool { return b.ObjectStore != unfit[0].ObjectStore }) {
 		refusal.reason = setting + " needs the same bucket and prefix on every live broker: " +
 			"compare --object-store of " + strings.Join(refusal.Brokers, ", ")
-	}
-	if isDirect && unfit[0].Build.Knows < migration.DirectWrites {
-		refusal.reason = setting + " needs a finished upgrade: upgrade " + strings.Join(refusal.Brokers, ", ") +
-			" to this release, then configure again"
 	}
 	return refusal
 }

@@ -144,9 +144,6 @@ func (svc *Service) Precheck(tenant uuid.UUID, item *PushItem) error {
 	if !contract.ValidName(item.Queue) || !contract.ValidName(item.Partition) {
 		return ErrName
 	}
-	if format := item.Metadata.Format(); svc.db.LacksFormat(format) {
-		return notFinalized(format)
-	}
 	if q := svc.catalog.Cached(catalog.QueueKey{Tenant: tenant, Name: item.Queue}); q != nil && svc.codec.LacksKey(q) {
 		return ErrNoKey
 	}

@@ -86,7 +86,7 @@ func (svc *Service) pinnedQueue(
 			return q, err
 		}
 
-		if _, err := svc.enableFormat(ctx, q, format, byKey); err != nil {
+		if _, err := svc.prepareQueue(ctx, q, format, byKey); err != nil {
 			return nil, err
 		}
 	}

@@ -3,7 +3,6 @@ package commit
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 
@@ -27,15 +26,6 @@ var (
 	ErrReroute = fault.Cause{
 		Reason: fault.Contention, Detail: "the queue's configuration changed during the push; retry it",
 	}
-	errNotFinalized = fault.Cause{
-		Reason: fault.MigrationRequired,
-		Detail: "key, headers and schemaVersion need a finalized database: " +
-			"upgrade all brokers, then run `waggle migrate finalize`",
-	}
-	errBinaryNotFinalized = fault.Cause{
-		Reason: fault.MigrationRequired,
-		Detail: "binary payloads need a finalized database: upgrade all brokers, then run `waggle migrate finalize`",
-	}
 	// ErrDowngrading refuses a message that needs the record format which its queue is leaving.
 	ErrDowngrading = fault.Cause{
 		Reason: fault.MigrationRequired,
@@ -43,14 +33,6 @@ var (
 			"run `waggle migrate queue up` for it",
 	}
 )
-
-// notFinalized returns the refusal of a record format that older brokers cannot read.
-func notFinalized(format int16) fault.Cause {
-	if format >= segment.WithBinary {
-		return errBinaryNotFinalized
-	}
-	return errNotFinalized
-}
 
 // requirements is what a group of records needs of its queue.
 type requirements struct {
@@ -138,17 +120,6 @@ func (item *PushItem) routeByKey(q *catalog.Queue) {
 	}
 }
 
-// enableFormat is prepareQueue with the error that a push reports.
-func (svc *Service) enableFormat(
-	ctx context.Context, q *catalog.Queue, format int16, byKey bool,
-) (*catalog.Queue, error) {
-	prepared, err := svc.prepareQueue(ctx, q, format, byKey)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return nil, notFinalized(format)
-	}
-	return prepared, err
-}
-
 // prepareQueue returns a version of the queue that takes the format, unless it is being downgraded. It returns nil if
 // the queue is gone.
 func (svc *Service) prepareQueue(
@@ -186,7 +157,7 @@ func (svc *Service) metadataQueue(
 			return q, nil
 		}
 
-		q, err = svc.enableFormat(ctx, q, format, byKey)
+		q, err = svc.prepareQueue(ctx, q, format, byKey)
 		switch {
 		case err != nil:
 			return nil, err

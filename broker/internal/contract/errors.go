@@ -16,32 +16,6 @@ var ErrQueueExists = errors.New("the queue already exists; omit createOnly to ch
 // ErrVersionConflict says that a configure named a version of the options which is not the stored one.
 var ErrVersionConflict = errors.New("ifVersion does not match the current version of the queue options")
 
-// ErrNotFinalized refuses an option whose state the database cannot hold yet.
-var ErrNotFinalized = errors.New("deliveryLimit needs a finalized database: run `waggle migrate finalize`")
-
-// NotFinalizedError is ErrNotFinalized for the option that it names.
-type NotFinalizedError string
-
-func (e NotFinalizedError) Error() string {
-	return string(e) + " needs a finalized database: run `waggle migrate finalize`"
-}
-
-// Is matches ErrNotFinalized.
-func (NotFinalizedError) Is(target error) bool { return target == ErrNotFinalized }
-
-// OptionNotKnownError refuses options that a running broker would ignore.
-type OptionNotKnownError struct {
-	// Options are their names.
-	Options []string
-	// Brokers are the names and versions of those brokers.
-	Brokers []string
-}
-
-func (e *OptionNotKnownError) Error() string {
-	return fmt.Sprintf("%s is not supported by every live broker: upgrade or stop %s, then configure again",
-		strings.Join(e.Options, ", "), strings.Join(e.Brokers, ", "))
-}
-
 // InvalidOptionError refuses the options of a configure.
 type InvalidOptionError struct {
 	// Invalid holds the names of the options that cannot be taken.

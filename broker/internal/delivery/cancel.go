@@ -72,7 +72,7 @@ func (r *rules) inspectFirst(places []store.Place) (standings []jobinfo.Standing
 }
 
 // Cancel returns Cancelled, Cancelling, Settled, or nothing if there is no such message. The transaction ID may be
-// empty. Cancel needs migration.JobControl.
+// empty.
 func (g *Group) Cancel(ctx context.Context, at store.Place, transactionID string) (state jobinfo.State, err error) {
 	enable := &pg.Bundle{Locks: func(batch *pgx.Batch) { store.EnableCancels(batch, g.ID) }}
 	for {

@@ -172,13 +172,10 @@ func (e *Engine) expectJobs(group GroupRef) {
 		e.servesTasks.Store(true)
 	}
 
-	form := store.Form{Stamped: e.config.DB.HasStep(migration.Stamps)}
-	direct, ordinary := store.DirectStatements(form), store.RoundStatements(form)
-	if e.config.DB.HasStep(migration.JobControl) {
-		form.Tracked = true
-		direct = append(direct, store.DirectStatements(form)...)
-		ordinary = append(ordinary, store.RoundStatements(form)...)
-	}
+	direct, ordinary := store.DirectStatements(store.Form{}), store.RoundStatements(store.Form{})
+	form := store.Form{Tracked: true}
+	direct = append(direct, store.DirectStatements(form)...)
+	ordinary = append(ordinary, store.RoundStatements(form)...)
 	if e.servesTasks.Load() && e.config.DB.HasStep(migration.TaskRouting) {
 		form.Routed = true
 		direct = append(direct, store.DirectStatements(form)...)

@@ -61,14 +61,12 @@ func (g *Group) newTx() *Tx {
 
 // form is called with stateMu held.
 func (g *Group) form() store.Form {
-	stamped := g.engine.config.DB.HasStep(migration.Stamps)
-	return store.Form{Stamped: stamped, Tracked: g.jobs.Tracked(), Routed: g.jobs.Routed}
+	return store.Form{Tracked: g.jobs.Tracked(), Routed: g.jobs.Routed}
 }
 
 // safeForm is for reads that precede those of the settings, because `migrate down` may have dropped the columns.
 func (g *Group) safeForm() store.Form {
 	form := g.form()
-	form.Tracked = form.Tracked && g.engine.config.DB.HasStep(migration.JobControl)
 	form.Routed = form.Routed && g.engine.config.DB.HasStep(migration.TaskRouting)
 	return form
 }
@@ -210,7 +208,7 @@ func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
 	if len(t.reader.cancelled) > 0 {
 		store.QueueCancelled(tx, g.ID, slices.Collect(maps.Keys(t.reader.cancelled)))
 	}
-	if len(t.rules.dropped) > 0 && g.engine.config.DB.HasStep(migration.JobEndings) {
+	if len(t.rules.dropped) > 0 {
 		store.QueueDropped(tx, g.ID, t.rules.dropped)
 	}
 	for _, letter := range t.reader.letters {

@@ -21,7 +21,7 @@ func (svc *Service) Configure(ctx context.Context, req ConfigureRequest) (Config
 	if !contract.ValidName(req.Queue) {
 		return ConfigureAnswer{}, contract.ErrName
 	}
-	if err := svc.admitOptions(ctx, req.Options); err != nil {
+	if err := svc.awaitObjectStores(ctx, req.Options); err != nil {
 		return ConfigureAnswer{}, contract.MarkUnreachable(err)
 	}
 	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"maps"
 	"reflect"
-	"slices"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -109,7 +108,7 @@ func (svc *Service) PreviewQueue(ctx context.Context, req ConfigureRequest, earl
 	}
 	after = declaredQueue(row)
 
-	err = svc.admitPreviewed(ctx, req.Options, before, after)
+	err = svc.checkPreviewedKey(req.Options, before, after)
 	if err == nil {
 		err = svc.previewStorage(ctx, req, before, after)
 	}
@@ -123,23 +122,11 @@ func (svc *Service) PreviewQueue(ctx context.Context, req ConfigureRequest, earl
 	return before, after, contract.MarkUnreachable(err)
 }
 
-// admitPreviewed checks each option that changes alone, so that an error can name it.
-func (svc *Service) admitPreviewed(ctx context.Context, sent map[string]any, before, after DeclaredQueue) error {
-	for _, name := range slices.Sorted(maps.Keys(sent)) {
-		if before.Options[name] == after.Options[name] {
-			continue
-		}
-		if name == "encryptionEnabled" && sent[name] == true && !svc.keys.CanSeal() {
-			return errNoEncryptionKey
-		}
-
-		err := svc.admitOptions(ctx, map[string]any{name: sent[name]})
-		if errors.Is(err, contract.ErrNotFinalized) || errors.As(err, new(*contract.OptionNotKnownError)) {
-			return &contract.InvalidOptionError{Invalid: []string{name}, Reason: err.Error()}
-		}
-		if err != nil {
-			return err
-		}
+// checkPreviewedKey refuses a declaration that turns encryption on if this broker cannot encrypt.
+func (svc *Service) checkPreviewedKey(sent map[string]any, before, after DeclaredQueue) error {
+	const name = "encryptionEnabled"
+	if sent[name] == true && before.Options[name] != after.Options[name] && !svc.keys.CanSeal() {
+		return errNoEncryptionKey
 	}
 	return nil
 }
@@ -229,7 +216,7 @@ func (svc *Service) PreviewGroup(ctx context.Context, req ConfigureGroupRequest,
 		return preview, err
 	}
 
-	if err := svc.admitGroupSettings(ctx, &req); err != nil {
+	if err := req.check(); err != nil {
 		return preview, err
 	}
 	if !preview.Exists {

@@ -17,7 +17,6 @@ import (
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/pop"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -105,13 +104,13 @@ var ErrFilterChanged = errors.New("the group's filter has changed")
 var ErrDeliveryChange = pg.ErrDeliveryChange
 
 // ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker. Its errors
-// include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
+// include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange and ErrLimit.
 func (svc *Service) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Register)
 	defer cancel()
 
 	req.Group = cmp.Or(req.Group, contract.QueueMode)
-	if err := svc.admitGroupSettings(ctx, &req); err != nil {
+	if err := req.check(); err != nil {
 		return GroupSettings{}, err
 	}
 
@@ -123,19 +122,6 @@ func (svc *Service) ConfigureGroup(ctx context.Context, req ConfigureGroupReques
 		return settingsOf(group), groupSettingsError(err)
 	}
 	return GroupSettings{}, contract.ErrContention
-}
-
-// admitGroupSettings refuses invalid values, and settings whose migration is missing.
-func (svc *Service) admitGroupSettings(ctx context.Context, req *ConfigureGroupRequest) error {
-	if err := req.check(); err != nil {
-		return err
-	}
-
-	step := migration.OpenMessages
-	if req.mergeJobs(pg.JobSettings{}) != (pg.JobSettings{}) {
-		step = migration.JobControl
-	}
-	return contract.MarkUnreachable(svc.db.RequireStep(ctx, step))
 }
 
 // groupSettingsError names the settings that the database has refused.

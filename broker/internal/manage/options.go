@@ -3,7 +3,6 @@ package manage
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"waggle/internal/domain/ineffective"
 	"waggle/internal/domain/queuesize"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
@@ -44,59 +42,6 @@ func CheckKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []
 	holds, err := tx.HoldsMessages(ctx, names)
 	if holds {
 		return ErrKeyedMessages
-	}
-	return err
-}
-
-// admitOptions refuses options that a live broker does not know. One that starts later is the operator's matter: the
-// option survives it, and finalize shuts it out.
-func (svc *Service) admitOptions(ctx context.Context, sent map[string]any) error {
-	if err := svc.admitCompaction(ctx, sent); err != nil {
-		return err
-	}
-	if err := svc.admitSizeLimit(ctx, sent); err != nil {
-		return err
-	}
-	if err := svc.admitStorage(ctx, sent); err != nil {
-		return err
-	}
-
-	names, step := options.Youngest(sent)
-	if len(names) == 0 {
-		return nil
-	}
-	live, err := svc.db.LiveBrokers(ctx)
-	if err != nil {
-		return err
-	}
-	refused := &contract.OptionNotKnownError{Options: names}
-	for _, other := range live {
-		if other.Build.Knows < step {
-			refused.Brokers = append(refused.Brokers, other.Name+" ("+other.Build.Version+")")
-		}
-	}
-	if len(refused.Brokers) > 0 {
-		return refused
-	}
-	if !slices.Contains(names, "deliveryLimit") {
-		return nil
-	}
-	version, err := svc.db.SchemaVersion(ctx)
-	if err == nil && version < options.Since["deliveryLimit"] {
-		return contract.ErrNotFinalized
-	}
-	return err
-}
-
-// admitSizeLimit refuses a limit while brokers that would ignore it may run.
-func (svc *Service) admitSizeLimit(ctx context.Context, sent map[string]any) error {
-	if !options.SetsLimit(sent) {
-		return nil
-	}
-
-	err := svc.db.RequireStep(ctx, migration.Teams)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return contract.NotFinalizedError("maxBytes")
 	}
 	return err
 }
@@ -149,20 +94,12 @@ func optionWarnings(before []byte, after *options.Options, sent map[string]any) 
 
 var registryPoll = retry.Policy{Initial: 200 * time.Millisecond, Max: 200 * time.Millisecond}
 
-// admitStorage refuses object storage before its migration. Just after it, it waits for the heartbeats with which
-// running brokers name their object stores.
-func (svc *Service) admitStorage(ctx context.Context, sent map[string]any) error {
+// awaitObjectStores precedes a change to object storage. Brokers that were running when the schema was migrated name
+// their object stores only with their next heartbeats.
+func (svc *Service) awaitObjectStores(ctx context.Context, sent map[string]any) error {
 	storage, _ := sent["storage"].(string)
 	if !objectref.UsesStore(storage) {
 		return nil
-	}
-
-	err := svc.db.RequireStep(ctx, migration.Objects)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return contract.NotFinalizedError("storage=" + storage)
-	}
-	if err != nil {
-		return err
 	}
 
 	delays := registryPoll.Start()

@@ -21,7 +21,6 @@ import (
 	"waggle/broker/segment"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/taskinfo"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -110,9 +109,6 @@ func (svc *Service) replayForGroup(
 ) (Replayed, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	if err := svc.db.RequireStep(ctx, migration.OpenMessages); err != nil {
-		return Replayed{}, contract.MarkUnreachable(err)
-	}
 
 	letters, err := svc.db.ReplayLetters(ctx, letter.QueueID, []int64{letter.ID}, replayBytes)
 	if err != nil {
@@ -181,11 +177,6 @@ func (svc *Service) selectLetters(ctx context.Context, r *ReplayManyRequest,
 	}
 	if err := svc.checkRestart(ctx, r.Restart); err != nil {
 		return selection, false, err
-	}
-	if r.Scope == ScopeGroup {
-		if err := svc.db.RequireStep(ctx, migration.OpenMessages); err != nil {
-			return selection, false, contract.MarkUnreachable(err)
-		}
 	}
 
 	queues, err := svc.db.FindQueues(ctx, []pg.QueueName{{Tenant: r.Tenant, Name: r.Queue}})

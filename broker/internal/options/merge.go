@@ -13,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"waggle/internal/domain/queuesize"
-	"waggle/internal/storage/compat"
 	"waggle/internal/storage/objectref"
 )
 
@@ -59,34 +58,12 @@ var optionRules = map[string]func(any) (any, bool){
 	"tierAfterSeconds":            wholeNumber(1, math.MaxInt32),
 }
 
-// Since has, for each option that older releases would ignore to the harm of data, the migration that a build knows if
-// it knows the option.
-var Since = compat.OptionSteps()
-
 // placingOptions decide which partition a message goes to, and where its body is kept. They survive replace, so that a
 // program that does not know them moves no data.
 var placingOptions = []string{"keyPartitions", DefaultPartitionOption, "storage", "tierAfterSeconds"}
 
 // queenStorage is the top-level member "storage" of a configure response. A request that sends it back means no option.
 const queenStorage = "segments"
-
-// Youngest returns those of the sent options that not every release knows, and the step that their builds know.
-func Youngest(sent map[string]any) (options []string, step int) {
-	for key, value := range sent {
-		since := Since[key]
-		n, isNumber := integer(value)
-		isDefault := value == false || isNumber && n == 0
-		if key == DefaultPartitionOption {
-			isDefault = value == DefaultPartition
-		}
-		if since == 0 || value == nil || isDefault {
-			continue // back to what builds do that do not know it
-		}
-		options, step = append(options, key), max(step, since)
-	}
-	slices.Sort(options)
-	return options, step
-}
 
 func integer(v any) (int64, bool) {
 	switch n := v.(type) {

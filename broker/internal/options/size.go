@@ -20,12 +20,6 @@ func (o *Options) Size() queuesize.Policy {
 	}
 }
 
-// SetsLimit reports whether the sent options have a size limit.
-func SetsLimit(sent map[string]any) bool {
-	limit, valid := byteSize(sent["maxBytes"])
-	return valid && limit != int64(0)
-}
-
 func byteSize(v any) (any, bool) {
 	if text, isText := v.(string); isText {
 		bytes, err := queuesize.Parse(text)

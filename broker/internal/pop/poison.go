@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"go.uber.org/zap"
-
 	"waggle/broker/internal/ack"
-	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/dispatch"
@@ -35,7 +32,7 @@ func (svc *Service) limitDeliveries(
 		if c.Outcome == pg.Claimed && ack.NeedsReview(&j.Queue.Options, c) && (alone < 0 || c.AfterExpiry) {
 			v, err := svc.acks.ReviewRedelivery(ctx, j.Lease(), j.Held(i, c), c, parts[i].segments)
 			if err != nil {
-				return svc.reviewFailed(j.Queue, err)
+				return reviewFailure(err)
 			}
 			if v == ack.DeliverAlone && alone < 0 {
 				alone = i
@@ -55,19 +52,12 @@ func (svc *Service) limitDeliveries(
 	return svc.keepOnly(ctx, j, claims, alone)
 }
 
-// reviewFailed returns the pop's error, or nil if it can go on without the limit.
-func (svc *Service) reviewFailed(q *catalog.Queue, err error) error {
-	switch {
-	case errors.Is(err, ack.ErrStaleLease), errors.Is(err, pg.ErrNoCursor):
+// reviewFailure returns the error of a pop whose review has failed.
+func reviewFailure(err error) error {
+	if errors.Is(err, ack.ErrStaleLease) || errors.Is(err, pg.ErrNoCursor) {
 		return contract.ErrRetry
-	case !errors.Is(err, pg.ErrNotFinalized):
-		return contract.MarkUnreachable(err)
 	}
-	if q.Options.DeliveryLimit > 0 && svc.alarms.Due(q.QueueKey, "WG0430") {
-		svc.log.Warn("deliveryLimit is not enforced",
-			zap.String("code", "WG0430"), zap.String("queue", q.Name), zap.Error(err))
-	}
-	return nil
+	return contract.MarkUnreachable(err)
 }
 
 // keepOnly returns every claim except one.

@@ -41,7 +41,7 @@ func (svc *Service) pop(ctx context.Context, req dispatch.Request) (answer *PopA
 		req.Group = contract.QueueMode
 	}
 	req.Batch = min(max(req.Batch, 1), dispatch.MaxBatch)
-	if err := svc.checkDelivery(ctx, &req); err != nil {
+	if err := checkDelivery(&req); err != nil {
 		svc.metrics.popped(nil, err)
 		return nil, err
 	}

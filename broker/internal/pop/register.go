@@ -9,7 +9,6 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dispatch"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -60,7 +59,7 @@ func (svc *Service) register(ctx context.Context, q *catalog.Queue, req dispatch
 }
 
 // checkDelivery refuses a mode that cannot be served.
-func (svc *Service) checkDelivery(ctx context.Context, req *dispatch.Request) error {
+func checkDelivery(req *dispatch.Request) error {
 	switch {
 	case req.Mode() == contract.PerPartition:
 		return nil
@@ -68,13 +67,8 @@ func (svc *Service) checkDelivery(ctx context.Context, req *dispatch.Request) er
 		return contract.ErrInvalidDelivery
 	case req.Conflates():
 		return contract.InvalidSetting("conflation", "needs partition delivery")
-	case svc.db.HasStep(migration.OpenMessages):
-		return nil
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
-	defer cancel()
-	return contract.MarkUnreachable(svc.db.RequireStep(ctx, migration.OpenMessages))
+	return nil
 }
 
 // matchGroup lets a pop select the mode and the start of a group that has none, and refuses a pop in another mode.

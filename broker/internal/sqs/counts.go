@@ -6,7 +6,6 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/contract"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -24,7 +23,7 @@ type SQSCounts = pg.SQSCounts
 // CountSQSMessages returns nil if the queue has no SQSGroup, and ErrUnknownQueue if it does not exist.
 func (svc *Service) CountSQSMessages(ctx context.Context, tenant uuid.UUID, name string) (*SQSCounts, error) {
 	q, err := svc.RefreshSQSQueue(ctx, tenant, name)
-	if err != nil || !svc.db.HasStep(migration.SQS) {
+	if err != nil {
 		return nil, err
 	}
 

@@ -13,7 +13,6 @@ import (
 	"waggle/broker/internal/manage"
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/audit"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -106,19 +105,12 @@ func (svc *Service) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic Top
 }
 
 // UnmarkTopic removes the mark that UseTopic sets, and reports whether the queue had it. It may return
-// ErrUnknownTopic, ErrTopicInUse or ErrNotFinalized. A client that still uses the queue marks it again.
+// ErrUnknownTopic or ErrTopicInUse. A client that still uses the queue marks it again.
 func (svc *Service) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name string) (removed bool, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 	if !contract.ValidName(name) {
 		return false, contract.ErrUnknownTopic
-	}
-	err = svc.db.RequireStep(ctx, migration.KafkaTransactions)
-	if errors.Is(err, pg.ErrNotFinalized) {
-		return false, contract.NotFinalizedError("removing a Kafka mark")
-	}
-	if err != nil {
-		return false, contract.MarkUnreachable(err)
 	}
 
 	unmark := func(tx pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {

@@ -11,7 +11,6 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/segment"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -62,7 +61,7 @@ func (svc *Service) Append(ctx context.Context, request AppendRequest) error {
 				return err
 			}
 		}
-		if request.RecordPlaces && len(results) > 0 && svc.db.HasStep(migration.JobEndings) {
+		if request.RecordPlaces && len(results) > 0 {
 			pushes.RecordPlaces(tx, request.Messages, results)
 		}
 		return nil

@@ -8,8 +8,8 @@ with input as materialized (
                        $10::timestamptz[], $11::bigint[])
     with ordinality as i (partition_id, base_offset, old_size, format, old_bytes, size, body, positions, merge_at, max_timestamp, ord)
 ), written as (
-  update waggle.segment s set size = i.size, body = i.body
-    /*time , max_timestamp = coalesce(nullif(i.max_timestamp, 0), s.max_timestamp) time*/
+  update waggle.segment s set size = i.size, body = i.body,
+    max_timestamp = coalesce(nullif(i.max_timestamp, 0), s.max_timestamp)
   from input i
   cross join lateral (
     select o.ctid as place from waggle.segment o where o.partition_id = i.partition_id and o.base_offset = i.base_offset limit 1

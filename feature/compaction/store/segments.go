@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -36,21 +35,14 @@ type Replacement struct {
 	MergeAt *time.Time
 }
 
-var uncommentTimestamps = strings.NewReplacer("/*time", "", "time*/", "")
-
 // Rewrite stores the replacements whose segments are unchanged, and returns their indexes. The others stay due.
-// timestamps says that the schema has segment.max_timestamp.
-func Rewrite(ctx context.Context, tx pg.Tx, index int64, rows []Replacement, timestamps bool) ([]int, error) {
+func Rewrite(ctx context.Context, tx pg.Tx, index int64, rows []Replacement) ([]int, error) {
 	partitions := column(rows, func(r *Replacement) int64 { return r.Partition })
 	if err := lockCounters(ctx, tx, partitions); err != nil {
 		return nil, err
 	}
 
-	text := sql("rewrite")
-	if timestamps {
-		text = uncommentTimestamps.Replace(text)
-	}
-	return pg.Collect(ctx, tx, pgx.RowTo[int], text, index, partitions,
+	return pg.Collect(ctx, tx, pgx.RowTo[int], sql("rewrite"), index, partitions,
 		column(rows, func(r *Replacement) int64 { return r.Base }),
 		column(rows, func(r *Replacement) int { return r.Size }),
 		column(rows, func(r *Replacement) int16 { return r.Format }),

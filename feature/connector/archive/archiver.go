@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -19,7 +18,6 @@ import (
 	"waggle/feature/connector/archive/store"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -109,10 +107,7 @@ func (a *Archiver) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	if err := a.awaitSchema(ctx); err != nil {
-		return err
-	}
-
+	a.Problem(nil)
 	for {
 		scanning, err := a.pass(pg.InHistory(ctx, 0))
 		if err != nil {
@@ -129,47 +124,6 @@ func (a *Archiver) Run(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-func (a *Archiver) awaitSchema(ctx context.Context) error {
-	for !a.Env.DB.HasStep(migration.Archive) {
-		if err := a.registerEarly(ctx); err != nil {
-			return fmt.Errorf("register the group: %w", err)
-		}
-		if err := a.requireStep(ctx); err != nil {
-			a.Problem(fmt.Errorf("not archiving yet: %w", err))
-		}
-		if err := retry.Sleep(ctx, time.Second); err != nil {
-			return err
-		}
-	}
-
-	a.Problem(nil)
-	return nil
-}
-
-// registerEarly fixes the group's start, and makes retention wait for it, while the schema is too old to archive. Such
-// a schema can register a group only through a pop. The lease of that pop expires.
-func (a *Archiver) registerEarly(ctx context.Context) error {
-	_, err := a.Env.Broker.GroupSettings(ctx, a.tenant, a.Destination.Queue, a.Group)
-	if !errors.Is(err, broker.ErrNotFound) {
-		return err
-	}
-
-	answer, err := a.Env.Broker.Pop(ctx, broker.PopRequest{
-		Tenant: a.tenant, Queue: a.Destination.Queue, Group: a.Group, Batch: 1, Partitions: 1, LeaseSeconds: 1,
-		SubscriptionMode: cmp.Or(a.Destination.StartFrom, "all"),
-	})
-	if answer != nil {
-		answer.Release()
-	}
-	return err
-}
-
-func (a *Archiver) requireStep(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	return a.Env.DB.RequireStep(ctx, migration.Archive)
 }
 
 // pass starts a worker for each partition that is due. It returns the time that it spent scanning.
@@ -236,7 +190,7 @@ func (a *Archiver) prepareGroup(ctx context.Context) (store.Group, error) {
 
 func (a *Archiver) query(from string, limit int) store.Query {
 	return store.Query{
-		From: from, Inclusive: true, Limit: limit, Stamped: a.Env.DB.HasStep(migration.Stamps),
+		From: from, Inclusive: true, Limit: limit,
 		Bytes: a.Destination.ObjectSize(), Age: time.Duration(a.flush.Load()),
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"waggle/broker"
 	"waggle/feature/connector/archive"
 	"waggle/feature/connector/archive/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -53,8 +52,5 @@ func (d *destination) runArchive(ctx context.Context) error {
 
 // CleanArchives is a leader job. It removes a batch of the archive rows of deleted partitions.
 func (h *Host) CleanArchives(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !h.env.DB.HasStep(migration.Archive) {
-		return 0, false, nil
-	}
 	return store.Clean(ctx, fenced)
 }

@@ -12,8 +12,6 @@ import (
 	"waggle/broker"
 	"waggle/client/worker"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
-	"waggle/pg"
 )
 
 // A group's delivery mode is stored in the database, and the brokers' files can differ during a rollout. So that the
@@ -25,8 +23,6 @@ import (
 const (
 	// modePollInterval separates the attempts to change a mode.
 	modePollInterval = 500 * time.Millisecond
-	// finalizePollInterval is shorter than a pause, so that the brokers' first pauses overlap.
-	finalizePollInterval = time.Second
 )
 
 var (
@@ -78,10 +74,6 @@ func (d *destination) choosePlan(ctx context.Context, wrongMode *failure) (deliv
 			wrongMode.clear()
 			plan.awaitEnd = func(ctx context.Context) { <-ctx.Done() }
 			return plan, nil
-		case errors.Is(obstacle, pg.ErrNotFinalized):
-			wrongMode.set(obstacle)
-			plan.awaitEnd = d.awaitFinalize
-			return plan, nil
 		case time.Now().After(deadline):
 			wrongMode.set(obstacle)
 			plan.awaitEnd = d.pauses.awaitNext
@@ -99,16 +91,6 @@ func (d *destination) choosePlan(ctx context.Context, wrongMode *failure) (deliv
 func (d *destination) alignMode(ctx context.Context, config *worker.Config) (broker.Delivery, error) {
 	env, configured := d.host.env, d.configuredMode()
 	tenant := cmp.Or(d.config.Tenant, broker.DefaultTenant)
-
-	if configured != broker.PerPartition {
-		err := env.DB.RequireStep(ctx, migration.OpenMessages)
-		if errors.Is(err, pg.ErrNotFinalized) {
-			return broker.PerPartition, err
-		}
-		if err != nil {
-			return "", fmt.Errorf("read the schema version: %w", err)
-		}
-	}
 
 	stored, err := env.Broker.GroupSettings(ctx, tenant, config.Queue, config.Group)
 	switch {
@@ -144,12 +126,4 @@ func (d *destination) storeMode(ctx context.Context, tenant uuid.UUID, config *w
 
 func (d *destination) configuredMode() broker.Delivery {
 	return cmp.Or(broker.Delivery(d.config.Delivery), broker.PerPartition)
-}
-
-func (d *destination) awaitFinalize(ctx context.Context) {
-	for retry.Sleep(ctx, finalizePollInterval) == nil {
-		if d.host.env.DB.RequireStep(ctx, migration.OpenMessages) == nil {
-			return
-		}
-	}
 }

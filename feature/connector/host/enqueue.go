@@ -9,7 +9,6 @@ import (
 
 	"waggle/broker"
 	"waggle/feature/connector/host/store"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -21,9 +20,6 @@ var errSeen = errors.New("some idempotency keys have been seen")
 func (s *source) enqueue(ctx context.Context, received []arrival) (int, error) {
 	env, tenant := s.host.env, cmp.Or(s.config.Tenant, broker.DefaultTenant)
 	window := time.Duration(cmp.Or(s.config.DedupWindowDays, defaultDedupWindowDays)) * 24 * time.Hour
-	if err := env.DB.RequireStep(ctx, migration.SourceKeys); err != nil {
-		return 0, err
-	}
 	var digests []store.Digest
 	messages := map[store.Digest]broker.Accepted{}
 	for _, r := range received {
@@ -58,8 +54,5 @@ func (s *source) enqueue(ctx context.Context, received []arrival) (int, error) {
 
 // ExpireKeys is the leader job that removes the idempotency keys whose window has passed.
 func (h *Host) ExpireKeys(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !h.env.DB.HasStep(migration.SourceKeys) {
-		return 0, false, nil
-	}
 	return store.Expire(ctx, fenced)
 }

@@ -16,8 +16,6 @@ import (
 	"waggle/client/worker"
 	"waggle/internal/domain/payload"
 	"waggle/internal/lib/retry"
-	"waggle/internal/storage/migration"
-	"waggle/pg"
 )
 
 // A destination's filter is stored in its group, and only the leader changes it, as with the delivery mode. But a
@@ -40,7 +38,7 @@ func (d *destination) awaitFilter(ctx context.Context) error {
 
 	for began := time.Now(); ; {
 		err := d.alignFilter(ctx)
-		if !errors.Is(err, errFilterDiffers) && !errors.Is(err, pg.ErrNotFinalized) {
+		if !errors.Is(err, errFilterDiffers) {
 			return err
 		}
 
@@ -91,7 +89,7 @@ func (d *destination) watchFilter(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		if d.host.env.DB.HasStep(migration.OpenMessages) && errors.Is(d.checkFilter(ctx, tick), errFilterDiffers) {
+		if errors.Is(d.checkFilter(ctx, tick), errFilterDiffers) {
 			return
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"waggle/feature/connector"
 	"waggle/feature/outbox"
 	"waggle/feature/outbox/store"
-	"waggle/internal/storage/migration"
 	tables "waggle/internal/storage/usertable/store"
 	"waggle/pg"
 )
@@ -97,8 +96,7 @@ func (e *entry) describe(ctx context.Context, maxAge time.Duration) (status clie
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	defer func() { status.LastError = cmp.Or(e.lastError(), e.unreadable) }()
-	hasTable := e.relay != nil && (e.relay.Table.Own != nil || e.host.env.DB.HasStep(migration.Outbox))
-	if !hasTable || time.Since(e.measured) < maxAge {
+	if e.relay == nil || time.Since(e.measured) < maxAge {
 		return e.status
 	}
 	e.measured = time.Now()
@@ -141,18 +139,18 @@ func (h *Host) List(ctx context.Context) client.Connectors {
 	}
 }
 
-func (h *Host) outbox(ctx context.Context, name string) (store.Table, error) {
+func (h *Host) outbox(name string) (store.Table, error) {
 	relay := h.current.Load().relays[name]
 	if relay == nil {
 		const detail = "there is no such outbox; see `waggle connector list`"
 		return store.Table{}, feature.Refuse(http.StatusNotFound, "outbox_not_found", detail)
 	}
-	return relay.Table, h.env.DB.RequireStep(ctx, migration.Outbox)
+	return relay.Table, nil
 }
 
 // Failed lists an outbox's failed rows.
 func (h *Host) Failed(ctx context.Context, name string) ([]client.FailedOutboxRow, error) {
-	table, err := h.outbox(ctx, name)
+	table, err := h.outbox(name)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +159,7 @@ func (h *Host) Failed(ctx context.Context, name string) ([]client.FailedOutboxRo
 
 // Retry makes one failed row pending again, or all if id is empty.
 func (h *Host) Retry(ctx context.Context, name, id string) (int64, error) {
-	table, err := h.outbox(ctx, name)
+	table, err := h.outbox(name)
 	if err != nil {
 		return 0, err
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -21,8 +20,5 @@ type ManualRun struct {
 
 // ManualRuns reads the audit trail. A schedule's LastAt cannot hold such a run, because it identifies the last tick.
 func ManualRuns(ctx context.Context, db *pg.DB, tenant uuid.UUID, names []string) ([]ManualRun, error) {
-	if !db.HasStep(migration.Teams) {
-		return nil, nil
-	}
 	return pg.Read(ctx, db, pgx.RowToStructByPos[ManualRun], sql("manual_runs"), tenant, names)
 }

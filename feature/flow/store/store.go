@@ -1,4 +1,4 @@
-// Package store holds the SQL of flows. All of it needs migration.Tasks, whose file describes the columns.
+// Package store holds the SQL of flows. The migration 0027_job_endings.sql describes the columns.
 package store
 
 import (

@@ -8,7 +8,7 @@ from (
   from waggle.group_metric
   -- The row comparison rules out group_metric_age, which has the rows of all groups.
   where queue_id = $1 and (group_name, minutes, bucket) between ($2::text, $3::int, $5) and ($2, $3, now())
-  /*idle union all
+  union all
   select b.bucket, 0, 0, 0, 0, 0, 0, count(distinct p.digest)
   from waggle.idle_period p
   cross join lateral generate_series(
@@ -16,7 +16,7 @@ from (
     least(now(), coalesce(nullif(p.until, 'infinity'), (select r.seen_at from waggle.idle_run r where r.id = p.run))),
     make_interval(mins => $4)) b (bucket)
   where p.queue_id = $1 and p.group_name = $2 and p.until >= $5 and b.bucket >= date_trunc('minute', p.since)
-  group by 1 idle*/
+  group by 1
 ) m
 group by 1
 order by 1

@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sqlfs"
 	"waggle/internal/storage/sweep"
 	"waggle/pg"
@@ -19,11 +18,6 @@ import (
 var files embed.FS
 
 var sql = sqlfs.MustLoad(files).Text
-
-// withIdle returns a statement that also reads idle periods, if the schema has them.
-func withIdle(db *pg.DB, name string) string {
-	return sqlfs.WithPart(sql(name), "idle", db.HasStep(migration.IdleQueues))
-}
 
 // CoarseMinutes is the length of the rows that are kept for days. Each count is also in a row of one minute.
 const CoarseMinutes = 30
@@ -42,7 +36,7 @@ type Group struct {
 
 // FindGroup returns nil unless the tenant's queue has the group.
 func FindGroup(ctx context.Context, db *pg.DB, tenant uuid.UUID, queue, group string) (*Group, error) {
-	found, err := pg.Read(ctx, db, pgx.RowToAddrOfStructByPos[Group], withIdle(db, "find_group"), tenant, queue, group)
+	found, err := pg.Read(ctx, db, pgx.RowToAddrOfStructByPos[Group], sql("find_group"), tenant, queue, group)
 	if len(found) == 0 {
 		return nil, err
 	}
@@ -72,7 +66,7 @@ func Series(ctx context.Context, db *pg.DB, g *Group, span time.Duration, minute
 		rowMinutes = CoarseMinutes
 	}
 	from := g.Now.Add(-span).Truncate(time.Duration(minutes) * time.Minute)
-	query := withIdle(db, "series")
+	query := sql("series")
 	return pg.Read(ctx, db, pgx.RowToStructByPos[Point], query, g.Queue, g.Name, rowMinutes, minutes, from)
 }
 
@@ -90,7 +84,7 @@ type Worker struct {
 
 // Workers lists connected workers by name and host.
 func Workers(ctx context.Context, db *pg.DB, g *Group, limit int) ([]Worker, error) {
-	return pg.Read(ctx, db, pgx.RowToStructByPos[Worker], withIdle(db, "workers"), g.Queue, g.Name, g.Now, limit)
+	return pg.Read(ctx, db, pgx.RowToStructByPos[Worker], sql("workers"), g.Queue, g.Name, g.Now, limit)
 }
 
 // Expire deletes some of the workers that have left, and of the rows that are older than their kind is kept.

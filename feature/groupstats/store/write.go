@@ -30,7 +30,7 @@ func Write(ctx context.Context, db *pg.DB, counts map[tally.Group]*tally.Counts,
 
 	queue := func(batch *pgx.Batch) {
 		queueWorkers(batch, sightings, connected)
-		queueCounts(batch, withIdle(db, "write_counts"), groups)
+		queueCounts(batch, sql("write_counts"), groups)
 	}
 	return db.WriteBatch(ctx, queue, func() bool { return true })
 }

@@ -10,11 +10,11 @@ cross join lateral (
   select count(*) as workers from (
     select w.digest from waggle.group_worker w
     where w.queue_id = i.queue_id and w.group_name = i.group_name and w.expires_at > now()
-    /*idle union
+    union
     select p.digest from waggle.idle_period p
     cross join lateral (select * from waggle.idle_run r where r.id = p.run limit 1) r
     where p.queue_id = i.queue_id and p.group_name = i.group_name and p.until = 'infinity'
-      and r.expires_at > now() and r.seen_at <= clock_timestamp() idle*/
+      and r.expires_at > now() and r.seen_at <= clock_timestamp()
   ) w
 ) c
 cross join (values (1), ($9::int)) r (minutes)

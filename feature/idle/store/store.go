@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/tally"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sqlfs"
 	"waggle/internal/storage/sweep"
 	"waggle/pg"
@@ -58,7 +57,7 @@ type Update struct {
 // Write stores the update in one transaction. It stores nothing if the run cannot go on.
 func Write(ctx context.Context, db *pg.DB, u Update) (stored bool, err error) {
 	err = db.Write(ctx, func(tx pg.Tx) error {
-		err := tx.QueryRow(ctx, sql("hold_run"), u.Run, u.IsFirst, migration.IdleQueues).Scan(&stored)
+		err := tx.QueryRow(ctx, sql("hold_run"), u.Run, u.IsFirst).Scan(&stored)
 		if err != nil || !stored {
 			return err
 		}

@@ -30,13 +30,10 @@ type Deferred struct {
 	KeyCancelled bool
 }
 
-// FindDeferred finds nothing before migration.JobEndings.
+// FindDeferred returns what is recorded of a delayed or spooled job.
 func FindDeferred(
 	ctx context.Context, db *pg.DB, tenant uuid.UUID, queue, timerKey string, id uuid.UUID,
 ) (*Deferred, error) {
-	if !db.HasStep(migration.JobEndings) {
-		return &Deferred{}, nil
-	}
 	return readOne[Deferred](ctx, db, "find_deferred", tenant, queue, id, timerKey)
 }
 
@@ -51,9 +48,6 @@ func FindTimer(ctx context.Context, db *pg.DB, tenant uuid.UUID, queue string, i
 
 // FindDropped returns why a group has passed a job unprocessed, or nothing if that is not recorded.
 func FindDropped(ctx context.Context, db *pg.DB, job jobinfo.Place) (jobinfo.Reason, error) {
-	if !db.HasStep(migration.JobEndings) {
-		return "", nil
-	}
 	return pg.ReadValue[jobinfo.Reason](ctx, db, sql("find_dropped"),
 		job.Group, job.Partition, job.Offset, migration.JobEndings)
 }
@@ -61,10 +55,6 @@ func FindDropped(ctx context.Context, db *pg.DB, job jobinfo.Place) (jobinfo.Rea
 // ForgetSeeks deletes a batch of the ranges that a seek has dropped before an older build last ran. Such a build moves
 // a group back without shortening them. It must finish before the registry forgets that build.
 func ForgetSeeks(ctx context.Context, db *pg.DB) (rows int64, more bool, _ error) {
-	if !db.HasStep(migration.JobEndings) {
-		return 0, false, nil
-	}
-
 	const batch = 2000
 	err := db.Write(ctx, func(tx pg.Tx) error {
 		deleted, err := tx.Exec(ctx, sql("forget_seeks"), migration.JobEndings, batch)
@@ -74,7 +64,7 @@ func ForgetSeeks(ctx context.Context, db *pg.DB) (rows int64, more bool, _ error
 	return rows, rows == batch, err
 }
 
-// ExpireEndings is Expire for the tables of migration.JobEndings.
+// ExpireEndings is Expire for the records of delayed, spooled and dropped jobs.
 func ExpireEndings(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 2000
 	return sweep.Run(ctx, fenced, sql("expire_endings"), batch)
@@ -94,8 +84,7 @@ type Ending struct {
 	HasCopy bool
 }
 
-// ReadEndings returns an Ending for each job. They are of one group, and there is at least one. It needs
-// migration.JobEndings.
+// ReadEndings returns an Ending for each job. They are of one group, and there is at least one.
 func ReadEndings(ctx context.Context, db *pg.DB, jobs []jobinfo.Place) ([]Ending, error) {
 	dropped := strings.NewReplacer("$2", "j.partition_id", "$3", "j.record_offset").Replace(sql("find_dropped"))
 	query := strings.Replace(sql("read_endings"), "/*dropped*/", dropped, 1)

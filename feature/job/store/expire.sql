@@ -24,7 +24,13 @@ with recursive swept as materialized (
       where h.group_id = r.group_id and h.recorded_at <= coalesce((
         select now() - interval '1 second' * g.history_seconds from waggle.consumer_group g where g.id = r.group_id), 'infinity')
         and h.recorded_at >= coalesce(($2::jsonb ->> r.group_id::text)::timestamptz, '-infinity')
-        /*flows*/
+        -- Keeps the outcomes that a flow has yet to copy.
+        and case when h.state <> '' and (select g.flows from waggle.consumer_group g where g.id = r.group_id) then (
+          select true from waggle.flow_job j
+          where j.partition_id = h.partition_id and j.group_id = h.group_id and j.state in ('running', 'replayed')
+            and j.record_offset >= h.first_offset and j.record_offset < h.first_offset + 64
+            and h.members & (1::bigint << (j.record_offset % 64)::int) <> 0
+          order by j.state, j.record_offset limit 1) end is null
       order by h.recorded_at limit $1::int for update skip locked
     ) h
     limit $1::int))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"embed"
 	"encoding/binary"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,7 +13,6 @@ import (
 	timerstore "waggle/feature/timer/store"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sqlfs"
 	"waggle/internal/storage/sweep"
 	"waggle/pg"
@@ -97,7 +95,7 @@ func CancelTimer(
 		tag, err := tx.Exec(ctx, sql("cancel_timer"), [16]byte(tenant), queue, timerKey, id)
 		found = tag.RowsAffected() > 0
 		audit.Count(tx, "jobs", tag.RowsAffected())
-		if found && db.HasStep(migration.JobEndings) {
+		if found {
 			_, err = tx.Exec(ctx, sql("record_cancelled"), tenant, queue, timerKey, id)
 		}
 		return err
@@ -135,9 +133,5 @@ func ReadHistory(ctx context.Context, db *pg.DB, job jobinfo.Place) ([]HistoryRo
 // Expire deletes one batch each of history, cancelled messages and cancelled timers that are no longer needed.
 func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 2000
-	query := sql("expire")
-	if db.HasStep(migration.Tasks) {
-		query = strings.Replace(query, "/*flows*/", sql("expire_flows"), 1)
-	}
-	return sweep.Run(ctx, fenced, query, batch)
+	return sweep.Run(ctx, fenced, sql("expire"), batch)
 }

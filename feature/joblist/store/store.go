@@ -1,4 +1,4 @@
-// Package store holds the SQL of job lists. All of it needs migration.Tasks, and none of it locks or changes anything.
+// Package store holds the SQL of job lists. None of it locks or changes anything.
 package store
 
 import (

@@ -6,7 +6,6 @@ import (
 	"embed"
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
@@ -55,13 +54,4 @@ func Update(ctx context.Context, db *pg.DB, change func([]Entry) []Entry) ([]Ent
 		return nil, fmt.Errorf("assign Kafka node IDs: %w", err)
 	}
 	return changed, nil
-}
-
-// SinceEarlierLeft returns the time, at most limit, since a Kafka broker that does not know a migration shut down.
-func SinceEarlierLeft(ctx context.Context, db *pg.DB, step int, limit time.Duration) (time.Duration, error) {
-	seconds, err := pg.ReadValue[float64](ctx, db, sql("since_earlier_left"), step, limit.Seconds())
-	if err != nil {
-		return 0, fmt.Errorf("read the shutdowns of earlier Kafka brokers: %w", err)
-	}
-	return time.Duration(seconds * float64(time.Second)), nil
 }

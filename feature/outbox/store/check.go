@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -13,10 +12,6 @@ import (
 
 // builtInName is for parameters, which are not rewritten for the schema as statements are.
 func (t Table) builtInName() string { return t.DB.Schema().Table("outbox") }
-
-// ErrNotMigrated means that applications can insert into waggle.outbox, but the schema version does not allow relaying.
-var ErrNotMigrated = errors.New("has rows that are not relayed at this schema version; " +
-	"run `waggle migrate up` and `waggle migrate finalize`")
 
 // Check returns an error if the table's definition or settings can hide, hold up or reorder rows. deletes says whether
 // rows are deleted from an application's table.
@@ -56,18 +51,4 @@ func (t Table) checkStates(ctx context.Context) error {
 	const format = "the rows of table %s have states such as %q, and only 'pending' is relayed; " +
 		"insert rows with that state, or map state to a new name in columnMapping"
 	return fmt.Errorf(format, t.Own.Name, unknown[0])
-}
-
-// CheckUnmigrated returns ErrNotMigrated if waggle.outbox exists and has pending rows.
-func (t Table) CheckUnmigrated(ctx context.Context) error {
-	exists, err := pg.ReadValue[bool](ctx, t.DB, sql("builtin_exists"))
-	if err != nil || !exists {
-		return err
-	}
-
-	last, err := t.sequence(ctx, "last_pending")
-	if err != nil || last == 0 {
-		return err
-	}
-	return t.DB.Schema().Explain(fmt.Errorf("%s %w", t.builtInName(), ErrNotMigrated))
 }

@@ -1,4 +1,4 @@
-// Package store holds the SQL of unique jobs. All of it needs migration.Tasks.
+// Package store holds the SQL of unique jobs.
 package store
 
 import (

@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/audit"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 
@@ -33,11 +32,8 @@ type State struct {
 	Marker string
 }
 
-// ReadState returns pg.ErrNotFinalized before the migration.
+// ReadState reads what the database knows of its object store.
 func ReadState(ctx context.Context, db *pg.DB) (*State, error) {
-	if err := db.RequireStep(ctx, migration.Objects); err != nil {
-		return nil, err
-	}
 	return only(pg.Read(ctx, db, pgx.RowToAddrOfStructByPos[State], sql("state")))
 }
 

@@ -27,7 +27,7 @@ type Cancelled struct {
 	Zstd, Sealed bool
 }
 
-// QueueKeepCancelled precedes the QueueCancel of a delayed push. It needs migration.JobControl.
+// QueueKeepCancelled precedes the QueueCancel of a delayed push.
 func QueueKeepCancelled(batch *pgx.Batch, t *Timer) {
 	if _, isOfApp := taskinfo.AppOf(t.Queue); isOfApp {
 		batch.Queue(sql("keep_cancelled"), t.Tenant, t.Queue, t.Key, t.OwnOnly, t.ProducerSub, nil)

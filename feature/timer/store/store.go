@@ -14,7 +14,6 @@ import (
 
 	"waggle/internal/domain/grant"
 	"waggle/internal/storage/sqlfs"
-	"waggle/internal/storage/stamps"
 	"waggle/pg"
 )
 
@@ -68,8 +67,6 @@ func (t *Timer) Schedule(at time.Time, delay time.Duration) {
 	}
 }
 
-var insert, upsert = stamps.Parse(sql("insert")), stamps.Parse(sql("upsert"))
-
 var scanTimer = pgx.RowToAddrOfStructByPos[Timer]
 
 func column[T any](timers []*Timer, field func(*Timer) T) []T {
@@ -107,10 +104,10 @@ func contents(timers []*Timer) []any {
 }
 
 // QueueInsert adds the storing of timers to a batch, and leaves those out whose keys are taken. inserted gets the
-// message IDs of the others, and their DeliverAt is set. stamped says whether the schema has migration.Stamps.
-func QueueInsert(batch *pgx.Batch, stamped bool, timers []*Timer, inserted map[uuid.UUID]bool) {
+// message IDs of the others, and their DeliverAt is set.
+func QueueInsert(batch *pgx.Batch, timers []*Timer, inserted map[uuid.UUID]bool) {
 	if len(timers) > 0 {
-		batch.Queue(insert.Text(stamped), contents(timers)...).Query(scanStored(timers, inserted))
+		batch.Queue(sql("insert"), contents(timers)...).Query(scanStored(timers, inserted))
 	}
 }
 
@@ -143,7 +140,7 @@ func MessageIDs(ctx context.Context, tx pg.Tx, timers []*Timer) ([][16]byte, err
 
 // QueueUpsert adds the storing of distinct timers to a batch. created is filled by message ID. It gets no entry
 // for a timer that was not stored because of OwnOnly. The DeliverAt of the others is set.
-func QueueUpsert(batch *pgx.Batch, stamped bool, timers []*Timer, created map[uuid.UUID]bool) {
+func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) {
 	if len(timers) == 0 {
 		return
 	}
@@ -155,7 +152,7 @@ func QueueUpsert(batch *pgx.Batch, stamped bool, timers []*Timer, created map[uu
 		}
 	}
 
-	batch.Queue(upsert.Text(stamped), append(contents(timers), ownOnly)...).Query(scanStored(timers, created))
+	batch.Queue(sql("upsert"), append(contents(timers), ownOnly)...).Query(scanStored(timers, created))
 }
 
 // QueueCancel adds the removal of a timer to a batch. If the timer exists, its transaction ID, message ID and
@@ -173,8 +170,7 @@ func QueueCancel(batch *pgx.Batch, t *Timer) {
 	}
 }
 
-// QueueEndPush adds a record for the status of the delayed push that t is about to cancel or replace. It needs
-// migration.JobEndings.
+// QueueEndPush adds a record for the status of the delayed push that t is about to cancel or replace.
 func QueueEndPush(batch *pgx.Batch, t *Timer, cancels bool) {
 	ending := "replaced"
 	if cancels {

@@ -1,5 +1,5 @@
--- Read: the current snapshot and time; whether a registered broker knows less than step $2; the queues with notices that snapshot $1 could
--- not see; and those of the first $4 segments since $3, with the number of those segments. Runs at any schema step. Locks nothing.
+-- Read: the current snapshot and time; the queues with notices that snapshot $1 could
+-- not see; and those of the first $3 segments since $2, with the number of those segments. Locks nothing.
 with unseen (first, next) as (
   select format('change:%20s:', pg_snapshot_xmax($1::text::pg_snapshot)), format('change:%20s:', pg_snapshot_xmax(pg_current_snapshot()))
   where $1 is not null
@@ -7,10 +7,9 @@ with unseen (first, next) as (
   select format('change:%20s:', xid), format('change:%20s;', xid)
   from pg_snapshot_xip($1::text::pg_snapshot) xid where pg_visible_in_snapshot(xid, pg_current_snapshot())
 ), appended as materialized (
-  select s.partition_id from waggle.segment s where s.created_at >= $3::timestamptz order by s.created_at limit $4::int
+  select s.partition_id from waggle.segment s where s.created_at >= $2::timestamptz order by s.created_at limit $3::int
 )
 select pg_current_snapshot()::text, clock_timestamp(),
-       (select true from waggle.broker b where b.system_knows < $2::int limit 1) is not null,
        array(select distinct split_part(n.name, ':', 3)::bigint
              from unseen u
              cross join lateral (select s.name from waggle.setting s where s.name >= u.first and s.name < u.next offset 0) n),

@@ -9,7 +9,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
@@ -28,8 +27,6 @@ type Reading struct {
 	Snapshot string
 	// Now is the database's time.
 	Now time.Time
-	// HasOldBroker says that a registered broker writes no notices.
-	HasOldBroker bool
 	// Noticed and Appended are queue IDs.
 	Noticed, Appended []int64
 	// Segments counts those that were read for Appended.
@@ -39,7 +36,7 @@ type Reading struct {
 // Read returns the notices that a snapshot could not see, or none for nil. It also reads up to limit recent segments.
 func Read(ctx context.Context, db *pg.DB, snapshot *string, since time.Time, limit int) (Reading, error) {
 	scan := pgx.RowToStructByPos[Reading]
-	rows, err := pg.ReadIndexed(ctx, db, scan, sql("read_notices"), snapshot, migration.IdleQueues, since, limit)
+	rows, err := pg.ReadIndexed(ctx, db, scan, sql("read_notices"), snapshot, since, limit)
 	if err != nil {
 		return Reading{}, fmt.Errorf("read change notices: %w", err)
 	}

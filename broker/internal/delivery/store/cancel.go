@@ -11,7 +11,7 @@ import (
 	"waggle/pg"
 )
 
-// EnableCancels sets JobSettings.Cancels. It needs migration.JobControl.
+// EnableCancels sets JobSettings.Cancels.
 func EnableCancels(batch *pgx.Batch, group int64) {
 	batch.Queue(statements.Text("enable_cancels"), group)
 }

@@ -21,10 +21,10 @@ with live as materialized (
   returning m.*, l.ord, h.last_id
 ), inserted as (
   insert into waggle.open_message (group_id, id, partition_id, first_offset, members, hashes, leased, rejected, attempts, failures,
-                                   expiries, due_at, first_delivered_at, lease, last_error /*stamp , stamp stamp*/
+                                   expiries, due_at, first_delivered_at, lease, last_error, stamp
                                    /*tracked , cancelled, redelivered_at tracked*/ /*routed , task, task_value routed*/)
   select $1, d.last_id + d.ord, d.partition_id, d.first_offset, ($7::bigint[])[d.ord], ($8::bytea[])[d.ord], true, d.rejected,
-         d.attempts, d.failures, d.expiries, d.due_at, d.first_delivered_at, d.lease, d.last_error /*stamp , d.stamp stamp*/
+         d.attempts, d.failures, d.expiries, d.due_at, d.first_delivered_at, d.lease, d.last_error, d.stamp
          /*tracked , d.cancelled, d.redelivered_at tracked*/ /*routed , d.task, d.task_value routed*/
   from deleted d where d.ord <= cardinality($7::bigint[])
 ), summary as materialized (

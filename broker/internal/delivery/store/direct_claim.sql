@@ -45,10 +45,10 @@ with live as materialized (
                       and l.members & (1::bigint << (i.record_offset % 64)::int) <> 0)
 ), inserted as (
   insert into waggle.open_message (group_id, id, partition_id, first_offset, members, hashes, leased, rejected, attempts, failures,
-                                   expiries, due_at, first_delivered_at, lease, last_error /*stamp , stamp stamp*/
+                                   expiries, due_at, first_delivered_at, lease, last_error, stamp
                                    /*routed , task, task_value routed*/)
   select $1, h.last_id + i.ord, i.partition_id, i.record_offset - i.record_offset % 64, 1::bigint << (i.record_offset % 64)::int,
-         i.hashes, true, false, 1, 0, 0, h.now + $7::interval, h.now, $6::uuid, '' /*stamp , h.now stamp*/
+         i.hashes, true, false, 1, 0, 0, h.now + $7::interval, h.now, $6::uuid, '', h.now
          /*routed , ($19::text[])[i.ord], '' routed*/
   from head h, input i
 ), moved as (

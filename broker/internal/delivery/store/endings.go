@@ -17,7 +17,7 @@ type Dropped struct {
 	Reason jobinfo.Reason
 }
 
-// QueueDropped records the ranges of a locked group when the bundle commits. It needs migration.JobEndings.
+// QueueDropped records the ranges of a locked group when the bundle commits.
 func QueueDropped(tx *pg.BundleTx, group int64, ranges []Dropped) {
 	places := make([]Place, len(ranges))
 	ends := make([]int64, len(ranges))
@@ -30,7 +30,7 @@ func QueueDropped(tx *pg.BundleTx, group int64, ranges []Dropped) {
 	tx.Queue(statements.Text("insert_dropped"), group, partitions, firsts, ends, reasons)
 }
 
-// QueueDeferred records the place of each message ID when the bundle commits. It needs migration.JobEndings.
+// QueueDeferred records the place of each message ID when the bundle commits.
 func QueueDeferred(tx *pg.BundleTx, ids []uuid.UUID, places []Place) {
 	partitions, offsets := placeColumns(places)
 	tx.Queue(statements.Text("insert_deferred"), ids, partitions, offsets)

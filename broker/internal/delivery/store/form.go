@@ -2,15 +2,11 @@ package store
 
 import (
 	"strings"
-
-	"waggle/internal/storage/stamps"
 )
 
 // Form selects the optional parts of statements.
 type Form struct {
-	// Stamped says that the schema has migration.Stamps.
-	Stamped bool
-	// Tracked says that the group has history or cancellations, and so that the schema has migration.JobControl.
+	// Tracked says that the group has history or cancellations.
 	// Statements have those parts in comments of the form /*tracked ... tracked*/.
 	Tracked bool
 	// Routed says that the group is routed by task, which implies Tracked. Its comments are /*routed ... routed*/.
@@ -24,16 +20,15 @@ func (f Form) Covers(jobs JobSettings) bool {
 
 // variants holds all forms of a statement.
 type variants struct {
-	untracked stamps.Statement
+	untracked string
 	tracked   string
 	routed    string
 }
 
 func parseVariants(text string) variants {
-	untracked := stamps.Parse(text)
-	tracked := strings.NewReplacer("/*tracked", "", "tracked*/", "").Replace(untracked.Text(true))
+	tracked := strings.NewReplacer("/*tracked", "", "tracked*/", "").Replace(text)
 	routed := strings.NewReplacer("/*routed", "", "routed*/", "").Replace(tracked)
-	return variants{untracked: untracked, tracked: tracked, routed: routed}
+	return variants{untracked: text, tracked: tracked, routed: routed}
 }
 
 func (v variants) text(form Form) string {
@@ -43,5 +38,5 @@ func (v variants) text(form Form) string {
 	if form.Tracked {
 		return v.tracked
 	}
-	return v.untracked.Text(form.Stamped)
+	return v.untracked
 }

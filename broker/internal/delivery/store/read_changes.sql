@@ -2,7 +2,7 @@
 -- agree even without the group's lock. The columns are those of read_rows.sql, and a last one that is null for a row. A change uses
 -- the first three. Locks nothing.
 select m.id, m.partition_id, m.first_offset, m.members, m.hashes, m.leased, m.rejected, m.attempts, m.failures, m.expiries,
-       m.due_at, m.first_delivered_at, m.lease, m.last_error, m.replayed, coalesce(/*stamp m.stamp, stamp*/ null::timestamptz),
+       m.due_at, m.first_delivered_at, m.lease, m.last_error, m.replayed, m.stamp,
        coalesce(/*tracked m.cancelled, tracked*/ false), coalesce(/*tracked m.redelivered_at, tracked*/ null::timestamptz),
        coalesce(/*routed m.task, routed*/ null::text), coalesce(/*routed m.task_value, routed*/ null::bytea),
        null::bigint[]

@@ -212,10 +212,7 @@ func rowArguments(group int64, rows []Row, form Form) []any {
 
 	arguments := []any{
 		group, ids, partitions, firstOffsets, members, hashes, leased, rejected,
-		attempts, failures, expiries, due, firstDelivered, leases, lastErrors, replayed,
-	}
-	if form.Stamped || form.Tracked {
-		arguments = append(arguments, stamp)
+		attempts, failures, expiries, due, firstDelivered, leases, lastErrors, replayed, stamp,
 	}
 	if !form.Tracked {
 		return arguments

@@ -3,8 +3,8 @@
 --
 -- A failover after the scan can lose the row, move the start back, shorten the log and give the IDs to other rows. So the group must
 -- still have the name $7, the partition the creation time $8, and the waiting messages must still begin by $9 and reach $10.
-insert into waggle.archive as a (partition_id, group_name, holder, held_until /*stamp , stamp stamp*/)
-select $1, g.name, $3, clock_timestamp() + make_interval(secs => $4) /*stamp , clock_timestamp() stamp*/
+insert into waggle.archive as a (partition_id, group_name, holder, held_until, stamp)
+select $1, g.name, $3, clock_timestamp() + make_interval(secs => $4), clock_timestamp()
 from (select * from waggle.consumer_group g where g.id = $2 limit 1) g
 cross join lateral (select q.id, q.options from waggle.queue q where q.id = g.queue_id limit 1) q
 join (select * from waggle.partition p where p.id = $1 limit 1) p on p.queue_id = q.id
@@ -19,6 +19,5 @@ cross join lateral (
 where not g.paused and not q.options @> '{"paused": true}'
   and g.name = $7 and p.created_at = $8 and w.start >= $9::bigint and greatest(w.start, w.high) >= $10::bigint
   and (r.partition_id is not null or $5::bigint = 0 and $6::text = '')
-on conflict (partition_id, group_name) do update set holder = excluded.holder, held_until = excluded.held_until
-  /*stamp , stamp = excluded.stamp stamp*/
+on conflict (partition_id, group_name) do update set holder = excluded.holder, held_until = excluded.held_until, stamp = excluded.stamp
 where a.next_offset = $5 and coalesce(a.object_name, '') = $6 and (a.held_until <= clock_timestamp() or a.holder = excluded.holder)

@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/feature"
-	"waggle/internal/storage/stamps"
 	"waggle/pg"
 )
 
@@ -67,7 +66,7 @@ func (l *Lease) Complete(ctx context.Context, end int64) error {
 func (l *Lease) write(ctx context.Context, statement string, args ...any) error {
 	var held bool
 	err := l.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) error {
-		tag, err := tx.Tx().Exec(ctx, stamps.Parse(sql(statement)).Text(tx.Stamped), args...)
+		tag, err := tx.Tx().Exec(ctx, sql(statement), args...)
 		held = tag.RowsAffected() > 0
 		return err
 	})

@@ -44,8 +44,8 @@ cross join lateral (
   select r.free and coalesce(
     a.object_name is not null or r.removed > 0 or c.committed + 1 < a.next_offset or c.committed is null and r.high > 0
     or s.bytes >= $7::bigint or s.oldest <= clock_timestamp() - make_interval(secs => $8::float8)
-    /*stamp or s.oldest > clock_timestamp() + interval '1 second'
-       and (a.stamp between clock_timestamp() - make_interval(secs => $8) and clock_timestamp()) is not true stamp*/,
+    or s.oldest > clock_timestamp() + interval '1 second'
+       and (a.stamp between clock_timestamp() - make_interval(secs => $8) and clock_timestamp()) is not true,
     false) as due
 ) w
 where w.due or p.name = (select max(name) from page)

@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/storage/sqlfs"
-	"waggle/internal/storage/stamps"
 	"waggle/internal/storage/sweep"
 	"waggle/pg"
 )
@@ -91,13 +90,11 @@ type Query struct {
 	// Messages are due once they fill Bytes, or the oldest has reached Age.
 	Bytes int64
 	Age   time.Duration
-	// Stamped says that the schema has migration.Stamps.
-	Stamped bool
 }
 
 // Scan returns the page's partitions that are due, and the query for the next page, or nil at the end.
 func Scan(ctx context.Context, db pg.Queries, g Group, q Query) (due []Partition, next *Query, err error) {
-	rows, err := db.Query(ctx, stamps.Parse(sql("scan")).Text(q.Stamped),
+	rows, err := db.Query(ctx, sql("scan"),
 		g.QueueID, g.ID, g.Name, q.From, q.Inclusive, q.Limit, q.Bytes, q.Age.Seconds())
 	if err != nil {
 		return nil, nil, fmt.Errorf("scan partitions: %w", err)

@@ -73,7 +73,7 @@ func Measure(ctx context.Context, db Database, lags []Lag, atLeast time.Duration
 			positions = append(positions, i)
 		}
 	}
-	if len(examined) == 0 || !db.HasStep(migration.Teams) {
+	if len(examined) == 0 {
 		return due, nil
 	}
 

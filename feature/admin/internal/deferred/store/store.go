@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/storage/migration"
 	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
@@ -26,10 +25,6 @@ type Place struct {
 
 // FindPlace returns the place that is recorded for a tenant's message ID, or the zero place.
 func FindPlace(ctx context.Context, db *pg.DB, tenant, id uuid.UUID) (Place, error) {
-	if !db.HasStep(migration.JobEndings) {
-		return Place{}, nil
-	}
-
 	found, err := pg.Read(ctx, db, pgx.RowToStructByPos[Place], sql("find_place"), tenant, id)
 	if len(found) == 0 {
 		return Place{}, err
