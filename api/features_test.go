@@ -220,14 +220,6 @@ func TestFeatureLimitsApplyPerTenant(t *testing.T) {
 	}
 }
 
-func TestFeaturesStartWithFinalize(t *testing.T) {
-	s := newFeatureServer(t, node.FeatureLimits{})
-	s.expect(`GET kv/n/a`, `503 {"error":"kv_unavailable","reason":"migration_required"…waggle migrate finalize`)
-	s.database.Finalize(t)
-	s.expect(`POST timers [`+timerOperation("k", `,"delayMs":0`)+`]`, `200 `)
-	s.expect(`GET pop/queue/q?wait=true`, `200 …"data":1`)
-}
-
 func TestEphemeralRoutes(t *testing.T) {
 	s := newFeatureServer(t, node.FeatureLimits{})
 	s.expect(`GET ephemeral/queues/q/depth`, `404 …"code":"ephemeral_queue_not_found"`)

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/pg"
 )
 
 func (d *double) ConfigureGroup(context.Context, broker.ConfigureGroupRequest) (broker.GroupSettings, error) {
@@ -112,7 +111,6 @@ func TestGroupSettingsFailures(t *testing.T) {
 		{"PUT", &broker.InvalidOptionError{Invalid: []string{"maxInFlight"}}, 400, `"invalid":["maxInFlight"]`},
 		{"PUT", &broker.InvalidFilterError{Setting: "filter", Position: 7}, 400, `"invalid":["filter"],"position":7`},
 		{"PUT", fmt.Errorf("%w: open messages", broker.ErrDeliveryChange), 409, `"code":"delivery_change"`},
-		{"PUT", pg.ErrNotFinalized, 409, "`waggle migrate finalize`\",\"code\":\"migration_required\""},
 		{"PUT", broker.ErrLimit, 500, `"reason":"tenant_limit"`},
 	} {
 		f.err = c.err

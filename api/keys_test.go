@@ -49,8 +49,3 @@ func TestReadingByKey(t *testing.T) {
 		s.expect(`GET resources/keys?`+query, want)
 	}
 }
-
-func TestReadingByKeyNeedsAFinalizedDatabase(t *testing.T) {
-	s := newFeatureServer(t, node.FeatureLimits{})
-	s.expect(`GET resources/keys?queue=q&key=k`, `409 …waggle migrate finalize…"migration_required"`)
-}

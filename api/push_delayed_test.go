@@ -55,24 +55,6 @@ func TestDelayedItemsAreValidatedAndLimited(t *testing.T) {
 	expect(later, `201 …"queued"…"failed"…switched off`, `403 …timers_disabled`)
 }
 
-func TestDelayedItemsAreRefusedBeforeFinalize(t *testing.T) {
-	s := newFeatureServer(t, node.FeatureLimits{})
-	const items = `"items":[{"queue":"q","payload":1,"delayMs":0},{"queue":"q","payload":2}]`
-
-	s.expect(`POST transaction {"operations":[{"type":"push",`+items+`}]}`,
-		`200 …"success":false…"migration_required"…waggle migrate finalize`)
-	s.expect(`GET pop/queue/q`, `204 `)
-	s.expect(`POST push {`+items+`}`, `201 …"failed"…"migration_required"…waggle migrate finalize…"queued"`)
-
-	c := testkit.NewClient(t, s.url)
-	supported, err := c.SupportsDelay(t.Context())
-	require.NoError(t, err)
-	require.False(t, supported)
-	err = client.NewStream[int](c, "q").Send(t.Context(), 1, client.WithDelay(time.Second))
-	require.ErrorIs(t, err, client.ErrUnsupported)
-	require.NotErrorIs(t, err, client.ErrDelayIgnored)
-}
-
 func TestAWriteOnlyTokenOwnsTheTimerOfItsDelayedPush(t *testing.T) {
 	t.Parallel()
 	as := startWithTokens(t)

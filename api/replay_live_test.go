@@ -193,10 +193,7 @@ func TestARefusedReplayKeepsTheDeadLetter(t *testing.T) {
 		require.Equal(t, id, l.newestDeadLetter())
 	}
 
-	refused("migration_required", "waggle migrate finalize")
 	require.Equal(t, [2]int{0, 2}, l.replayMany(`"dryRun":true,"scope":"queue"`))
-
-	l.finalize()
 	require.Equal(t, [2]int{1, 0}, l.replayMany(`"consumerGroup":"billing"`))
 	l.ask(http.StatusOK, "DELETE", "/api/v1/consumer-groups/mailer?deleteMetadata=true", "")
 	refused("replay_refused", "mailer")

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
-	"waggle/fault"
 	"waggle/internal/domain/payload"
 	"waggle/pg/schema"
 )
@@ -36,10 +35,6 @@ func TestBinaryPayloadsHoldTheirQueueInFormat4(t *testing.T) {
 	b := tb.brokers[0]
 	push := func(item PushItem) PushResult { return b.Push(t.Context(), DefaultTenant, "", []PushItem{item})[0] }
 	floor := func() int { return tb.number("select record_floor from waggle.gate") }
-
-	refused := push(binaryItem(0))
-	require.Equal(t, fault.MigrationRequired, refused.Cause.Reason)
-	require.Contains(t, refused.Reason, "binary payloads need a finalized database")
 
 	tb.finalize()
 	tb.encrypt(b, "q", true)

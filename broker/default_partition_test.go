@@ -91,18 +91,12 @@ func TestALookupFindsDuplicatesInTheDefaultPartition(t *testing.T) {
 	require.True(t, lookup.Cached(0))
 }
 
-func TestDefaultPartitionIsCheckedAndNeedsCurrentBrokers(t *testing.T) {
+func TestDefaultPartitionIsChecked(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 1)
 	for _, bad := range []any{"", -1, 1.5, true, "a\x00", "a\n"} {
 		require.ErrorAs(t, tb.setOptions(map[string]any{"defaultPartition": bad}), new(*InvalidOptionError), "%q", bad)
 	}
-
-	_, err := tb.connect().Exec(t.Context(), `insert into waggle.broker
-		(start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
-		values (gen_random_uuid(), 'old', '0.3.0', '', '', 1, 15, 3, 1, 2, now() + interval '1 hour')`)
-	require.NoError(t, err)
-	require.ErrorAs(t, tb.setOptions(map[string]any{"defaultPartition": 0}), new(*OptionNotKnownError))
 	require.NoError(t, tb.setOptions(map[string]any{"defaultPartition": DefaultPartition}))
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
-	"waggle/fault"
 	"waggle/internal/domain/keyhash"
 	"waggle/pg/schema"
 )
@@ -19,24 +18,17 @@ func keyedItem(key string, i int) PushItem {
 	return keyed
 }
 
-func TestMetadataNeedsAFinalizedDatabase(t *testing.T) {
+func TestMetadataRaisesTheRecordFloorAndIsRefusedDuringADowngrade(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 1)
 	push := func(i int) PushResult {
 		return tb.brokers[0].Push(t.Context(), DefaultTenant, "", []PushItem{keyedItem("k", i)})[0]
 	}
-	refused := push(0)
-	require.Equal(t, fault.MigrationRequired, refused.Cause.Reason)
-	require.Contains(t, refused.Reason, "waggle migrate finalize")
-	_, err := tb.brokers[0].Transact(t.Context(), Transaction{Tenant: DefaultTenant, Operations: []Operation{{Push: new(keyedItem("k", 0))}}})
-	require.ErrorContains(t, err, "waggle migrate finalize")
-	require.Zero(t, tb.number("select count(*) from waggle.segment"))
 
-	tb.finalize()
 	require.Equal(t, Queued, push(0).Status)
 	require.Equal(t, 3, tb.number("select record_floor from waggle.gate"))
 
-	_, err = tb.migration().RecordsDown(t.Context(), schema.Queues{Names: []string{"q"}}, 2)
+	_, err := tb.migration().RecordsDown(t.Context(), schema.Queues{Names: []string{"q"}}, 2)
 	require.NoError(t, err)
 	require.Contains(t, push(1).Reason, "waggle migrate queue up")
 	require.Equal(t, 1, tb.number("select count(*) from waggle.segment"))

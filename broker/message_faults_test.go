@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/fault"
-	"waggle/pg"
 	"waggle/pg/pgtest"
 )
 
@@ -156,27 +155,6 @@ func TestRetentionKeepsOpenMessagesAndSettledOnesStaySettled(t *testing.T) {
 	j.testBundle.await("the removed message to be closed", func() bool { return j.rows() == 0 })
 	require.Equal(t, 3, j.committed())
 	j.take(0, 10)
-}
-
-func TestGroupSettingsNeedAFinalizedDatabase(t *testing.T) {
-	t.Parallel()
-	j := &jobs{testBundle: newBundle(t, 1), mode: PerKey}
-	b := j.brokers[0]
-
-	_, err := b.Pop(t.Context(), j.request(1))
-	require.ErrorIs(t, err, pg.ErrNotFinalized)
-	_, err = j.tryConfigure(ConfigureGroupRequest{Paused: new(true)})
-	require.ErrorIs(t, err, pg.ErrNotFinalized)
-	require.Zero(t, j.number("select count(*) from waggle.queue"))
-
-	j.mode = PerPartition
-	j.take(0, 1)
-	settings, err := b.GroupSettings(t.Context(), DefaultTenant, "jobs", "workers")
-	require.NoError(t, err)
-	require.Equal(t, GroupSettings{Delivery: PerPartition}, settings)
-
-	j.database.Finalize(t)
-	require.Equal(t, PerKey, j.configure(ConfigureGroupRequest{Delivery: new(PerKey)}).Delivery)
 }
 
 func TestStuckMessageDoesNotGrowMemoryOrTables(t *testing.T) {

@@ -108,7 +108,6 @@ func TestOnlyThePoisonMessageIsDeadLettered(t *testing.T) {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			t.Parallel()
 			tb := newBundle(t, 2)
-			require.ErrorIs(t, tb.setOptions(map[string]any{"deliveryLimit": 3}), ErrNotFinalized)
 			tb.finalize()
 			require.NoError(t, tb.setOptions(map[string]any{"deliveryLimit": 3}))
 			for i, name := range []string{"a", "b", "c"} {

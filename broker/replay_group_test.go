@@ -13,7 +13,6 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/txn"
 	"waggle/pg"
-	"waggle/pg/pgtest"
 )
 
 // inEveryMode runs the test for a group of each delivery mode, on two brokers.
@@ -466,13 +465,6 @@ func TestAGroupHasALimitedNumberOfReplays(t *testing.T) {
 	require.True(t, result.Full)
 	require.NotNil(t, result.Refused)
 	require.Equal(t, 1, j.letters())
-}
-
-func TestAGroupReplayNeedsAFinalizedDatabase(t *testing.T) {
-	t.Parallel()
-	b := newBundleIn(t, pgtest.New(t), 1).brokers[0]
-	_, err := b.ReplayMany(t.Context(), ReplayManyRequest{Tenant: DefaultTenant, Queue: "jobs"})
-	require.ErrorIs(t, err, pg.ErrNotFinalized)
 }
 
 func TestAnAckWithoutALeaseSettlesAnExpiredReplayAndNothingElse(t *testing.T) {

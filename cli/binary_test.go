@@ -9,7 +9,6 @@ import (
 
 	"waggle/client"
 	"waggle/internal/testkit"
-	"waggle/pg/pgtest"
 )
 
 // gzipStart is binary input that `push` would decompress in any format but raw.
@@ -142,12 +141,4 @@ func deadLettersAndTimersKeepTheirBytes(s testkit.Shell, c *client.Client) {
 	require.NoError(s, err)
 	require.Equal(s, gzipStart, s.Run(0, "", "timer get letters --raw "+timers.Rows[0].TimerKey))
 	require.Contains(s, s.Run(0, "", "timer get letters --json "+timers.Rows[0].TimerKey), `"encoding": "base64"`)
-}
-
-func TestABinaryPushIsRefusedBeforeFinalize(t *testing.T) {
-	t.Parallel()
-	s := testkit.Shell{T: t, Dir: t.TempDir(), URL: testkit.StartCluster(t, pgtest.New(t).URL, 1)[0].URL}
-
-	// A retry would outlast the test's timeout.
-	require.Contains(t, s.Run(1, gzipStart, "push q --format raw --retry-for 24h"), "waggle migrate finalize")
 }

@@ -211,13 +211,6 @@ func ackTakesOffsetsAsArguments(q jobQueue) {
 	q.requirePending(1)
 }
 
-func TestDeliveryCommandsNameFinalize(t *testing.T) {
-	t.Parallel()
-	q := serveEngine(t)
-	require.Contains(t, q.configure(ExitRefused, "--paused").stderr, "waggle migrate finalize")
-	require.Contains(t, q.run(ExitRefused, "", "pop QUEUE --delivery key --follow").stderr, "waggle migrate finalize")
-}
-
 func TestPopByKeyTakesNothingFromAnOlderBroker(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)

@@ -10,9 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/feature"
-	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
-	"waggle/pg/pgtest"
 )
 
 func requireRefusal(t *testing.T, code string, err error) {
@@ -29,15 +27,7 @@ func TestAGateAdmitsOnlyListedTenants(t *testing.T) {
 
 	require.NoError(t, gate.Allow(listed, 1))
 	requireRefusal(t, "feature_gated", gate.Allow(uuid.New(), 1))
-	requireRefusal(t, "feature_gated", gate.Admit(t.Context(), uuid.New(), 1))
-}
-
-func TestAGateRequiresItsMigration(t *testing.T) {
-	t.Parallel()
-	env := featuretest.Open(t, pgtest.New(t).URL, nil).Env
-
-	err := feature.NewGate(env, 0, nil).Admit(t.Context(), uuid.New(), 1)
-	require.ErrorIs(t, err, pg.ErrNotFinalized)
+	requireRefusal(t, "feature_gated", gate.Allow(uuid.New(), 1))
 }
 
 func TestEachTenantHasItsOwnRate(t *testing.T) {

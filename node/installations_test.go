@@ -135,8 +135,7 @@ func TestMigrationsStayInTheirSchema(t *testing.T) {
 	assert.NotRegexp(t, `waggle\.\w|schema waggle|'waggle'`, script)
 
 	runIn(t, url, "orders", 0, "migrate up")
-	down := runIn(t, url, "orders", 0, "migrate down --target-version 13")
-	assert.Contains(t, down, "inserts into orders.outbox fail")
+	down := runIn(t, url, "orders", 0, "migrate down --target-version 27")
 	assert.Contains(t, down, "`waggle migrate up --schema orders`")
 
 	runIn(t, url, "orders", 0, "migrate up")

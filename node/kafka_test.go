@@ -81,19 +81,6 @@ func TestKafkaMetadataFollowsTheRegistry(t *testing.T) {
 	require.Zero(t, c[1].ExitCode(t, testkit.Timeout))
 }
 
-func TestTheKafkaListenerOpensAfterFinalize(t *testing.T) {
-	t.Parallel()
-	database := pgtest.New(t)
-	m := testkit.StartKafkaCluster(t, database.URL, 1)[0]
-	m.Log.Await(t, "WG0900")
-	_, err := net.Dial("tcp", m.KafkaAddress())
-	require.ErrorIs(t, err, syscall.ECONNREFUSED)
-
-	database.Finalize(t)
-	m.Log.Await(t, "kafka listener open")
-	awaitKafkaBrokers(t, m, m)
-}
-
 func TestKafkaUsesTheCertificateAndTokensOfTheBroker(t *testing.T) {
 	t.Parallel()
 	authority := node.NewAuthority(t)

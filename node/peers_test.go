@@ -18,7 +18,6 @@ import (
 	"waggle/cli/doctor"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
-	"waggle/internal/testkit/releasetest"
 	"waggle/pg/pgtest"
 )
 
@@ -166,53 +165,6 @@ func TestPeersStayTogetherInAFailover(t *testing.T) {
 	require.Positive(t, drainEphemeral(t, c[0]))
 	requireForwarding(t, late, c[1])
 	require.Empty(t, doctorSays(t, "unregistered-peer", late.URL, proxy.URL()))
-}
-
-func TestPeersOfTheLastReleaseWithoutNames(t *testing.T) {
-	longtest.Require(t)
-	t.Parallel()
-	program, err := releasetest.Named(t, "0.5.0").Builder(t)()
-	require.NoError(t, err)
-	start := func(name, build, database string) *testkit.Member {
-		m := testkit.NewMember(t, name, database)
-		m.Build = build
-		m.Restart(t)
-		return m
-	}
-	stop := func(m *testkit.Member) {
-		m.Signal(syscall.SIGTERM)
-		m.ExitCode(t, testkit.Timeout)
-	}
-
-	primary := pgtest.NewServer(t, nil)
-	database := pgtest.New(t, pgtest.On(primary), pgtest.Empty())
-	older, newer := start("older", program, database.URL), start("newer", "", database.URL)
-	testkit.Cluster{older, newer}.AwaitMesh(t)
-	requireForwarding(t, older, newer)
-
-	// The older broker would serve anyone, so the copy's broker must not ask it.
-	standby := pgtest.NewStandby(t, primary)
-	standby.Promote()
-	fillEphemeral(t, older)
-	staging := start("staging", "", database.On(standby.Server))
-	require.Zero(t, drainEphemeral(t, staging))
-	require.Equal(t, spread, drainEphemeral(t, newer))
-	stop(staging)
-
-	// An older broker on the copy does ask, and is refused once production has upgraded.
-	stop(older)
-	testkit.Eventually(t, "unnamed requests are refused", func() bool {
-		got := testkit.Call(t, http.MethodGet, newer.URL+"/api/v1/ephemeral/queues", "", api.ForwardedHeader, "1")
-		return got.Status == http.StatusServiceUnavailable && strings.Contains(got.Body, "WG0107")
-	})
-	staging.Build = program
-	staging.Environ = append(staging.Environ, "WAGGLE_MESH_JOIN="+newer.Mesh(t).Self.Address)
-	staging.Restart(t)
-	testkit.Eventually(t, "the older broker has joined", func() bool { return len(staging.Mesh(t).Peers) > 0 })
-	fillEphemeral(t, newer)
-	require.Zero(t, drainEphemeral(t, staging))
-	require.Equal(t, spread, drainEphemeral(t, newer))
-	require.Contains(t, doctorSays(t, "unregistered-peer", newer.URL, ""), "staging")
 }
 
 func TestPeersJoinWithoutFailedCalls(t *testing.T) {

@@ -58,27 +58,15 @@ func createSQSQueue(t *testing.T, client *sdk.Client, name string) *string {
 	return created.QueueUrl
 }
 
-func TestTheSQSListenerOpensAfterFinalize(t *testing.T) {
+func TestTheSQSListenerServesAndTheLeaderExpiresDigests(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
 	m := testkit.StartSQSCluster(t, database.URL, 1)[0]
-	m.Log.Await(t, "WG0944")
-	_, err := net.Dial("tcp", m.SQSAddress())
-	require.ErrorIs(t, err, syscall.ECONNREFUSED)
-
-	// An address that was taken in the meantime does not stop the broker.
-	taken, err := net.Listen("tcp", m.SQSAddress())
-	require.NoError(t, err)
-	database.Finalize(t)
-	m.Log.Await(t, "WG0945")
-	require.NoError(t, taken.Close())
-
 	m.Log.Await(t, sqsOpenLog)
 	queue := createSQSQueue(t, sqstest.NewClient(t, m.SQSURL()), "orders")
 	require.Equal(t, m.SQSURL()+"/000000000000/orders", *queue)
 	require.NotContains(t, m.Log.String(), "WG0041")
 
-	// The leader's job also starts to work without a restart.
 	conn := testkit.ConnectTo(t, database.URL)
 	testkit.RunSQL(t, conn, `insert into waggle.sqs_digest (queue_id, digest, message_id, expires_at)
 		values (1, gen_random_uuid(), gen_random_uuid(), now())`)

@@ -41,12 +41,11 @@ func TestDashboardWorksBeforeTheDatabaseIsFinalized(t *testing.T) {
 	message := "message?partitionId=" + m.PartitionID + "&id=" + m.TransactionID
 	for page, want := range map[string]string{
 		"":                         "Groups furthest behind",
-		"flows":                    "once the upgrade is finalized",
 		"tasks":                    "once the upgrade is finalized",
 		"queues":                   "Dead letters",
 		"queue?queue=q":            "Consumer groups",
 		"groups":                   "holder q partition",
-		"group?queue=q&group=sqs":  "recorded once the upgrade is finalized.* Partition Pending",
+		"group?queue=q&group=sqs":  "Partition Pending",
 		"dead-letters":             "needle",
 		"dead-letters?search=eedl": "1 found in 1 searched",
 		"messages?payload=needle&state=dead+letter":  "needle",
@@ -58,7 +57,6 @@ func TestDashboardWorksBeforeTheDatabaseIsFinalized(t *testing.T) {
 
 	o.submit(200, "create-queue", "queue", "made", "new.leaseTime", "77")
 	o.submit(200, "seek-message&queue=q&group=holder&partition=p&offset=0")
-	require.Contains(t, o.submit(409, "group-settings&queue=q&group=holder", "new.delivery", "key"), "finalize")
 
 	// A page that was opened before the group was deleted must not bring it back.
 	o.submit(200, "delete-group&queue=q&group=elsewhere")

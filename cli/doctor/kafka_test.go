@@ -7,11 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/internal/storage/migration"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
-	"waggle/pg/schema"
 )
 
 func TestPartitionsThatKafkaCannotSee(t *testing.T) {
@@ -75,18 +73,4 @@ func TestWhichLoopbackAddressesAreReported(t *testing.T) {
 		}
 		require.Len(t, kafkaAddresses(&Facts{Database: &DatabaseFacts{Registry: registry}}), test.want, name)
 	}
-}
-
-func TestAPendingUpgradeMentionsTheListeners(t *testing.T) {
-	t.Parallel()
-	status := &schema.Status{
-		Database: schema.DatabaseStatus{Current: 15},
-		Build:    schema.BuildStatus{Verdict: schema.Admitted, PendingFinalize: []int{16, 17, migration.Kafka}},
-	}
-	findings := gate(&Facts{Database: &DatabaseFacts{Schema: status}})
-	require.Contains(t, findings[0].Text, "compaction; the Kafka protocol")
-
-	status.Build.PendingFinalize = []int{migration.SQS}
-	findings = gate(&Facts{Database: &DatabaseFacts{Schema: status}})
-	require.Contains(t, findings[0].Text, "`waggle migrate finalize`: the SQS protocol")
 }

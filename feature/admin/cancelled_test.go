@@ -8,10 +8,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/domain/jobinfo"
-	"waggle/internal/storage/migration"
 	"waggle/pg"
-	"waggle/pg/pgtest"
-	"waggle/pg/schema"
 )
 
 func (j jobs) configure(request broker.ConfigureGroupRequest) {
@@ -104,26 +101,4 @@ func TestDeliveryNamesThePartitionThatTheEffectiveLimitStops(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []bool{true, false}, []bool{d.Partitions[0].Stopped, d.Partitions[1].Stopped})
 	require.Equal(t, []string{"p", "a"}, []string{d.Open.Stop.Partition, d.Open.Stop.Blocker.Key})
-}
-
-func TestOpenMessagesAreReadBeforeTheSchemaHasJobControl(t *testing.T) {
-	t.Parallel()
-	ctx, url := t.Context(), pgtest.New(t, pgtest.Finalized()).URL
-	m, err := schema.OpenMigration(ctx, url, schema.Options{})
-	require.NoError(t, err)
-	_, err = m.Down(ctx, migration.JobControl-1)
-	m.Close(ctx)
-	require.NoError(t, err)
-
-	j := openJobs(t, url, nil)
-	j.seed()
-	j.requireLag(6, 1)
-	shown, _ := j.open(OpenMessageQuery{State: OpenCancelled})
-	require.Empty(t, shown)
-
-	group, err := j.db.FindOpenGroup(ctx, pg.QueueName{Tenant: j.tenant, Name: "q"}, "g", nil)
-	require.NoError(t, err)
-	counts, err := j.db.CountSQSMessages(ctx, pg.SQSCountQuery{QueueID: group.Queue, Group: "g"})
-	require.NoError(t, err)
-	require.Equal(t, pg.SQSCounts{Visible: 4, Leased: 1, Delayed: 1}, counts)
 }

@@ -204,25 +204,6 @@ func setupJobsAt(t *testing.T, step int) jobs {
 	return openJobs(t, url, nil)
 }
 
-func TestAReplayCountsBeforeTheSchemaStoresItsAge(t *testing.T) {
-	j := setupJobsAt(t, migration.Teams-1)
-	j.pushOld("p", "a0")
-	letter := j.pop("g", broker.PerKey)["a0"]
-	letter.Status = broker.AckDLQ
-	j.ack("g", letter)
-	_, err := j.broker.ReplayMany(t.Context(), broker.ReplayManyRequest{Tenant: j.tenant, Queue: "q"})
-	require.NoError(t, err)
-
-	groups, err := j.reader.QueueGroups(t.Context(), j.tenant, "q")
-	require.NoError(t, err)
-	require.EqualValues(t, 1, groups[0].Lag)
-	require.Zero(t, groups[0].TimeLag)
-
-	// The due lag needs that age, so a group that is behind keeps its lag.
-	j.pushOld("p", "b1")
-	j.requireDueLag("g", time.Hour)
-}
-
 func TestDueLagIsMeasuredWithoutTheTableOfTasks(t *testing.T) {
 	j := setupJobsAt(t, migration.Ticks)
 	j.pushOld("p", "a0")

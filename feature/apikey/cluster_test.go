@@ -234,8 +234,6 @@ func (s site) withoutTheFlag(t *testing.T) {
 	database := "WAGGLE_DATABASE_URL=" + s.database
 	_, complaint := run(t, 2, "serve --listen 127.0.0.1:0 --mesh-listen 127.0.0.1:0", database, "WAGGLE_API_KEYS=true")
 	require.Contains(t, complaint, "pass --api-keys")
-	_, complaint = run(t, 4, "migrate down --target-version 24", database)
-	require.Contains(t, complaint, "revoke the keys")
 
 	open := testkit.NewMember(t, "open", s.database, "--allow-anonymous")
 	open.Restart(t)
@@ -245,19 +243,6 @@ func (s site) withoutTheFlag(t *testing.T) {
 		report, _ := run(t, 1, "doctor --json --url "+s.keysOnly.URL+","+open.URL, "WAGGLE_TOKEN="+token)
 		require.Contains(t, report, "authentication-mixed")
 	}
-}
-
-func TestKeysNeedAFinalizedDatabase(t *testing.T) {
-	longtest.SkipIfShort(t)
-	t.Parallel()
-	address := pgtest.New(t).URL
-	_, complaint := run(t, 4, "api-key list --database-url "+address)
-	require.Contains(t, complaint, "waggle migrate finalize")
-
-	early := testkit.NewMember(t, "early", address, "--api-keys")
-	early.Launch(t)
-	require.Equal(t, 2, early.ExitCode(t, testkit.Timeout))
-	require.Contains(t, early.Log.Tail(1), "--api-keys: the database upgrade is not finalized")
 }
 
 func TestKeysDuringAnOutage(t *testing.T) {

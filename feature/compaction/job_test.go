@@ -368,23 +368,6 @@ func TestOneStepIsBounded(t *testing.T) {
 	require.EqualValues(t, 10_000, f.number(keys))
 }
 
-func TestCompactionNeedsAFinalizedDatabase(t *testing.T) {
-	t.Parallel()
-	f := openFixture(t, pgtest.New(t).URL, nil)
-
-	request := broker.ConfigureRequest{Tenant: f.tenant, Queue: queueName, Options: map[string]any{"compaction": true}}
-	_, err := f.plane.Env.Broker.Configure(t.Context(), request)
-	require.ErrorIs(t, err, broker.ErrNotFinalized)
-	require.ErrorContains(t, err, "compaction needs a finalized database: run `waggle migrate finalize`")
-
-	_, err = f.service.Latest(t.Context(), f.tenant, queueName, nil, nil)
-	require.ErrorIs(t, err, pg.ErrNotFinalized)
-
-	f.lead()
-	_, _, err = f.job.Run(t.Context())
-	require.NoError(t, err)
-}
-
 func TestKeyPartitionsStayFixedBehindAnEmptyNewestRow(t *testing.T) {
 	f := newFixture(t, nil, map[string]any{"keyPartitions": 1})
 	routed := item("", "a=1")

@@ -12,8 +12,9 @@ import (
 
 // seekBackAsOlderRelease moves the group to the beginning, and leaves its dropped ranges as they are.
 func (f *fixture) seekBackAsOlderRelease() {
-	f.plane.LowerFloor(f.t)
-	require.NoError(f.t, f.plane.AdmitRelease(f.t, "0.5.0"))
+	f.exec(`insert into waggle.broker
+		(start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
+		values (gen_random_uuid(), 'old', '0.5.0', '', '', 10, 26, 5, 1, 2, now())`)
 	f.exec("create table waggle.saved as table waggle.dropped_range")
 	f.seekTo(0)
 	f.exec("insert into waggle.dropped_range table waggle.saved")

@@ -6,9 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/feature/outbox/store"
 	"waggle/internal/testkit"
-	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"
 )
 
@@ -108,19 +106,6 @@ func TestATableThatIsAlteredLaterIsReportedWithItsRepair(t *testing.T) {
 
 	f.exec(`alter table outbox drop column headers`)
 	require.ErrorContains(t, f.status(), `add column "headers"`)
-}
-
-func TestRowsThatWaitForAMigrationAreReported(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, builtInTable)
-	f.exec(`delete from waggle.schema_step where scope = 'system' and version > 13`)
-	f.relay.Env = featuretest.Open(t, f.plane.URL, nil).Env
-	f.relay.Table.DB = f.relay.Env.DB
-	f.newTerm()
-	require.NoError(t, f.status())
-
-	f.insert("1")
-	require.ErrorIs(t, f.status(), store.ErrNotMigrated)
 }
 
 func TestTheRelayRecoversAfterTheTablesDatabaseWasReadOnly(t *testing.T) {

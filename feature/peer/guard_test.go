@@ -91,22 +91,10 @@ func TestAPendingBrokerIsNeitherUsedNorServed(t *testing.T) {
 	})
 }
 
-func TestUnnamedRequestsNeedAnOlderBroker(t *testing.T) {
+func TestUnnamedRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := newRegistry()
-		r.add("inherited").Build.Knows--
-		r.promote()
-		a := r.add("a")
-		require.Contains(t, forward(t, a.listener(), a), errUnnamed.Error())
-
-		older := r.add("older")
-		older.Build.Knows--
-		require.Equal(t, served, forward(t, a.listener(), a))
-		require.Equal(t, served, forward(t, a.Transport(listener{echo}), older))
-
-		older.Left = true
-		r.run(time.Second, a)
+		a := newRegistry().add("a")
 		require.Contains(t, forward(t, a.listener(), a), errUnnamed.Error())
 	})
 }

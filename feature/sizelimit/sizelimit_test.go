@@ -20,7 +20,6 @@ import (
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
-	"waggle/pg/pgtest"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -232,15 +231,6 @@ func TestHoldersAndGrowth(t *testing.T) {
 		select minutes, date_trunc('hour', now()) - make_interval(hours => ago), id, 'b', 1
 		from waggle.queue, (values (60, 30), (60, 5), (1, 5), (1, 1)) v (minutes, ago)`)
 	require.Equal(t, f.size().StoredBytes/2, f.size().GrowthBytesPerDay)
-}
-
-func TestALimitWaitsForFinalize(t *testing.T) {
-	t.Parallel()
-	b := featuretest.Open(t, pgtest.New(t).URL, nil).Env.Broker
-	_, err := b.Configure(t.Context(), broker.ConfigureRequest{Tenant: tenant, Queue: "q", Options: rejectAt(1)})
-	require.ErrorIs(t, err, broker.ErrNotFinalized)
-	_, err = b.Configure(t.Context(), broker.ConfigureRequest{Tenant: tenant, Queue: "q", Options: rejectAt(0)})
-	require.NoError(t, err)
 }
 
 func TestTheEstimateIsNearTheSizeOfTheTable(t *testing.T) {

@@ -8,9 +8,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
-	"waggle/fault"
 	"waggle/internal/domain/payload"
-	"waggle/pg/pgtest"
 )
 
 func binaryItem(key string) broker.PushItem {
@@ -54,19 +52,6 @@ func TestReplayKeepsAttributes(t *testing.T) {
 	got := f.drain(s, broker.DefaultTenant, "q")
 	require.Len(t, got, 1)
 	require.Equal(t, attributes, got[0].Metadata.Attributes())
-}
-
-func TestABinaryPushIsNotSpooledBeforeFinalize(t *testing.T) {
-	f := newFixture(t)
-	f.url = pgtest.New(t).URL
-	s := f.open()
-	_, err := s.config.DB.SchemaVersion(t.Context())
-	require.NoError(t, err)
-
-	refused := f.push(s, binaryItem("k"))[0]
-	require.Equal(t, fault.MigrationRequired, refused.Cause.Reason)
-	require.Contains(t, refused.Reason, "binary payloads")
-	require.Zero(t, s.Status().PendingMessages)
 }
 
 // Release 0.3.0 refuses a frame in which a message has a flag that it does not know.

@@ -80,19 +80,6 @@ func TestAnAcksRetryLimitReplacesTheQueues(t *testing.T) {
 	require.Equal(t, 1, f.count("dead_letter"))
 }
 
-func TestTasksNeedEveryBrokerUpgraded(t *testing.T) {
-	f := newFixture(t)
-	f.LowerFloor(t)
-	f.exec(`insert into waggle.broker
-		(start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
-		values (gen_random_uuid(), 'old', '0.5.0', '', '', 1, 26, 5, 1, 1, now() + interval '1 hour')`)
-
-	_, err := f.Declare(t.Context(), ana, "shop", nil)
-	require.ErrorContains(t, err, "upgrade old, which runs 0.5.0")
-	_, err = f.Submit(t.Context(), ana, unique("1"))
-	require.ErrorContains(t, err, "upgrade old, which runs 0.5.0")
-}
-
 func TestAGroupThatIsDeletedDuringADeclarationStartsAtTheOldestJob(t *testing.T) {
 	f := newFixture(t).declared()
 	f.submit(unique("1"), false)

@@ -232,7 +232,7 @@ func TestAPurgedBodyDoesNotComeBack(t *testing.T) {
 	require.Zero(t, f.count("segment where body is not null"))
 }
 
-func TestTheJobsWaitForTheMigrationAndTheIndex(t *testing.T) {
+func TestTheJobsWaitForTheIndex(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
 	plane := featuretest.Open(t, database.URL, nil)
@@ -243,13 +243,6 @@ func TestTheJobsWaitForTheMigrationAndTheIndex(t *testing.T) {
 	m := tiering.New(plane.Env, tiered.NewReader(t, newBucket())).Mover(fenced, func() { wakes++ })
 
 	require.NoError(t, tiering.CheckLocation(t.Context(), plane.Env.DB, newBucket()))
-	_, _, err = m.Run(t.Context())
-	require.NoError(t, err)
-	require.Zero(t, wakes)
-
-	database.Finalize(t)
-	_, err = plane.Env.DB.SchemaVersion(t.Context())
-	require.NoError(t, err)
 	for range 2 {
 		_, err = m.Settle(t.Context())
 		require.NoError(t, err)

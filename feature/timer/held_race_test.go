@@ -13,9 +13,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/feature/timer"
-	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
-	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -164,18 +162,6 @@ func TestCancelHeld(t *testing.T) {
 		require.NoError(t, <-done)
 		require.Zero(t, f.countHeld(t, q))
 	})
-}
-
-func TestQueuesAreDeletedAndPurgedBeforeFinalize(t *testing.T) {
-	t.Parallel()
-	plane := featuretest.Open(t, pgtest.New(t).URL, nil)
-	f, own := fixture{Plane: plane}, uuid.New()
-	require.False(t, plane.Env.DB.HasStep(migration.SQS))
-	f.createQueue(t, own, "q")
-
-	_, err := plane.Env.Broker.PurgeQueue(t.Context(), own, "q")
-	require.NoError(t, err)
-	f.deleteQueue(t, own, "q")
 }
 
 // traffic is two leaders, and senders that hold messages which are due at once.

@@ -32,17 +32,6 @@ func TestPushCommandReadsDelaysFromFields(t *testing.T) {
 	require.WithinDuration(t, at, page.Rows[0].DeliverAt, 0)
 }
 
-func TestPushCommandUsesExplicitTimersBeforeFinalize(t *testing.T) {
-	t.Parallel()
-	database := pgtest.New(t, pgtest.Finalized())
-	database.Administer(t, `delete from waggle.schema_step where scope = 'system' and version > 15`)
-	s := testkit.Shell{T: t, URL: testkit.StartCluster(t, database.URL, 1, "WAGGLE_APPLY_SCHEMA=0")[0].URL}
-
-	require.Contains(t, s.Run(0, "1\n", "push q --delay 1h --source a"), "stored 1")
-	require.Contains(t, s.Run(0, "1\n", "push q --delay 1h --source a"), "duplicates 1")
-	require.NotContains(t, s.Run(0, "", "timer list q"), "push:")
-}
-
 func TestADelayedPushIsNeverSpooled(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()

@@ -363,17 +363,3 @@ func TestDelayedPushesMeetTheLimitsOfTimers(t *testing.T) {
 		withKey.push(t, own, broker.Duplicate, push)
 	})
 }
-
-func TestADelayedPushNeedsTheStepThatExcludesOlderLeaders(t *testing.T) {
-	t.Parallel()
-	database := pgtest.New(t, pgtest.Finalized())
-	database.Administer(t, `delete from waggle.schema_step where scope = 'system' and version > 15`)
-	plane := featuretest.Open(t, database.URL, nil)
-	f, own := fixture{Plane: plane, service: timer.New(plane.Env, 5)}, uuid.New()
-
-	f.do(t, own, after(time.Hour, "explicit", "1"))
-	require.False(t, f.service.TakesPushes(t.Context()))
-	refused := f.push(t, own, broker.Failed, delayed(0, "a", "1"))[0]
-	require.Equal(t, fault.MigrationRequired, refused.Cause.Reason)
-	require.Contains(t, refused.Reason, "waggle migrate finalize")
-}

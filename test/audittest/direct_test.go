@@ -33,7 +33,7 @@ func TestAnEngineIsAuditedAcrossAnUpgrade(t *testing.T) {
 	ctx, log := t.Context(), testkit.NewLog()
 	config := engine.Config{DatabaseURL: pgtest.New(t).URL, Logger: slog.New(slog.NewJSONHandler(log, nil))}
 	database := []string{"WAGGLE_DATABASE_URL=" + config.DatabaseURL}
-	run(t, database, "migrate", "down", "--target-version", "10")
+	run(t, database, "migrate", "down", "--target-version", "27")
 	_, err := config.Migrate(ctx)
 	require.NoError(t, err)
 	log.Await(t, `"action":"schema.up"`)
@@ -44,8 +44,6 @@ func TestAnEngineIsAuditedAcrossAnUpgrade(t *testing.T) {
 	_, err = e.Client().Configure(ctx, client.Configuration{Queue: "early", Options: map[string]any{"retryLimit": 9}})
 	require.NoError(t, err)
 	require.Contains(t, log.Await(t, `"target":"early"`), `"new":{"leaseTime":300,"retryLimit":9}`)
-	_, err = e.Client().Audit(ctx, client.AuditQuery{})
-	require.ErrorContains(t, err, "waggle migrate finalize")
 
 	_, err = config.Finalize(ctx)
 	require.NoError(t, err)
@@ -54,12 +52,13 @@ func TestAnEngineIsAuditedAcrossAnUpgrade(t *testing.T) {
 	require.NoError(t, e.Close(ctx))
 
 	run(t, database, "migrate", "new-identity")
-	require.Contains(t, run(t, database, "migrate", "down", "--target-version", "24"), "audit_entry: it has rows")
+	run(t, database, "migrate", "down", "--target-version", "27")
 
 	var entries []string
 	const query = "select array_agg(via || ' ' || action order by recorded_at) from waggle.audit_entry"
 	require.NoError(t, testkit.ConnectTo(t, config.DatabaseURL).QueryRow(ctx, query).Scan(&entries))
 	require.Equal(t, []string{
-		"database schema.finalize", "embedded queue.create", "database cluster.new-identity", "database schema.down",
+		"database schema.down", "database schema.up", "embedded queue.create", "database schema.finalize",
+		"embedded queue.create", "database cluster.new-identity", "database schema.down",
 	}, entries)
 }

@@ -129,8 +129,8 @@ func TestDashboardShowsFailures(t *testing.T) {
 	leader, _, _ := c.AwaitLeader(t, c[0], 0)
 	survivor := c.Others(leader)[0]
 	b := openTab(t, survivor.URL+"/ui/")
-	b.open("timers")
-	b.shows("Not available: the database upgrade is not finalized")
+	b.open("tasks")
+	b.shows("Tasks are listed once the upgrade is finalized")
 	b.open("cluster")
 	b.shows(leader.Name + ` \(leader\)`)
 	b.shows("waggle migrate finalize")

@@ -39,14 +39,11 @@ func TestDashboardReplaysForTheFailedGroupByDefault(t *testing.T) {
 	require.Len(t, settle("mailer", client.DeadLetter), 4)
 
 	b.open("do?action=replay&selected=1")
-	b.click("Replay")
-	b.shows("Nothing was replayed.*waggle migrate finalize")
 	b.fill("scope", "every group of the queue")
 	b.click("Replay")
 	require.Equal(t, []string{"dlq:1"}, settle("billing", client.Completed))
 	require.Equal(t, []string{"dlq:1"}, settle("mailer", client.Completed))
 
-	database.Finalize(t)
 	b.open("do?action=replay&selected=2")
 	b.click("Replay")
 	b.open("dead-letters?queue=q")

@@ -18,7 +18,7 @@ import (
 const (
 	manyKills = 6
 	// Brokers of the old release claim after every wake.
-	oldVersion = "0.4.0"
+	oldVersion = "0.6.0"
 )
 
 func TestTrickleSurvivesAKill(t *testing.T) {

@@ -199,8 +199,8 @@ func TestWorkersSurviveStopsAndManyKills(t *testing.T) {
 		s.awaitLongPolls(t, false)
 		s.auditWorkers(t, manyKills)
 	})
-	t.Run("beside 0.5.0", func(t *testing.T) {
-		old, err := releasetest.Named(t, "0.5.0").Builder(t)()
+	t.Run("beside 0.6.0", func(t *testing.T) {
+		old, err := releasetest.Named(t, "0.6.0").Builder(t)()
 		require.NoError(t, err)
 		s := newSiteOn(t, pgtest.New(t, pgtest.Empty()))
 		s.brokers[0].Build = old

@@ -239,33 +239,3 @@ func directCopy(t *testing.T, endpoint string) {
 	target.startReader().requireMessages(queue, sent)
 	target.requireReferences(queue)
 }
-
-func directRollback(buildOld func() (string, error)) scenario {
-	return func(t *testing.T, endpoint string) {
-		old, err := buildOld()
-		require.NoError(t, err)
-		key := "WAGGLE_ENCRYPTION_KEY=" + strings.Repeat("5a", 32)
-		s := newSite(t, endpoint)
-		leader := s.startDirect(key)
-		sent := leader.pushLarge(nil, "a", "b")
-		sent = leader.push(queue, sent, "a")
-		s.configure("encryptionEnabled=true")
-		sent = leader.pushLarge(sent, "a", "b")
-
-		down := []string{"migrate", "down", "--target-version=26"}
-		leader.stop()
-		require.Contains(t, s.runExpecting(exitRefused, down...), "storage=tiered")
-
-		leader = s.start(key)
-		s.configure("storage=tiered")
-		s.run("queue", "delete", "probe")
-		leader.stop()
-		s.run(down...)
-		s.requireReferences(queue)
-
-		previous := s.startBuild(old, "WAGGLE_OBJECT_STORE="+s.file, key)
-		require.Contains(t, previous.Log.String(), `"0.5.0"`)
-		previous.requireMessages(queue, previous.push(queue, sent, "b"))
-		require.Positive(t, previous.Metric(t, downloads))
-	}
-}

@@ -46,7 +46,7 @@ func TestScenarios(t *testing.T) {
 		"restore_too_old":      oldRestore,
 		"copy_from_dump":       dumpedCopy,
 		"copy_physical":        physicalCopy,
-		"rollback":             rollback(releasetest.Named(t, "0.4.0").Builder(t)),
+		"rollback":             rollback(releasetest.Named(t, "0.6.0").Builder(t)),
 
 		"direct_killed":             writerLostBeforeCommit(kill),
 		"direct_frozen":             writerLostBeforeCommit(freeze),
@@ -65,7 +65,6 @@ func TestScenarios(t *testing.T) {
 		"direct_spool":              directSpool,
 		"direct_filters_replays":    directFiltersAndReplays,
 		"direct_copy":               directCopy,
-		"direct_rollback":           directRollback(releasetest.Named(t, "0.5.0").Builder(t)),
 	}
 
 	t.Run("mock", func(t *testing.T) { runAll(t, scenarios, s3test.NewFake(t).URL) })

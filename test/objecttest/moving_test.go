@@ -150,10 +150,9 @@ func rollback(buildOld func() (string, error)) scenario {
 		leader, sent := s.startWithHistory()
 
 		queueDown := []string{"migrate", "queue", "down", "--all", "--target-version=4"}
-		schemaDown := []string{"migrate", "down", "--target-version=20"}
+		schemaDown := []string{"migrate", "down", "--target-version=27"}
 		leader.stop()
 		require.Contains(t, s.runExpecting(exitRefused, queueDown...), "storage=database")
-		require.Contains(t, s.runExpecting(exitRefused, schemaDown...), "storage=database")
 
 		leader = s.start()
 		s.run("queue", "configure", queue, "storage=database")
@@ -164,7 +163,7 @@ func rollback(buildOld func() (string, error)) scenario {
 		s.run(schemaDown...)
 
 		previous := s.startBuild(old)
-		require.Contains(t, previous.Log.String(), `"0.4.0"`)
+		require.Contains(t, previous.Log.String(), `"0.6.0"`)
 		previous.requireMessages(queue, previous.push(queue, sent, "b"))
 	}
 }

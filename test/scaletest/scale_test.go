@@ -73,7 +73,7 @@ func stockDatabase(t *testing.T) string {
 	return pgtest.New(t, pgtest.On(server), pgtest.Empty()).URL
 }
 
-// loadedCluster is a cluster behind a balancer. Its first broker is of release 0.5.0.
+// loadedCluster is a cluster behind a balancer. Its first broker is of release 0.6.0.
 type loadedCluster struct {
 	// members has all brokers that may ever run, and brokers those that do.
 	members, brokers testkit.Cluster
@@ -90,7 +90,7 @@ func startUnderLoad(t *testing.T, producers int, direct, database string, settin
 	for i := range 30 {
 		c.members = append(c.members, testkit.NewMember(t, fmt.Sprint("broker-", i+1), database, settings...))
 	}
-	older, err := releasetest.Named(t, "0.5.0").Builder(t)()
+	older, err := releasetest.Named(t, "0.6.0").Builder(t)()
 	require.NoError(t, err)
 	c.members[0].Build = older
 	c.brokers = c.members[:3]

@@ -9,8 +9,6 @@ import (
 
 	"waggle/client"
 	"waggle/engine"
-	"waggle/pg/pgtest"
-	"waggle/pg/schema"
 )
 
 var binaryKey = []byte{0xff, 0}
@@ -107,23 +105,5 @@ func TestCopyOfBinaryMessages(t *testing.T) {
 
 		_, err := q.Finish(t.Context())
 		require.ErrorContains(t, err, "differs from target offset")
-	})
-
-	t.Run("a target that is not finalized is refused", func(t *testing.T) {
-		database := pgtest.New(t, pgtest.Empty())
-		for _, steps := range [][]schema.Step{schema.Steps()[:15], nil} { // release 0.3.0, then its upgrade
-			_, err := schema.Apply(t.Context(), database.URL, schema.Options{Build: "test", Steps: steps})
-			require.NoError(t, err)
-		}
-		p := pair{t, source, openEngineOn(t, database), "refused"}
-		p.pushBinary(source)
-
-		err := p.newCopy().Pass(t.Context())
-		require.ErrorIs(t, err, client.ErrUnsupported)
-		require.ErrorContains(t, err, "waggle migrate finalize")
-
-		ranges, _, err := p.target.Client().ChangedPartitions(t.Context(), p.queue, time.Time{})
-		require.NoError(t, err)
-		require.Empty(t, ranges)
 	})
 }

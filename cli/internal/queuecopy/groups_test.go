@@ -281,18 +281,15 @@ func aTargetWithoutSettingsIsRefused(p pair) {
 	check := func(to *client.Client) error {
 		return queuecopy.CheckGroupSupport(p.Context(), p.source.Client(), to, []string{p.queue})
 	}
-	unfinalized := openEngineOn(p.T, pgtest.New(p.T)).Client()
 	released := p.copyThrough(func(w http.ResponseWriter, _ *http.Request) bool {
 		_, _ = fmt.Fprint(w, "{}") // how 0.3.0 describes the group that it takes the path for
 		return true
 	}).To
 
 	p.configureGroup(p.source, client.ConfigureGroupRequest{Delivery: client.PerPartition})
-	require.NoError(p, check(unfinalized))
 	require.NoError(p, check(released))
 
 	p.configureGroup(p.source, client.ConfigureGroupRequest{Paused: new(true)})
-	require.ErrorContains(p, check(unfinalized), "has settings that the target cannot store")
 	require.ErrorContains(p, check(released), "has settings that the target cannot store")
 	require.NoError(p, check(p.target.Client()))
 

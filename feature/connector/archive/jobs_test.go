@@ -187,20 +187,3 @@ func TestReloadsUnderLoadKeepEveryMessageOnce(t *testing.T) {
 	requireEachOnce(t, fake.Objects(), pushed)
 	require.NotContains(t, broker.Log.String(), "WG0841")
 }
-
-func TestAnArchiveThatWaitsForFinalizeSkipsNothing(t *testing.T) {
-	t.Parallel()
-	store, database := newFlakyStore(t), pgtest.New(t).URL
-	store.down.Store(false)
-	file := testkit.ConnectorsFile(t,
-		"destinations: {archive: {%s, queue: orders, flushSeconds: 0.05, startFrom: new}}", s3test.Keys(store.url))
-	c := testkit.NewClient(t, testkit.StartCluster(t, database, 1, file, s3test.NoMetadata)[0].URL)
-
-	awaitError(t, c, "archive", "waggle migrate finalize")
-	pushNumber(t, c, "p", "", 7)
-	testkit.AwaitSQL(t, testkit.ConnectTo(t, database), "count(registered_at) = 1 from waggle.consumer_group")
-
-	runCommand(t, "migrate", "finalize", "--database-url", database)
-	testkit.Eventually(t, "the message is archived", func() bool { return len(store.Objects()) == 1 })
-	require.Equal(t, []int{7}, store.payloads(t))
-}

@@ -40,7 +40,7 @@ func runCommand(t *testing.T, arguments ...string) {
 	require.Zero(t, process.ExitCode(t, time.Minute), process.Log.String())
 }
 
-func TestAnArchiveWaitsForFinalizeAndRestoresItsQueue(t *testing.T) {
+func TestAnArchiveRestoresItsQueue(t *testing.T) {
 	t.Parallel()
 	fake, database := s3test.NewFake(t), pgtest.New(t).URL
 	file := testkit.ConnectorsFile(t, "destinations: {"+
@@ -48,9 +48,6 @@ func TestAnArchiveWaitsForFinalizeAndRestoresItsQueue(t *testing.T) {
 		"zstd: {%[1]s, queue: orders, prefix: zstd/, flushSeconds: 0.05, compression: zstd}}", s3test.Keys(fake.URL))
 	url := testkit.StartCluster(t, database, 1, file, s3test.NoMetadata)[0].URL
 	c := testkit.NewClient(t, url)
-
-	awaitError(t, c, "gzip", "waggle migrate finalize")
-	runCommand(t, "migrate", "finalize", "--database-url", database)
 
 	exact := &client.Wire{
 		Key: []byte{0xff}, Timestamp: new(int64(5)),

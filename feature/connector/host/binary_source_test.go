@@ -15,8 +15,6 @@ import (
 	"waggle/feature/connector"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
-	"waggle/pg/pgtest"
-	"waggle/pg/schema"
 )
 
 func TestAnHTTPSourceKeepsAnyPayload(t *testing.T) {
@@ -99,34 +97,4 @@ func TestASourceStoresNoCredentialOfARecord(t *testing.T) {
 		require.NoError(t, conn.QueryRow(t.Context(), take).Scan(&stored))
 		require.Equal(t, map[string]string{"b": "text", connector.WireHeader: fmt.Sprintf(wire, headers)}, stored)
 	}
-}
-
-func TestABinaryMessageWaitsAtItsSenderUntilFinalize(t *testing.T) {
-	t.Parallel()
-	database := pgtest.New(t, pgtest.Empty())
-	for _, steps := range [][]schema.Step{schema.Steps()[:15], nil} { // release 0.3.0, then its upgrade
-		_, err := schema.Apply(t.Context(), database.URL, schema.Options{Build: "test", Steps: steps})
-		require.NoError(t, err)
-	}
-	plane := featuretest.Open(t, database.URL, nil)
-	header := http.Header{"Idempotency-Key": {"k"}}
-
-	const file = "sources: {hook: {type: http, queue: hooks, payloads: any}}"
-	h := newSpooling(t, plane, t.TempDir(), file)
-	require.Equal(t, broker.Queued, accept(t, h, "hook", "json", "1"))
-	_, err := h.Receive(t.Context(), "hook", header, []byte{0xff})
-	require.ErrorContains(t, err, "waggle migrate finalize")
-
-	// The spool does not take what the database is known to refuse.
-	h.Spool.SetMaintenance(true)
-	_, err = acceptWith(t, h, "hook", header, []byte{0xff})
-	require.ErrorContains(t, err, "waggle migrate finalize")
-
-	s := driveSource(t, featuretest.Open(t, database.URL, nil), "queue: q, payloads: any")
-	done := s.storeUntilItFails(t.Context(), t, "waggle migrate finalize", connector.Message{Body: []byte{0xff}})
-	database.Finalize(t)
-	require.NoError(t, <-done)
-
-	c := testkit.NewClient(t, testkit.StartCluster(t, database.URL, 1).URLs()...)
-	require.Equal(t, []byte{0xff}, testkit.ReceiveMessages(t, c, "q", 1)[0].Bytes())
 }

@@ -258,21 +258,6 @@ func TestBrokersWithAnotherFileFollowTheLeader(t *testing.T) {
 	require.True(t, r.hasMode(broker.PerMessage))
 }
 
-func TestKeyDeliveryBeginsWhenTheDatabaseIsFinalized(t *testing.T) {
-	t.Parallel()
-	r := newRollout(t)
-	b := r.start("key", true)
-	b.awaitStatus(t, "waggle migrate finalize")
-	r.push("", "") // keys need finalize too
-	r.requireReceived("")
-
-	r.database.Finalize(t)
-	r.awaitMode(broker.PerKey)
-	r.push("a", "b")
-	r.requireReceived("a", "b", "")
-	b.awaitHealthy(t)
-}
-
 func TestAGroupThatIsDeletedDuringAChangeOfModeStartsWhereTheFileSays(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t, pgtest.Finalized())

@@ -110,20 +110,6 @@ func TestALeaderWithoutAFilterRemovesOneThatWasStoredLater(t *testing.T) {
 	r.requireReceived("b")
 }
 
-func TestADestinationWithAFilterWaitsForFinalize(t *testing.T) {
-	t.Parallel()
-	r := newRollout(t)
-	r.push("", "")
-	b := r.startWith(&connector.Destination{Filter: "@.payload == 1"}, true)
-	b.awaitStatus(t, "waggle migrate finalize")
-	require.Empty(t, r.receivedOf(""))
-
-	r.database.Finalize(t)
-	r.awaitFilter("@.payload == 1")
-	testkit.Eventually(t, "a message arrives", func() bool { return len(r.receivedOf("")) > 0 })
-	require.Equal(t, []string{"1"}, r.receivedOf(""))
-}
-
 func TestStartFromNewSkipsTheHistoryOnce(t *testing.T) {
 	t.Parallel()
 	for _, filter := range []string{"", "@.key"} {

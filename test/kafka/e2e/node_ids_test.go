@@ -63,20 +63,16 @@ func topologyOf(t *testing.T, broker *testkit.Member) topology {
 	return seen
 }
 
-// agreedTopology waits until every broker names count nodes and knows of the upgrade, and requires that they agree.
+// agreedTopology waits until every broker names count nodes, and requires that they agree.
 func agreedTopology(t *testing.T, brokers testkit.Cluster, count int) topology {
 	t.Helper()
-	upgraded := !slices.ContainsFunc(brokers, func(m *testkit.Member) bool { return m.Build != "" })
-	var switched bool
 	eventually(t, "every broker knows its peers", func() bool {
 		known := true
 		for _, broker := range brokers {
 			seen := topologyOf(t, broker)
-			require.False(t, switched && !seen.hasSmallIDs(), "%s uses the old IDs after a peer", broker.Name)
-			switched = upgraded && seen.hasSmallIDs()
 
 			known = known && seen.serving == count && len(seen.addresses) == count
-			known = known && seen.consumerProtocol == upgraded && seen.hasSmallIDs() == upgraded
+			known = known && seen.consumerProtocol && seen.hasSmallIDs()
 		}
 		return known
 	})
@@ -143,9 +139,9 @@ func finalizedBy(t *testing.T, build string) string {
 	return database
 }
 
-func TestClientsFollowTheNodeIDsThroughAnUpgradeAndBack(t *testing.T) {
+func TestClientsKeepTheirNodesThroughAnUpgradeAndBack(t *testing.T) {
 	requireRealClients(t)
-	earlier, err := releasetest.Named(t, "0.5.0").Builder(t)()
+	earlier, err := releasetest.Named(t, "0.6.0").Builder(t)()
 	require.NoError(t, err)
 	c := startClusterOn(t, finalizedBy(t, earlier), 3)
 	for _, broker := range c.brokers {
