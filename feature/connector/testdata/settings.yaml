@@ -115,7 +115,7 @@ archive/TestStartFromAndFilterSelectMessages:
   - destinations(s3).{startFrom,filter}
 archive/TestMessagesWaitForTheSizeOrTheInterval:
   - destinations(s3).{objectBytes,flushSeconds}
-archive/TestAnArchiveWaitsForFinalizeAndRestoresItsQueue:
+archive/TestAnArchiveRestoresItsQueue:
   - destinations(s3).{prefix,compression}
 s3/TestAnUploadIsSignedForTheHostThatItsKeysName:
   - destinations(s3).{bucket,endpoint,region,pathStyle,accessKeyId,secretAccessKey,sessionToken}

@@ -139,7 +139,7 @@ func All(o Options) []Suite {
 			Flags: []string{"-timeout=30m", "-parallel=6", named(
 				"TestRealClients", "TestLibrdkafka.*", "TestTheDocumentedSnippetsRun", "TestFranzGoIntegrationSuite",
 				"TestLagExporter", "TestNoBrokerOmitsALeaderOfAnother",
-				"TestClientsFollowTheNodeIDsThroughAnUpgradeAndBack",
+				"TestClientsKeepTheirNodesThroughAnUpgradeAndBack",
 			)},
 			Verbose: true,
 		}},
