@@ -109,12 +109,6 @@ func TestOnePollRepairsEachLostWake(t *testing.T) {
 				require.NoError(t, err)
 				j.configure(ConfigureGroupRequest{Delivery: &mode, SubscriptionMode: "all"})
 			})
-
-			j.options(map[string]any{"paused": true})
-			j.repairs("a broker that writes no notices", j.next(), func() {
-				j.run(`insert into waggle.broker values (gen_random_uuid(), 'old', '0.5.0', '', '', 10, 26, 5, 1, 2);
-					update waggle.queue set options = options - 'paused', version = version + 1`)
-			})
 		})
 	}
 }

@@ -185,28 +185,6 @@ func TestEpochsNeedTheirPrivilege(t *testing.T) {
 	require.Len(t, l.fetch(0, 30).records, 8)
 }
 
-func TestEpochsAndSearchesWaitForFinalize(t *testing.T) {
-	l := newEpochLog(t)
-	l.exec(`create table waggle.later as select * from waggle.schema_step where version > 22;
-		delete from waggle.schema_step where version > 22;
-		alter table waggle.segment drop column max_timestamp`)
-	_, err := l.broker.Env.DB.SchemaVersion(t.Context())
-	require.NoError(t, err)
-	produceAt(t, l.conn, "old", 1000, 2000)
-
-	require.EqualValues(t, -1, l.current())
-	require.EqualValues(t, -1, l.fetch(0, 10).records[7].LeaderEpoch)
-	require.EqualValues(t, 8, l.end("t", 10, 10).EndOffset)
-	require.Zero(t, fetchListOffset(l.conn, 7, "old", 1500).Offset, "by append time")
-	require.Equal(t, kerr.UnsupportedVersion.Code, fetchListOffset(l.conn, 7, "old", -3).ErrorCode)
-
-	// Another broker notices the migration first, and gives the client an epoch.
-	l.exec(`alter table waggle.segment add column max_timestamp bigint;
-		insert into waggle.schema_step overriding system value select * from waggle.later`)
-	require.EqualValues(t, 4, l.end("t", 10, 30).EndOffset)
-	require.EqualValues(t, 1, fetchListOffset(l.conn, 7, "old", 1500).Offset)
-}
-
 func TestEpochsAndTimestampsInATransaction(t *testing.T) {
 	l := newEpochLog(t)
 	cluster := kafkatest.Cluster{Brokers: []*kafkatest.Broker{l.broker}}
@@ -229,13 +207,4 @@ func TestEpochsAndTimestampsInATransaction(t *testing.T) {
 	stored, err := pg.ReadValue[int](t.Context(), l.broker.Env.DB, "select max(max_timestamp) from waggle.segment")
 	require.NoError(t, err)
 	require.Equal(t, 1234, stored)
-}
-
-func TestEpochsAndProduceSurviveARollbackUnderTheBroker(t *testing.T) {
-	l := newEpochLog(t)
-	produceAt(t, l.conn, "t", 1000)
-	l.exec("delete from waggle.schema_step where version > 22; alter table waggle.segment drop column max_timestamp")
-
-	produceAt(t, l.conn, "t", 2000)
-	require.EqualValues(t, 30, l.current())
 }

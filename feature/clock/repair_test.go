@@ -224,12 +224,6 @@ func TestRepairsEndAWaitOnlyAfterItsDuration(t *testing.T) {
 	repair("cursors", 100*time.Hour)
 	require.True(t, holds("bool_and((lease_expires_at > now()) = (partition_id = 1)) from waggle.cursor"),
 		"the lease in partition 1 began after the step")
-
-	testkit.RunSQL(t, conn, before+fmt.Sprintf(stamp, "at"))
-	testkit.RunSQL(t, conn, `insert into waggle.broker
-		values (gen_random_uuid(), 'old', '0.4.0', '', '', 10, 20, 4, 1, 2)`)
-	require.NotNil(t, repair("cursors", time.Hour), "the repair is tried again")
-	require.False(t, holds("lease_expires_at <= now() from waggle.cursor"), "the old broker may have taken this lease")
 }
 
 // A wait that another transaction stores during a repair has a stamp just after the repair's start.

@@ -148,16 +148,11 @@ func TestRowsAreWrittenAgainWhenAPeriodCannotGoOn(t *testing.T) {
 	for _, event := range []string{
 		"update waggle.idle_run set expires_at = now()",
 		"update waggle.idle_run set seen_at = now() + interval '1 hour'",
-		"insert into waggle.broker values (gen_random_uuid(), 'old', '', '', '', 10, 26, 5, 1, 2)",
 	} {
 		settle()
 		f.exec(event)
 		require.True(t, f.flush(1, 2), event)
 	}
-	for range 2 {
-		require.True(t, f.flush(1, 2), "beside an old broker")
-	}
-	f.exec("delete from waggle.broker")
 
 	for range 10 {
 		settle()

@@ -157,20 +157,3 @@ func TestOpenTransactionsAreListedOnceAndDescribed(t *testing.T) {
 	require.EqualValues(t, 1, found[0].ActiveProducers[0].CurrentTxnStartOffset)
 	require.Equal(t, kerr.UnknownTopicOrPartition.Code, found[1].ErrorCode)
 }
-
-func TestTransactionsWaitForTheirMigration(t *testing.T) {
-	f := newFixture(t, kafkatxn.Limits{})
-	f.exec(`delete from waggle.schema_step where version >= 24;
-		drop table waggle.kafka_transaction, waggle.kafka_transaction_partition, waggle.kafka_transaction_offset`)
-	for _, b := range f.cluster.Brokers {
-		_, err := b.Env.DB.SchemaVersion(t.Context())
-		require.NoError(t, err)
-	}
-
-	for _, key := range do[*kmsg.ApiVersionsResponse](f, &kmsg.ApiVersionsRequest{}).ApiKeys {
-		require.NotEqual(t, kmsg.EndTxn.Int16(), key.ApiKey)
-	}
-	require.Equal(t, kerr.TransactionalIDAuthorizationFailed, (&producer{fixture: f, id: "a"}).init(time.Minute))
-	f.requireCommitted(-1)
-	require.Zero(t, f.logEnd(0).ErrorCode)
-}

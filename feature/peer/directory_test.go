@@ -57,7 +57,7 @@ type member struct {
 
 func (r *registry) add(name string) member {
 	row := &pg.ListedBroker{SeenAt: time.Now()}
-	row.StartID, row.HTTP, row.Build.Knows = uuid.New(), "http://"+name, namesFrom
+	row.StartID, row.HTTP = uuid.New(), "http://"+name
 	r.rows = append(r.rows, row)
 	return member{NewDirectory(r, r.cluster, row.StartID), row}
 }

@@ -285,6 +285,6 @@ func (r *Request) finish(created map[uuid.UUID]bool, now time.Time) error {
 // Insert stores complete timers in another feature's transaction, without admission. Their times count as named.
 func Insert(ctx context.Context, tx pg.Tx, timers []*Timer) error {
 	var batch pgx.Batch
-	store.QueueUpsert(&batch, false, timers, map[uuid.UUID]bool{})
+	store.QueueUpsert(&batch, timers, map[uuid.UUID]bool{})
 	return tx.SendBatch(ctx, &batch).Close()
 }

@@ -235,20 +235,3 @@ func heartbeatStatements(b *testing.B, members int) float64 {
 	}
 	return float64(tap.Take().Statements())
 }
-
-func TestTheFirstMemberLocksOutReleasesWithoutTheProtocol(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	floor := func() int64 { return f.number("select system_floor from waggle.gate") }
-	f.exec("update waggle.gate set system_floor = 26")
-	f.stable(1)[0].leave()
-	require.EqualValues(t, 26, floor(), "a classic member locks nobody out")
-
-	f.exec(`insert into waggle.broker values (gen_random_uuid(), 'no listener', '0.5.0', '', '', 10, 26, 5, 1, 2)`)
-	require.Zero(t, f.beater().beat())
-	require.EqualValues(t, 26, floor(), "a live broker is not stopped")
-
-	f.exec("delete from waggle.broker where version = '0.5.0'")
-	require.Zero(t, f.beater().beat())
-	require.EqualValues(t, 27, floor())
-}

@@ -2,7 +2,6 @@ package e2e_test
 
 import (
 	"net/http"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -67,40 +66,4 @@ func TestSeeksAndPopsDropTheCommittedEpoch(t *testing.T) {
 	g.commit(g.conn)
 	g.pop(g.brokers[0].URL)
 	g.expect(g.conn, 2, -1)
-}
-
-func TestRelease050IgnoresTheCommittedEpoch(t *testing.T) {
-	binary := os.Getenv("WAGGLE_TEST_RELEASE_050")
-	if binary == "" {
-		t.Skip("set WAGGLE_TEST_RELEASE_050 to a binary of release 0.5.0")
-	}
-	g := newEpochGroup(t)
-	peer := testkit.NewMember(t, "old", g.database)
-	peer.Build = binary
-	peer.EnableKafka(t)
-	peer.Restart(t)
-	old := kafkatest.Dial(t, peer.KafkaAddress())
-
-	g.commit(g.conn)
-	g.expect(old, 1, -1)
-	g.commit(old)
-	g.expect(g.conn, 1, -1)
-	g.commit(g.conn)
-	g.pop(peer.URL)
-	g.expect(g.conn, 2, -1)
-
-	// One release adds the offset to a transaction, and the other commits it.
-	begin := &kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 600_000}
-	id := kafkatest.Do[*kmsg.InitProducerIDResponse](g.conn, begin).ProducerID
-	for offset, conns := range [][2]*kafkatest.Conn{{g.conn, old}, {old, g.conn}} {
-		add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: id, Group: "g"}
-		kafkatest.Do[kmsg.Response](g.conn, add)
-		partitions := []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(offset), LeaderEpoch: g.epoch}}
-		kafkatest.Do[kmsg.Response](conns[0], &kmsg.TxnOffsetCommitRequest{
-			Version: 2, TransactionalID: "x", ProducerID: id, Group: "g",
-			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: partitions}},
-		})
-		kafkatest.Do[kmsg.Response](conns[1], &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: id, Commit: true})
-		g.expect(g.conn, int64(offset), -1)
-	}
 }
