@@ -41,7 +41,7 @@ func (c *conn) enterGate(ctx context.Context, request *started, key kmsg.Key, si
 	if err != nil {
 		return &closeError{reason: closedShutdown}
 	}
-	if mayWait || held { // responses are in order, so this one would hold its share until the wait ends
+	if mayWait { // responses are in order, so this one would hold its share until the wait ends
 		request.ticket.Leave()
 	}
 	return nil

@@ -8,8 +8,7 @@
 // Workers renew their long polls, so a queue's period has a rate of empty pops. It is an estimate while the period is
 // open, and becomes the exact mean when its broker ends it.
 //
-// After any failure, the recorder abandons its run and the caller writes ordinary rows. The same happens before schema
-// step 27, and while a broker of an earlier release is registered.
+// After any failure, the recorder abandons its run and the caller writes ordinary rows.
 package idle
 
 import (
