@@ -269,7 +269,7 @@ func TestOutdatedStepsChangeNothing(t *testing.T) {
 	require.NoError(t, err)
 	rewrite := func(body []byte) []int {
 		replacement := store.Replacement{Removal: removals[0], NewBody: body, NewSize: removals[0].Size}
-		written, err := store.Rewrite(ctx, f.conn, index, []store.Replacement{replacement}, false)
+		written, err := store.Rewrite(ctx, f.conn, index, []store.Replacement{replacement})
 		require.NoError(t, err)
 		return written
 	}
