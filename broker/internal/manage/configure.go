@@ -21,9 +21,6 @@ func (svc *Service) Configure(ctx context.Context, req ConfigureRequest) (Config
 	if !contract.ValidName(req.Queue) {
 		return ConfigureAnswer{}, contract.ErrName
 	}
-	if err := svc.awaitObjectStores(ctx, req.Options); err != nil {
-		return ConfigureAnswer{}, contract.MarkUnreachable(err)
-	}
 	key := catalog.QueueKey{Tenant: req.Tenant, Name: req.Queue}
 	if err := svc.admitConfigured(ctx, key); err != nil {
 		return ConfigureAnswer{}, contract.MarkUnreachable(err)

@@ -5,14 +5,12 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"time"
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/ineffective"
 	"waggle/internal/domain/queuesize"
-	"waggle/internal/lib/retry"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
@@ -90,28 +88,6 @@ func optionWarnings(before []byte, after *options.Options, sent map[string]any) 
 			queuesize.Exact(old.MaxBytes)+" to keep it")
 	}
 	return warnings
-}
-
-var registryPoll = retry.Policy{Initial: 200 * time.Millisecond, Max: 200 * time.Millisecond}
-
-// awaitObjectStores precedes a change to object storage. Brokers that were running when the schema was migrated name
-// their object stores only with their next heartbeats.
-func (svc *Service) awaitObjectStores(ctx context.Context, sent map[string]any) error {
-	storage, _ := sent["storage"].(string)
-	if !objectref.UsesStore(storage) {
-		return nil
-	}
-
-	delays := registryPoll.Start()
-	for {
-		pending, err := svc.db.ObjectStoresPending(ctx)
-		if err != nil || !pending {
-			return err
-		}
-		if err := delays.Wait(ctx); err != nil {
-			return err
-		}
-	}
 }
 
 // previewStorage runs catalog.ChangeStorage, if the request concerns it, in a transaction that it rolls back.
