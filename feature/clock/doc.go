@@ -9,7 +9,7 @@
 //
 // # After a step back
 //
-// A deadline that was computed from a duration is stored with its stamp, the time of that moment (package stamps). If
+// A deadline that was computed from a duration is stored with its stamp, the time of that moment. If
 // the stamp lies in the future, the wait began before the step. The leader ends it once its whole duration has passed
 // since the step (repair.go). So no wait is shortened, and a time that a user named, which has no stamp, stays. Nothing
 // is changed until it is overdue, so a clock that is behind for a moment does not make long waits end early.

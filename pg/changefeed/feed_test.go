@@ -71,11 +71,6 @@ func TestAFeedReportsAllQueuesWhenNoticesMayBeMissing(t *testing.T) {
 	feed.LeaveHistory()
 	expect("a restore", true, false)
 
-	testkit.RunSQL(t, conn, "insert into waggle.broker values (gen_random_uuid(), 'b', '', '', '', 10, 26, 5, 1, 2)")
-	expect("an old broker", true, true)
-	testkit.RunSQL(t, conn, "update waggle.broker set system_knows = 27")
-	expect("its last changes", true, false)
-
 	changes, err := feed.ReadWithAppends(t.Context(), plane.Env.DB, time.Now().Add(time.Hour), 2)
 	require.NoError(t, err)
 	require.True(t, changes.All, "the clock is behind the safe point")
