@@ -23,6 +23,9 @@ const (
 	commonFlagUses = 12
 )
 
+// clientFlags are the common flags of most commands. The page names them once, at its top.
+var clientFlags = []string{"--url", "--token", "--tenant", "--output", "--json"}
+
 // commandReference formats the command line's own model as Markdown.
 type commandReference struct {
 	variables map[*kong.Flag][]string
@@ -110,25 +113,28 @@ func (r *commandReference) section(command *kong.Node) string {
 		return text + fmt.Sprintf(" It is used like [`%s`](#%s).\n", sibling, strings.ReplaceAll(sibling, " ", "-"))
 	}
 
-	var rows, common []string
+	var items, common []string
 	for _, argument := range command.Positional {
-		rows = append(rows, valueRow(docgen.Code(argument.Summary()), nil, argument))
+		items = append(items, valueItem(docgen.Code(argument.Summary()), nil, argument))
 	}
 	for _, f := range documentedFlags(command) {
-		if row := r.flagRow(f); r.uses[row] < commonFlagUses {
-			rows = append(rows, row)
+		if r.uses[r.flagRow(f)] < commonFlagUses {
+			items = append(items, valueItem(flagNames(f), r.variables[f], f.Value))
 		} else {
 			common = append(common, "--"+f.Name)
 		}
 	}
 
-	if len(common) > 0 {
-		text += "\n[Common flags](#common-flags): " + docgen.Code(common...) + "."
+	switch {
+	case len(common) == 0:
+		text += " No common flags."
+	case !slices.Equal(common, clientFlags):
+		text += " Common flags: " + docgen.Code(common...) + "."
 	}
-	if len(rows) == 0 {
+	if len(items) == 0 {
 		return text + "\n"
 	}
-	return text + "\n\n" + strings.Replace(flagsHeader, "Flag", "Argument or flag", 1) + strings.Join(rows, "")
+	return text + "\n\n" + strings.Join(items, "")
 }
 
 // firstOfType returns the first sibling that has the same arguments and flags, which may be the command itself.
@@ -143,7 +149,7 @@ func documentedFlags(command *kong.Node) []*kong.Flag {
 	return slices.DeleteFunc(slices.Concat(command.AllFlags(true)...), isHelp)
 }
 
-func (r *commandReference) flagRow(f *kong.Flag) string {
+func flagNames(f *kong.Flag) string {
 	names := []string{"--" + f.Name}
 	if f.Tag.Negatable != "" {
 		names[0] = "--[no-]" + f.Name
@@ -154,25 +160,48 @@ func (r *commandReference) flagRow(f *kong.Flag) string {
 	if f.Short != 0 {
 		names = append(names, "-"+string(f.Short))
 	}
-	return valueRow(docgen.Code(names...), r.variables[f], f.Value)
+	return docgen.Code(names...)
 }
 
-func valueRow(name string, variables []string, value *kong.Value) string {
-	defaultValue := docgen.Code(value.Default)
+// flagRow formats a flag for a table.
+func (r *commandReference) flagRow(f *kong.Flag) string {
+	defaultValue := docgen.Code(f.Default)
 	switch {
-	case value.Required:
+	case f.Required:
 		defaultValue = "required"
-	case value.IsBool() && value.Default == "":
+	case f.IsBool() && f.Default == "":
 		defaultValue = "`false`"
 	}
+	return docgen.Row(flagNames(f), docgen.Code(r.variables[f]...), defaultValue, valueHelp(f.Value))
+}
 
+// valueItem formats an argument or a flag for the list of one command. Few of those have a variable or a default.
+func valueItem(name string, variables []string, value *kong.Value) string {
+	var notes []string
+	if value.Required && value.Flag != nil {
+		notes = append(notes, "required")
+	}
+	if value.Default != "" {
+		notes = append(notes, "default "+docgen.Code(value.Default))
+	}
+	if len(variables) > 0 {
+		notes = append(notes, docgen.Code(variables...))
+	}
+
+	if len(notes) > 0 {
+		name += " (" + strings.Join(notes, "; ") + ")"
+	}
+	return "- " + name + ": " + valueHelp(value) + "\n"
+}
+
+func valueHelp(value *kong.Value) string {
 	// The environment has put the names of the variables behind the help.
 	help, _, _ := strings.Cut(value.Help, " ($")
 	isUnnamed := func(choice string) bool { return !strings.Contains(help, choice) }
 	if slices.ContainsFunc(value.EnumSlice(), isUnnamed) {
 		help += " Values: " + docgen.Code(value.EnumSlice()...) + "."
 	}
-	return docgen.Row(name, docgen.Code(variables...), defaultValue, helpAsMarkdown(help))
+	return helpAsMarkdown(help)
 }
 
 var pageInHelp = regexp.MustCompile(`docs/([\w/-]+\.md)`)

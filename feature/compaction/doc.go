@@ -19,4 +19,16 @@
 // tombstone could be removed there. When its time is over it is held: its cleared_at becomes the year 9000 plus its
 // partition's ID in microseconds. It is then never due, also for earlier builds, and the step that indexes the
 // partition's next record finds and releases it with one index lookup.
+//
+// # Pace
+//
+// The leader's job compaction follows the log of each compacted queue, about twice a second. It starts within 10
+// seconds of enabling the first such queue, and rests for twice as long as it works, which leaves the CPU to clients.
+//
+// Keys appear in the index only as 128-bit salted hashes, which for an encrypted queue also depend on an encryption
+// key. In a steady stream, a segment is rewritten at most once per compactionDelaySeconds.
+//
+// A step handles up to 8,192 new messages or 4 MiB in one short fenced transaction, and takes no lock that a push
+// needs. The leader's memory does not depend on the number of keys, and a new leader continues where the last one
+// stopped.
 package compaction

@@ -52,7 +52,7 @@ func TestDocumentedFilesLoad(t *testing.T) {
 	}
 
 	for _, page := range []string{
-		"connectors/README", "connectors/webhooks", "connectors/brokers", "connectors/security", "connectors/binary",
+		"connectors/README", "connectors/webhooks", "connectors/brokers", "connectors/security", "guides/binary",
 		"connectors/transforms", "connectors/archive", "guides/outbox", "migrate/from-queuebox", "reference/connectors",
 	} {
 		assert.Positive(t, examples["../../docs/"+page+".md"], "no example was found in %s.md", page)

@@ -1,8 +1,3 @@
-// Package outbox relays the rows of outbox tables to queues.
-//
-// The leader reads due rows in sequence order (scan.go). For waggle.outbox it appends and deletes them in one
-// transaction. For an application's table it claims, appends and then finishes them, and the row ID deduplicates a
-// repeat (move.go). Both are safe with two leaders.
 package outbox
 
 import (

@@ -16,4 +16,13 @@
 // HTTP sources write to sections (section.go): spools of the same format that are replayed independently, through the
 // source's own deduplication. A record of the installation (installation.go) lets a broker spool before it has reached
 // the database.
+//
+// # Choice of the format
+//
+// Files have format version 1, described in frame.go and messages.go. The format is waggle's own because replay needs
+// checksums, must continue past damage, and lets several processes read a file: tidwall/wal has no checksums, and
+// hashicorp/raft-wal requires a log without gaps.
+//
+// An incomplete last frame that was never acknowledged is cut off. The header counts the synced messages, so a file
+// that was truncated or zeroed later is kept as damaged.
 package spool

@@ -84,8 +84,7 @@ func writeMarker(ctx context.Context, w store.Writer, bucket *confirmedStore, st
 	return nil
 }
 
-// recognize looks for the objects that prove a store to be the database's.
-// docs/internals/object-store-identity.md has a table of the rules.
+// recognize looks for the objects that prove a store to be the database's. doc.go has the rules.
 func recognize(ctx context.Context, db *pg.DB, bucket objectstore.Store, state *store.State) (*confirmedStore, error) {
 	confirmed := &confirmedStore{Store: bucket}
 	hasMarker := false

@@ -1,12 +1,3 @@
-// Command peers runs the same work on waggle and on what people would use instead, one after the other on the same machine:
-// durable publish, deliver, acknowledge, with 256-byte payloads. It stands in a module of its own, so that the product does
-// not depend on any of them.
-//
-// With -jobs, it instead compares waggle with River on handlers that take time or fail; see
-// docs/reference/benchmarks.md. With -ordinary, it compares them on quiet queues, with several brokers and a database
-// across a network. With -kafka-wake, it measures the idle latency from a produce on one broker to a fetch on another.
-// With -snapshot, it compares waggle with River on quiet queues under a held snapshot. With -steps, it compares
-// jobs of three steps with DBOS and Absurd, through the Python SDK of each.
 package main
 
 import (

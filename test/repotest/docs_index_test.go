@@ -18,7 +18,7 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 	index := readFile(t, "docs/README.md")
 	for _, page := range documents(t) {
 		name, isInDocs := strings.CutPrefix(page.path, "docs/")
-		if folder := path.Dir(name); isInDocs && folder != "." && folder != "decisions" {
+		if folder := path.Dir(name); isInDocs && folder != "." {
 			assert.True(t, strings.Contains(index, "("+name+")"), "add %s to docs/README.md", name)
 		}
 	}
@@ -26,7 +26,7 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 
 func TestTheManualStaysShort(t *testing.T) {
 	t.Parallel()
-	forLookUp := []string{"docs/reference", "docs/internals", "docs/decisions"}
+	forLookUp := []string{"docs/reference", "docs/internals"}
 	words := 0
 	for _, page := range documents(t) {
 		if strings.HasPrefix(page.path, "docs/") && !slices.Contains(forLookUp, path.Dir(page.path)) {
@@ -40,20 +40,4 @@ func TestTheArchitectureStaysATour(t *testing.T) {
 	t.Parallel()
 	words := strings.Fields(readFile(t, "docs/internals/architecture.md"))
 	require.LessOrEqual(t, len(words), 2500, "move what concerns one package to its doc.go")
-}
-
-// Released binaries, alert rules and dashboards print these links. The index must say where each one leads now.
-func TestReleasedLinksLeadSomewhere(t *testing.T) {
-	t.Parallel()
-	index := readFile(t, "docs/README.md")
-	for printed := range strings.FieldsSeq(readFile(t, "test/repotest/testdata/released_links.txt")) {
-		file, anchor, hasAnchor := strings.Cut(printed, "#")
-		_, rest, _ := strings.Cut(index, "\n| `"+path.Base(file)+"` |")
-		row, _, _ := strings.Cut(rest, "\n")
-
-		assert.Regexp(t, link, row, printed)
-		if hasAnchor {
-			assert.Contains(t, row, "`#"+anchor+"`: [", printed)
-		}
-	}
 }

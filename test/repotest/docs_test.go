@@ -466,7 +466,6 @@ var executed = []string{
 	"README.md", "docs/internals/mesh.md", "docs/internals/leader.md", "docs/reference/compatibility.md",
 	"docs/guides/consumers.md", "docs/guides/jobs.md", "docs/reference/job-routes.md", "docs/guides/filters.md",
 	"docs/operate/audit.md", "docs/operate/mesh-keys.md", "docs/reference/task-routes.md",
-	"docs/reference/step-routes.md",
 }
 
 var notExecuted = regexp.MustCompile(`(?m)^(make|go test|docker|bin/waggle (serve|bench)) `)

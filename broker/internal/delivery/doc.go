@@ -82,4 +82,74 @@
 //	poll.go                       what other brokers have changed
 //	event.go                      what the broker learns from a transaction
 //	store/                        SQL
+//
+// # Reading near maxOpen
+//
+// Below five sixths of maxOpen open messages, a group reads all its partitions further. From there to maxOpen, it reads
+// those whose waiting messages are fewer than an eighth of the room that is left. Beyond that, it reads only those
+// without an open message, one message at a time.
+//
+// Brokers keep open messages in a cache, and open no more for one group than fit in half of it: about 335,000 for each
+// GiB of the memory limit, and at least the default.
+//
+// # Held jobs
+//
+// A job that may not be delivered is held. In a partition of its task, while the whole task is held, it is not read,
+// and costs a claim one check for the partition. In any other partition, or over a limit by an argument, it is opened
+// and kept in a lane of its task and value, and costs one check for the task. A value at its limit is set aside until a
+// lease ends or its rate refills.
+//
+// So that the values of an argument take turns, claims open such a task's backlog ahead of its deliveries, up to half
+// of maxOpen. At its limit, a task's open and unread jobs take turns. Once a group has maxOpen balances of rates, a
+// task with at least an equal share of them delivers to no further value until one has refilled.
+//
+// A woken job is opened with its task. These messages are unclassified until a claim reads them:
+//
+//   - a replayed dead letter
+//   - a woken job whose task is limited by an argument
+//   - a message that was opened before the group was routed, or before its task's by changed
+//
+// A claim that reads one and may not take it classifies up to 1,000 more together. While an unclassified message is
+// leased and cannot be read, no task with a concurrency is delivered.
+//
+// # Replays and woken jobs
+//
+// A replayed dead letter and a woken job are both replays: open messages whose body is in the table replay. A round
+// opens up to 1,000, oldest first. They do not count towards maxOpen, so held ones cannot stop the reading of the log.
+// They have a limit of their own:
+//
+//   - A group that is not routed opens up to 10,000.
+//   - A routed group opens all its dead letters, of which it has at most 100,000.
+//   - Woken jobs are opened as when reading near maxOpen, counting the group's replays alone. The limit is maxOpen, and
+//     at least 12,000.
+//
+// A replayed dead letter goes before the unread messages of its partition, like a retry. A job can be woken any number
+// of times, so woken jobs take turns:
+//
+//   - The woken jobs of a partition go in the order of their wakes. A round stores that in the stamp of an open message
+//     without a due time, so all brokers agree.
+//   - Woken jobs go before others. Once one has been leased, those of its task go last in that broker's next claim that
+//     could take one. In a fair group, they go first in every other share of their partition.
+//   - The jobs of one key go in the order of their offsets.
+//
+// # Leasing and removal
+//
+// A job starts soonest when a worker is waiting on the broker that receives it: the push then leases it in the same
+// commit. That needs a group with at most 256 open messages, and without a filter, a rate limit or a queue delay, and a
+// task without a limit. Under the same conditions, a job from another broker is leased without holding the group's lock
+// across the network. These are the round trips to PostgreSQL from a send to its worker, which make suite NAME=trips
+// checks:
+//
+//   - 2 for a partition in use, or 3 if the worker is on another broker.
+//   - 3 or 4 for a partition that is new to the sender's broker.
+//   - 3 or 5 for a new partition.
+//   - 4 for the first partition of a queue, with a key.
+//
+// Another broker needs one more for a push of several messages, for an app's job with a key, and without the mesh. So
+// does a sender's broker that has yet to load the transaction IDs of a long log.
+//
+// Retention, compaction and waggle queue purge also remove open messages, which frees their keys; a leased one can
+// still be acknowledged. If the broker that removes a message dies before it has freed the key, that happens when the
+// retry is due. A seek ends the leases in the partitions that it moves, and delivers everything from the new position,
+// settled or not.
 package delivery

@@ -23,4 +23,18 @@
 // planned asks the store to keep an existing object.
 //
 // Nothing is popped, so retry and delivery limits do not apply, and waiting messages stay in PostgreSQL.
+//
+// # Uploads
+//
+// Each upload is one request with a SHA-256 checksum, and with Content-MD5 unless the store answers that with
+// NotImplemented. It gets timeoutMs for each objectBytes that it holds, up to 15 minutes.
+//
+//   - Waiting messages stay in PostgreSQL. Uploads share the destination's memory: each takes 3 MiB and its compressed
+//     size, and an object ends early if it would not fit. A single larger message is still written.
+//   - Each broker scans the queue's partitions every 2 s, or more often with a short flushSeconds. It scans for about a
+//     tenth of the time at most, so a very large number of partitions delays objects beyond flushSeconds.
+//   - A cut replaces an object that was stored before the limit fell, including any messages that retention has removed
+//     since.
+//   - A cut can be undone only by a request without If-None-Match that reaches the store after its timeout, as from a
+//     frozen broker or a proxy. Some stores ignore that header. If a store rejects it, the broker uploads without it.
 package archive

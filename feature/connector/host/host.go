@@ -1,4 +1,3 @@
-// Package host runs a broker's connectors: outboxes on the leader, and sources and destinations on every broker.
 package host
 
 import (
