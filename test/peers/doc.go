@@ -80,13 +80,16 @@
 //   - One process submits 1,000 jobs (-step-jobs) to two running workers (-step-workers), each with up to 16 handlers
 //     (-step-handlers). The time runs from the first submit until the database shows every job as completed. A run
 //     fails unless it also has every step.
+//
 //   - The systems take turns, each in a new database. Cold is the first 1,000 jobs of new processes, and warm the next
 //     1,000. Telemetry is off.
 //
 //   - waggle submits 100 jobs concurrently, so that they share requests, and runs async handlers in app.worker. The
 //     worker command's child processes, with one job each, are not measured.
+//
 //   - DBOS submits 100 jobs in one transaction, and runs threads with a connection each. It polls every 20 ms instead
 //     of every second; 5 and 50 ms were no faster.
+//
 //   - Absurd submits 100 jobs in one transaction. Each worker has four clients with a connection and one handler each,
 //     which claim 32 jobs and poll every 50 ms. Sixteen handlers reached 0.6 to 0.85 of that rate.
 package main

@@ -3,7 +3,7 @@
 // An interpreter inside the broker could not be stopped in a built-in function, and its memory could not be limited.
 // So expressions run in worker processes: copies of this program, which the package's init function takes over. A
 // worker evaluates one expression at a time, measures its own processor time and memory, and exits when it exceeds
-// either. See docs/decisions/0027-jsonata-in-worker-processes.md.
+// either. See decision 27 in docs/internals/decisions.md.
 //
 // engine.go and process.go run in the broker. worker.go, watchdog.go, interpreter.go, numbers.go and adapter.js run in
 // a worker. Only cli and tests import this package, so that applications that embed a broker do not link it.
