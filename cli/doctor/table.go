@@ -75,7 +75,7 @@ var table = []Kind{
 	},
 	{
 		"cannot-terminate-sessions", Warning,
-		"The role cannot release the locks of a [frozen broker](../operate/managed-postgres.md#frozen-brokers).",
+		"The role cannot release the locks of a [frozen broker](../operate/postgres.md#frozen-brokers).",
 		"Apply the grants or settings in the finding.",
 	},
 	{
