@@ -87,7 +87,7 @@ var table = []Kind{
 		"Enable autovacuum and track_counts in postgresql.conf, then reload.",
 	},
 	{
-		"short-timeouts", Warning, "The role's `statement_timeout`, `transaction_timeout` or `idle_in_transaction_session_timeout` is between 0 and 30 s. Brokers newer than 0.2.0 override it.",
+		"short-timeouts", Warning, "The role's `statement_timeout`, `transaction_timeout` or `idle_in_transaction_session_timeout` is between 0 and 30 s. Brokers override it.",
 		"Set it to 0 for the role (alter role ... set ...): waggle applies its own timeouts.",
 	},
 	{
@@ -123,7 +123,7 @@ var table = []Kind{
 		"restore-leftovers", Warning,
 		"A restore or rollback has left tables of later migrations, whose rows may name other messages now.",
 		"Run `waggle migrate up` and `waggle migrate finalize` with this release, which empty them. " +
-			"Release 0.6.0 and earlier would use the rows.",
+			"Earlier releases could use the rows.",
 	},
 	{
 		"restore-mixed", Warning,

@@ -33,7 +33,7 @@ var (
 	waitGauge = newGauge("waggle_task_oldest_queued_seconds",
 		"Time that a task's oldest queued job has waited, or 0.")
 	workersGauge = newGauge("waggle_task_workers",
-		"Connected workers that receive a task, including those of 0.6.0, which receive all.")
+		"Connected workers that receive a task, including unregistered ones, which receive all.")
 	pausedGauge = newGauge("waggle_task_paused", "1 if a task is paused, otherwise 0.")
 )
 
