@@ -91,7 +91,7 @@
 
 - name: a lost ID is issued again
   file: pg/pool.go
-  old: "Evict:   forgetLostWrites"
+  old: "Evict:  forgetLostWrites"
   new: "Evict:   evictAllKafkaMembers"
   package: broker
   test: TestARestoreUnderRunningBrokersKeepsTenantsApart

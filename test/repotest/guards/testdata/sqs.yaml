@@ -77,7 +77,7 @@
 
 - name: delayed messages skip the grant, rate and switch
   file: feature/timer/held.go
-  old: "s.admitPushes(ctx, q.Tenant(), len(pushes))"
+  old: "s.admitPushes(q.Tenant(), len(pushes))"
   new: "ctx.Err()"
   package: feature/timer
   test: TestHoldRefuses
