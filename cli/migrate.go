@@ -12,7 +12,6 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/internal/domain/health"
-	"waggle/internal/storage/compat"
 	"waggle/internal/storage/objectref"
 	"waggle/pg/schema"
 )
@@ -225,36 +224,22 @@ type reverted struct {
 	moved
 	Dropped []string           `json:"dropped"`
 	Kept    []schema.KeptTable `json:"kept"`
-	Topics  []string           `json:"topics,omitempty"`
 	// SuspendedJobs counts those that have become dead letters.
 	SuspendedJobs int64 `json:"suspendedJobs,omitempty"`
 }
 
-func (r reverted) writeChanges(w io.Writer, outbox string) {
+func (r reverted) writeChanges(w io.Writer) {
 	for _, dropped := range r.Dropped {
 		printf(w, "dropped %s\n", dropped)
-		if dropped == "table "+outbox {
-			printf(w, "inserts into %s fail until the next upgrade\n", outbox)
-		}
 	}
 
 	for _, kept := range r.Kept {
 		printf(w, "kept table %s: %s\n", kept.Name, kept.Reason)
-		if kept.Name == outbox {
-			printf(w, "rows in %s are not relayed until the next upgrade is finalized\n", outbox)
-		}
 	}
 
 	if r.SuspendedJobs > 0 {
 		printf(w, "moved %s to the dead letters; a replay runs all steps again\n",
 			health.Counted(r.SuspendedJobs, "suspended job"))
-	}
-
-	if len(r.Topics) > 0 {
-		printf(w, "warning: earlier releases do not know Kafka topics or defaultPartition, "+
-			"which queues such as %q use: they push to the partition Default, "+
-			"and reset offsets by deleting idle partitions\n"+
-			"start them with --partition-cleanup-days=0 if Kafka clients will return\n", r.Topics)
 	}
 }
 
@@ -277,30 +262,19 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 	if losses, ok := errors.AsType[*schema.LossError](err); ok {
 		return c.refuseLosses(s, losses)
 	}
-	if inUse, ok := errors.AsType[*compat.InUseError](err); ok {
-		return c.refuseDown(s, inUse)
-	}
 	if err != nil {
 		return c.blocked(s, err)
-	}
-	status, err := m.Status(ctx, schema.ThisBuild(s.Version))
-	if err != nil {
-		return databaseError(err)
 	}
 	answer := reverted{
 		moved:   movedBy(result),
 		Dropped: orEmpty(result.Dropped),
 		Kept:    orEmpty(result.Kept),
-		Topics:  result.Topics,
 
 		SuspendedJobs: result.SuspendedJobs,
 	}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
 		fmt.Fprintf(w, "the database is held at version %d until `waggle migrate up` (previously %d)\n", result.After, result.Before)
-		answer.writeChanges(w, c.Schema.name.Table("outbox"))
-		if floor := status.Database.RecordFloor; floor > schema.RecordNeeds {
-			fmt.Fprintf(w, "builds that cannot read record format %d are still locked out: see `waggle migrate queue status`\n", floor)
-		}
+		answer.writeChanges(w)
 	})
 }
 

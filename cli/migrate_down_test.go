@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,61 +13,31 @@ func TestMigrateDownSaysWhatItDropsAndKeeps(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t, pgtest.Finalized())
 	down := func(args ...string) string {
-		args = append([]string{"migrate", "down", "--target-version", "13", "--database-url", db.URL}, args...)
+		args = append([]string{"migrate", "down", "--target-version", "30", "--database-url", db.URL}, args...)
 		got := run(t, "", args...)
 		requireCode(t, ExitDone, got)
 		return got.stdout
 	}
 
-	db.Administer(t, `grant insert on waggle.outbox to public`)
+	db.Administer(t, `grant select on waggle.replayed_job to public`)
 	output := down()
-	require.Contains(t, output, "dropped table waggle.source_key\n")
-	require.Contains(t, output, "kept table waggle.outbox: it has grants\nrows in waggle.outbox are not relayed")
-	require.JSONEq(t, `{"before": 13, "after": 13, "applied": [], "dropped": [],
-		"kept": [{"name": "waggle.outbox", "reason": "it has grants"}]}`, down("--output", "json"))
-
-	db.Administer(t, `revoke insert on waggle.outbox from public`)
-	require.Contains(t, down(), "dropped table waggle.outbox\ninserts into waggle.outbox fail")
+	require.Contains(t, output, "dropped table waggle.signal\n")
+	require.Contains(t, output, "kept table waggle.replayed_job: it has grants\n")
+	require.JSONEq(t, `{"before": 30, "after": 30, "applied": [], "dropped": [],
+		"kept": [{"name": "waggle.replayed_job", "reason": "it has grants"}]}`, down("--output", "json"))
 }
 
-func TestMigrateDownPrintsTheCommandsThatResetGroups(t *testing.T) {
-	t.Parallel()
-	const tenant = "00000000-0000-4000-8000-00000000000b"
-	db := pgtest.New(t, pgtest.Finalized())
-	db.Administer(t, `
-		insert into waggle.queue (tenant, name) values ('`+defaultTenant.String()+`', 'a b'), ('`+tenant+`', 'c');
-		insert into waggle.consumer_group (id, queue_id, name, delivery, rate_per_second) overriding system value
-		select -1, id, 'mail', 'key', 2 from waggle.queue where name = 'a b';
-		insert into waggle.consumer_group (queue_id, name, paused)
-		select id, '-' || n, true from waggle.queue, generate_series(10, 30) n where name = 'c'`)
-	args := []string{"migrate", "down", "--target-version", "15", "--database-url", db.URL}
-
-	got := run(t, "", args...)
-	requireCode(t, ExitRefused, got)
-	lines := strings.Split(strings.TrimSpace(got.stdout), "\n")
-	require.Equal(t, []string{
-		"waggle group configure mail '--queue=a b' --delivery partition --max-in-flight 0 --rate 0",
-		"waggle group configure --queue=c --no-paused --tenant " + tenant + " -- -10",
-	}, lines[:2])
-	require.Equal(t, []string{"# and 2 more"}, lines[20:])
-	require.Contains(t, got.stderr, "waggle: 22 consumer groups have settings that earlier releases ignore")
-
-	got = run(t, "", append(args, "--json")...)
-	requireCode(t, ExitRefused, got)
-	require.Contains(t, got.stdout, `"total": 22`)
-}
-
-func TestMigrateDownWarnsOfKafkaTopics(t *testing.T) {
+func TestMigrateDownAndThePlanStopAtTheOldestSupportedRelease(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t, pgtest.Finalized())
-	db.Administer(t, `insert into waggle.queue (tenant, name, options) values
-		(gen_random_uuid(), 'marked', '{"kafka": true}'),
-		(gen_random_uuid(), 'plain', '{"defaultPartition": "Default"}'),
-		(gen_random_uuid(), 'redirected', '{"defaultPartition": "0"}')`)
 
-	got := run(t, "", "migrate", "down", "--target-version", "15", "--database-url", db.URL)
-	requireCode(t, ExitDone, got)
-	require.Contains(t, got.stdout, `queues such as ["marked" "redirected"] use`)
+	got := run(t, "", "migrate", "down", "--target-version", "26", "--database-url", db.URL)
+	requireCode(t, ExitRefused, got)
+	require.Contains(t, got.stderr, "only to step 27, which is that of release 0.6.0")
+
+	got = run(t, "", "migrate", "plan", "--to", "0.5.0", "--database-url", db.URL)
+	requireCode(t, ExitUsage, got)
+	require.Contains(t, got.stderr, "choose one of 0.6.0, 0.7.0")
 }
 
 func TestARollbackOfSuspendedJobsNeedsConsent(t *testing.T) {
@@ -86,10 +55,7 @@ func TestARollbackOfSuspendedJobsNeedsConsent(t *testing.T) {
 		return run(t, "", "migrate", "plan", "--to", release, "--database-url", db.URL).stdout
 	}
 	require.Contains(t, plan("0.6.0"), `queue "shop.normal", with 3 suspended jobs`)
-	require.NotContains(t, plan("0.3.0"), "In use: replays for one group")
-
 	db.Administer(t, "update waggle.replay set due_at = now() where record_offset = 1")
-	require.Contains(t, plan("0.3.0"), "In use: replays for one group")
 
 	args := []string{"migrate", "down", "--target-version", "27", "--database-url", db.URL}
 	got := run(t, "", args...)

@@ -18,13 +18,18 @@ type upgrade struct {
 	version         string
 	old             string // path of the release's binary
 	release         schema.Release
+	unfinalized     int  // schema version of a database that an earlier release has created, or zero
 	finalized       bool // the old release runs `migrate finalize` before the upgrade
 	step            int  // schema version before the upgrade
 	migratesAtStart bool // this build applies migrations when it first starts
 }
 
-// upgradesFrom returns the starting points of a release: the database it creates and, if that differs, the finalized database.
-// It also checks the release's entry in schema.Releases against the binary.
+// neverFinalized are the schema versions at which starts leave a database of 0.1.0 and of 0.4.0.
+var neverFinalized = []int{10, 22}
+
+// upgradesFrom returns the starting points of a release: the database it creates, the finalized one if that differs,
+// and those that it has inherited. It also checks the release's entry in schema.Releases
+// against the binary.
 func upgradesFrom(t *testing.T, version, binary string) []upgrade {
 	t.Helper()
 	i := slices.IndexFunc(schema.Releases, func(r schema.Release) bool { return r.Version == version })
@@ -32,7 +37,7 @@ func upgradesFrom(t *testing.T, version, binary string) []upgrade {
 	u := upgrade{version: version, old: binary, release: schema.Releases[i]}
 
 	var upgrades []upgrade
-	for _, u.finalized = range []bool{false, true} {
+	add := func(u upgrade) {
 		database := pgtest.New(t, pgtest.Empty())
 		u.start(t, database.URL, 1)[0].Kill()
 		status := statusOf(t, binary, database.URL)
@@ -41,8 +46,17 @@ func upgradesFrom(t *testing.T, version, binary string) []upgrade {
 		u.step = status.Database.Current
 		u.migratesAtStart = len(statusOf(t, testkit.Program(t), database.URL).Build.Pending) > 0
 		upgrades = append(upgrades, u)
-		if u.step == u.release.Knows {
-			break
+	}
+
+	add(u)
+	if upgrades[0].step < u.release.Knows {
+		finalized := u
+		finalized.finalized = true
+		add(finalized)
+	}
+	if u.isInWindow() {
+		for _, u.unfinalized = range neverFinalized {
+			add(u)
 		}
 	}
 	return upgrades
@@ -55,7 +69,7 @@ func (u upgrade) finalizeRejectsOld() bool {
 	})
 }
 
-func (u upgrade) hasNewRecordFormat() bool { return schema.RecordKnows > u.release.RecordKnows }
+func (u upgrade) isInWindow() bool { return u.release.Knows >= schema.BuildNeeds }
 
 // hasProtocols reports whether the old release serves Kafka and SQS clients on its database.
 func (u upgrade) hasProtocols() bool { return u.step >= protocolStep }
@@ -63,6 +77,11 @@ func (u upgrade) hasProtocols() bool { return u.step >= protocolStep }
 // start runs brokers of the old release on an empty database, with the listeners of all its protocols.
 func (u upgrade) start(t *testing.T, database string, count int, settings ...string) testkit.Cluster {
 	t.Helper()
+	if u.unfinalized != 0 {
+		created := migrate(t, u.old, database, "up", "--target-version", strconv.Itoa(u.unfinalized))
+		require.Zero(t, created.code, created.stderr)
+	}
+
 	c := make(testkit.Cluster, count)
 	for i := range c {
 		c[i] = testkit.NewMember(t, fmt.Sprintf("broker-%d", i+1), database, settings...)

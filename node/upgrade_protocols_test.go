@@ -22,6 +22,7 @@ import (
 	"waggle/internal/testkit/ledger/kafkaledger"
 	"waggle/internal/testkit/ledger/sqsledger"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 // protocolStep is the schema version from which a release serves Kafka and SQS clients.
@@ -53,7 +54,8 @@ func (u upgrade) protocols(t *testing.T) {
 	// Restarted brokers use the finalized schema at once, and give their clients leader epochs.
 	roll(testkit.Program(t))
 
-	down := migrate(t, testkit.Program(t), database.URL, "down", "--target-version="+strconv.Itoa(u.step))
+	target := strconv.Itoa(max(u.step, schema.BuildNeeds))
+	down := migrate(t, testkit.Program(t), database.URL, "down", "--target-version="+target)
 	require.Zero(t, down.code, "%+v", down)
 	load.awaitProgress(t)
 	load.audit(t, database.URL)

@@ -20,7 +20,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
-	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
 	"waggle/internal/testkit/releasetest"
@@ -29,7 +28,8 @@ import (
 )
 
 // TestUpgrade rolls clusters of earlier releases, built from this repository's own history, to this build and back, under
-// load. It takes minutes of its own, so it runs by `make test-upgrade` only.
+// load. Of a release before schema.Window, only the data must open. It takes minutes, so it runs only by
+// `make test-upgrade`.
 func TestUpgrade(t *testing.T) {
 	if os.Getenv("WAGGLE_TEST_UPGRADE") == "" {
 		t.Skip("earlier releases have to be built and take minutes: make test-upgrade")
@@ -61,49 +61,39 @@ func TestUpgrade(t *testing.T) {
 	t.Run("the last two releases and this build", func(t *testing.T) {
 		t.Parallel()
 		oldest, previous := releases[len(releases)-2], releases[len(releases)-1]
-		threeReleases(t, upgradesFrom(t, oldest.Version, binaryOf(t, oldest))[0], binaryOf(t, previous))
-	})
-	t.Run("four releases", func(t *testing.T) {
-		t.Parallel()
-		var programs []string
-		for _, version := range fourReleasesFrom {
-			programs = append(programs, binaryOf(t, releasetest.Named(t, version)))
-		}
-		fourReleases(t, append(programs, testkit.Program(t)))
+		u := upgradesFrom(t, oldest.Version, binaryOf(t, oldest))[0]
+		t.Run("mesh", func(t *testing.T) { threeReleases(t, u, binaryOf(t, previous)) })
+		t.Run("every protocol", func(t *testing.T) { mixedLoad(t, u.old, binaryOf(t, previous)) })
 	})
 }
 
 // run runs the scenarios that apply to the differences between the old release and this build.
 func (u upgrade) run(t *testing.T) {
-	t.Run("roll forward, back and forward", u.roll)
-	if u.step < schema.BuildKnows {
-		t.Run("migrate down and up", u.downAndUp)
+	t.Run("its data opens whole", u.data)
+	if u.hasProtocols() {
+		t.Run("stored data of every protocol opens whole", u.storedData)
 	}
+	if !u.isInWindow() {
+		t.Run("it is refused with a remedy", u.outsideWindow)
+		return
+	}
+
+	t.Run("roll forward, back and forward", u.roll)
 	if u.migratesAtStart {
 		t.Run("migrate under load", u.applyBesideTraffic)
-	}
-	if u.version == "0.2.0" {
-		t.Run("message metadata", u.metadata)
 	}
 	if u.step >= featureStep {
 		t.Run("roll with every feature in use", u.features)
 	}
-	if u.step >= featureStep && u.step < deliveryStep {
-		t.Run("change a group to key delivery", u.keyDelivery)
-	}
-	if u.step >= deliveryStep && u.step < migration.JobControl {
-		t.Run("cancel jobs and roll back", u.jobControl)
-	}
-	if u.hasProtocols() && u.step < migration.Teams {
-		t.Run("roll back with restricted credentials", u.credentials)
-	}
 	if u.hasProtocols() {
 		t.Run("roll with Kafka, SQS and key groups", u.protocols)
-		t.Run("stored data opens whole", u.storedData)
 	}
-	if u.finalized {
+	if u.step < schema.BuildNeeds {
+		t.Run("start with a spool during an outage", u.spoolInOutage)
 		return // the remaining scenarios do not depend on the starting schema version
 	}
+
+	t.Run("migrate down and up", u.downAndUp)
 	t.Run("restore a dump beside its original", u.restored)
 	t.Run("new database", u.newDatabase)
 	t.Run("the SDK against the old release", func(t *testing.T) {
@@ -121,9 +111,6 @@ func (u upgrade) run(t *testing.T) {
 	})
 	if u.finalizeRejectsOld() {
 		t.Run("old brokers return after finalize", u.lateOnes)
-	}
-	if u.hasNewRecordFormat() {
-		t.Run("new record format", u.records)
 	}
 }
 
@@ -145,7 +132,7 @@ func (u upgrade) newDatabase(t *testing.T) {
 		shared := pgtest.New(t, pgtest.Empty())
 		up := migrate(t, build, shared.URL, arguments...)
 		require.Zero(t, up.code, up.stderr)
-		floor := statusOf(t, testkit.Program(t), shared.URL).Database.Floor
+		floor := max(statusOf(t, testkit.Program(t), shared.URL).Database.Floor, schema.BuildNeeds)
 		testkit.StartCluster(t, shared.URL, 1)[0].Kill()
 		require.Equal(t, floor, statusOf(t, testkit.Program(t), shared.URL).Database.Floor)
 		u.start(t, shared.URL, 1)
@@ -219,7 +206,8 @@ func (u upgrade) roll(t *testing.T) {
 
 	if u.migratesAtStart {
 		u.crashInTheApply(t, database)
-		require.Equal(t, before.Database, statusOf(t, u.old, database.URL).Database, "an interrupted migration is not recorded")
+		current := statusOf(t, u.old, database.URL).Database.Current
+		require.Equal(t, before.Database.Current, current, "an interrupted migration is not recorded")
 	}
 	replace(t, c[0], testkit.Program(t))
 	replace(t, c[1], testkit.Program(t))
@@ -228,20 +216,13 @@ func (u upgrade) roll(t *testing.T) {
 	u.large(t, c[0], c[2])
 
 	fresh := `{"queue":"orders","options":{"deadLetterRetentionSeconds":86400}}`
-	if u.version == "0.1.0" { // the only release without this option
-		refused := testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/configure", fresh)
-		require.Equal(t, http.StatusConflict, refused.Status)
-		require.Contains(t, refused.Body, fmt.Sprintf(`"brokers":["%s (%s)"]`, c[2].Name, u.version))
-	}
-	if u.hasNewRecordFormat() {
-		require.Equal(t, 4, moveToNewestFormat(t, database.URL).code)
-	}
 	if u.finalizeRejectsOld() {
 		u.requireFinalizeBlocked(t, database.URL, c[2], c[0])
 	} else {
 		require.Zero(t, migrate(t, testkit.Program(t), database.URL, "finalize", "--dry-run").code)
 	}
-	require.Equal(t, before.Database.Floor, statusOf(t, testkit.Program(t), database.URL).Database.Floor)
+	floor := statusOf(t, testkit.Program(t), database.URL).Database.Floor
+	require.Equal(t, max(before.Database.Floor, schema.BuildNeeds), floor)
 
 	replace(t, c[2], testkit.Program(t))
 	for _, m := range c {
@@ -366,28 +347,11 @@ func (u upgrade) refused(t *testing.T, database string) {
 func (u upgrade) downAndUp(t *testing.T) {
 	database := pgtest.New(t, pgtest.Empty())
 	old := u.start(t, database.URL, 1)[0]
-	needsMigration := u.step < schema.BuildNeeds
-	if needsMigration {
-		refused := testkit.StartProgram(t, testkit.Program(t), []string{
-			"WAGGLE_NAME=hasty",
-			"WAGGLE_DATABASE_URL=" + database.URL,
-			"WAGGLE_LISTEN=" + testkit.FreeAddress(t),
-			"WAGGLE_MESH_LISTEN=127.0.0.1:0",
-			"WAGGLE_APPLY_SCHEMA=0",
-		}, nil, "serve", "--end-with-stdin")
-		require.Equal(t, exitGate, refused.ExitCode(t, testkit.Timeout), refused.Log)
-		require.Contains(t, refused.Log.Tail(1), "WG0022")
-	}
 
 	orders := ledger.Start(t, "orders", []string{old.URL}, 2, 2)
 	replace(t, old, testkit.Program(t))
 	require.Zero(t, migrate(t, testkit.Program(t), database.URL, "finalize").code)
 	target := "--target-version=" + strconv.Itoa(u.step)
-	if needsMigration {
-		blocked := migrate(t, testkit.Program(t), database.URL, "down", target)
-		require.Equal(t, 4, blocked.code, "%+v", blocked)
-		require.Contains(t, blocked.stdout, old.Name)
-	}
 
 	old.Signal(syscall.SIGTERM)
 	require.Zero(t, old.ExitCode(t, testkit.Timeout))
@@ -395,17 +359,7 @@ func (u upgrade) downAndUp(t *testing.T) {
 	require.Zero(t, down.code, down.stderr)
 	held := testkit.NewMember(t, "held", database.URL)
 	held.Launch(t)
-	if needsMigration {
-		require.Equal(
-			t,
-			exitGate,
-			held.ExitCode(t, testkit.Timeout),
-			"a new build does not apply again what was taken down",
-		)
-		require.Contains(t, held.Log.Tail(1), "WG0022")
-	} else {
-		held.AwaitListening(t)
-	}
+	held.AwaitListening(t)
 	require.Equal(t, u.step, statusOf(t, testkit.Program(t), database.URL).Database.Current)
 	old.Build = u.old
 	old.Restart(t)
@@ -414,9 +368,6 @@ func (u upgrade) downAndUp(t *testing.T) {
 	replace(t, old, testkit.Program(t))
 	orders.Finish(t, true)
 }
-
-// lastAlteringStep is the last migration at startup that alters a table, and so has to wait for a dump.
-const lastAlteringStep = 10
 
 // applyBesideTraffic checks that a migration does not hold up pushes, even while it waits behind a dump.
 func (u upgrade) applyBesideTraffic(t *testing.T) {
@@ -430,7 +381,7 @@ func (u upgrade) applyBesideTraffic(t *testing.T) {
 	testkit.RunSQL(t, dump, `begin;
 		lock table waggle.dead_letter, waggle.segment, waggle.queue, waggle.job in access share mode`)
 	up := testkit.StartProcess(t, []string{"WAGGLE_DATABASE_URL=" + database.URL}, nil, "migrate", "up")
-	if u.step < lastAlteringStep {
+	if u.step < schema.BuildNeeds {
 		up.Log.Await(t, "WG0024") // the migration is waiting for those locks
 		load.longestGap()
 	} else {
@@ -488,48 +439,6 @@ func (u upgrade) lateOnes(t *testing.T) {
 	require.NoError(t, super.QueryRow(t.Context(), count).Scan(&now))
 	require.Equal(t, stored, now, "nothing of it was committed")
 	u.refused(t, database.URL)
-}
-
-// Records in a format that the old release does not know shut it out, by the queue's name, until the queue has been taken
-// back and rewritten.
-func (u upgrade) records(t *testing.T) {
-	database := pgtest.New(t, pgtest.Empty())
-	c := u.start(t, database.URL, 2)
-	for _, m := range c {
-		replace(t, m, testkit.Program(t))
-	}
-	orders := ledger.StartStrict(t, "orders", c.URLs(), 4, 2)
-	up := moveToNewestFormat(t, database.URL)
-	require.Zero(t, up.code, up.stderr)
-	testkit.Pause(500*time.Millisecond, 700*time.Millisecond)
-	late := testkit.NewMember(t, "late", database.URL)
-	late.Build = u.old
-	late.Launch(t)
-	require.Equal(t, exitGate, late.ExitCode(t, testkit.Timeout), late.Log)
-	require.Contains(t, late.Log.Tail(1), "WG0023")
-	require.Contains(t, late.Log.Tail(1), "orders")
-
-	down := migrate(
-		t,
-		testkit.Program(t),
-		database.URL,
-		"queue",
-		"down",
-		"orders",
-		"--target-version="+strconv.Itoa(u.release.RecordKnows),
-	)
-	require.Zero(t, down.code, down.stderr)
-	run := testkit.StartProcess(t, nil, nil, "leader", "run", "records", "--url", c[0].URL)
-	require.Zero(t, run.ExitCode(t, testkit.Timeout), run.Log)
-	super := testkit.ConnectTo(t, database.SuperURL)
-	testkit.Eventually(t, "the record floor falls", func() bool {
-		var floor int
-		require.NoError(t, super.QueryRow(t.Context(), "select record_floor from waggle.gate").Scan(&floor))
-		return floor <= u.release.RecordKnows
-	})
-	late.Restart(t)
-	testkit.Pause(300*time.Millisecond, 400*time.Millisecond)
-	orders.Finish(t, true)
 }
 
 // A dump of a live database that is restored beside it is another cluster: the two do not meet.

@@ -10,9 +10,6 @@ import (
 	"waggle/pg/schema"
 )
 
-// protectsFrom is the first release whose brokers catch up with a lock-out; see package lockout.
-const protectsFrom = "0.7.0"
-
 func (p *planner) checkSchema() {
 	build := p.Status.Build
 	isNewer := func(m schema.Member) bool { return m.Knows > build.Knows }
@@ -146,42 +143,14 @@ func (p *planner) noticeOf(finding compat.Finding, effect string) Notice {
 		Remedy: finding.Stop, More: finding.More,
 	}
 
-	target := compat.Target{RecordFormat: p.target.RecordKnows, Current: p.at.Current}
 	for _, use := range finding.Uses {
 		item := Item{Text: use.String()}
-		for _, command := range finding.Commands(use, target) {
+		for _, command := range finding.Commands(use) {
 			item.Commands = append(item.Commands, p.inSchema(command))
 		}
 		notice.Items = append(notice.Items, item)
 	}
 	return notice
-}
-
-// checkLockOuts says which older releases the target's brokers will lock out without a finalize.
-func (p *planner) checkLockOuts() {
-	if compat.Compare(p.target.release(), protectsFrom) < 0 {
-		return
-	}
-
-	for _, f := range p.Exposed {
-		notice := Notice{
-			Name: "lock-out",
-			Text: fmt.Sprintf("In use: %s. The upgrade will therefore lock out releases before %s", f.Title, f.Release),
-		}
-		for _, m := range p.Status.Brokers {
-			if f.Urgent && m.Knows < f.Step {
-				notice.Items = append(notice.Items, Item{Text: fmt.Sprintf("broker %q runs %s", m.Name, m.Version)})
-			}
-		}
-		if len(notice.Items) == 0 {
-			p.warn(notice)
-			continue
-		}
-
-		notice.Text += ", and these brokers would exit at once"
-		notice.Remedy = fmt.Sprintf("Upgrade them to %s first", f.Release)
-		p.block(notice)
-	}
 }
 
 // checkSpools finds acknowledged messages that are not in the database. An older build may not be able to replay them.

@@ -25,8 +25,6 @@ type Facts struct {
 	InUse []compat.Finding
 	// Lost has the existing data that `migrate down` would delete, if the target needs that command.
 	Lost []compat.LossFinding
-	// Exposed has the features that will lock older brokers out once a broker of release 0.7.0 or later runs.
-	Exposed []*compat.Feature
 	// Unfit says why brokers cannot start on this server with this role, or is nil.
 	Unfit *schema.UnfitError
 	// Drift counts the differences between the tables and their migrations.
@@ -141,26 +139,24 @@ func (f *Facts) readUses(ctx context.Context, url string, target Target) error {
 		return nil // this build's statements may not fit the tables
 	}
 
+	f.Directories, err = store.ListSpools(ctx, conn)
+	if err != nil {
+		return fmt.Errorf("list spools: %w", err)
+	}
+	f.Access.HasKeys, err = store.HasKeys(ctx, conn, at.Current)
+	if err != nil {
+		return fmt.Errorf("find API keys: %w", err)
+	}
+	if at.Current < schema.BuildNeeds {
+		return nil // the other statements need later tables
+	}
+
 	lacked := compat.Select(func(c *compat.Feature) bool { return target.lacks(c) && c.AvailableAt(at.Current) })
 	f.InUse, err = compat.Find(ctx, conn, at.Current, lacked)
 	if err != nil {
 		return err
 	}
-	f.Exposed, err = compat.FindExposed(ctx, conn, at.Current, at.Floor, compat.Features)
-	if err != nil {
-		return err
-	}
-	isKeys := func(c *compat.Feature) bool { return c.Name == "api-keys" && c.AvailableAt(at.Current) }
-	keys, err := compat.Find(ctx, conn, at.Current, compat.Select(isKeys))
-	if err != nil {
-		return err
-	}
-	f.Access.HasKeys = len(keys) > 0
-	f.Directories, err = store.ListSpools(ctx, conn)
-	if err != nil {
-		return fmt.Errorf("list spools: %w", err)
-	}
-	f.Workers, err = store.ListWorkers(ctx, conn, at.Current)
+	f.Workers, err = store.ListWorkers(ctx, conn)
 	if err != nil {
 		return fmt.Errorf("list workers: %w", err)
 	}

@@ -77,9 +77,7 @@ func Make(facts *Facts, target Target) Plan {
 	p := &planner{Facts: facts, target: target, at: facts.Status.Database}
 	p.Plan = Plan{To: target.Version, Obstacles: []Notice{}, Warnings: []Notice{}, Loses: []string{}, Steps: []Step{}}
 
-	isBeyond := func(step int) bool { return step > target.Knows }
-	p.atStart = slices.DeleteFunc(slices.Clone(facts.Status.Build.Pending), isBeyond)
-	p.atFinalize = slices.DeleteFunc(slices.Clone(facts.Status.Build.PendingFinalize), isBeyond)
+	p.atStart, p.atFinalize = splitPending(facts.Status, target)
 	p.outdated = slices.DeleteFunc(slices.Clone(facts.Status.Brokers), target.runsOn)
 
 	p.Downtime = p.at.Floor > target.Knows
@@ -91,7 +89,7 @@ func Make(facts *Facts, target Target) Plan {
 	p.checkPrivileges()
 	p.checkFeatures()
 	p.checkLosses()
-	p.checkLockOuts()
+	p.checkWindow()
 	p.checkAccess()
 	p.checkFields()
 	p.checkSpools()

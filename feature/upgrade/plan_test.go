@@ -1,11 +1,13 @@
 package upgrade
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/storage/compat"
 	"waggle/pg/schema"
 )
 
@@ -18,7 +20,7 @@ func cluster(t *testing.T, current, floor int, releases ...string) *Facts {
 	for _, step := range schema.Steps() {
 		switch build := &status.Build; {
 		case step.Scope != schema.System || step.Version <= current:
-		case step.RaisesFloor || len(build.PendingFinalize) > 0:
+		case step.RaisesFloor && !step.Required || len(build.PendingFinalize) > 0:
 			build.PendingFinalize = append(build.PendingFinalize, step.Version)
 		default:
 			build.Pending = append(build.Pending, step.Version)
@@ -26,8 +28,8 @@ func cluster(t *testing.T, current, floor int, releases ...string) *Facts {
 	}
 
 	for _, release := range releases {
-		build, err := ParseTarget(release)
-		require.NoError(t, err)
+		isRelease := func(r schema.Release) bool { return compat.Compare(r.Version, release) == 0 }
+		build := schema.Releases[slices.IndexFunc(schema.Releases, isRelease)]
 		status.Brokers = append(status.Brokers, schema.Member{Name: release, Version: release, Knows: build.Knows})
 	}
 	return &Facts{Status: status}
@@ -48,8 +50,8 @@ func TestTheStepsDependOnWhereTheClusterStands(t *testing.T) {
 		"no migration at start":  {cluster(t, 26, 26, "0.6.0"), "0.6.0", "up", false},
 		"a patch release":        {cluster(t, 27, 26, "0.6.0"), "0.6.1", "backup replace", false},
 		"a series":               {cluster(t, 27, 26, "0.6.1"), "0.6", "", false},
-		"a rolling rollback":     {cluster(t, 28, 26, "0.7.0"), "0.5.0", "backup replace", true},
-		"a locked-out release":   {cluster(t, 28, 27, "0.7.0"), "0.5.0", "backup stop down start", true},
+		"a rolling rollback":     {cluster(t, 28, 26, "0.7.0"), "0.6.0", "backup replace", true},
+		"a locked-out release":   {cluster(t, 32, 32, "0.7.0"), "0.6.0", "backup stop down start", true},
 		"brokers on either side": {cluster(t, 28, 26, "0.5.0", "0.7.0"), "0.6.0", "backup replace", true},
 		"after a rollback":       {cluster(t, 28, 26, "0.6.0"), "0.6.0", "", false},
 	} {
@@ -69,11 +71,26 @@ func TestTheStepsDependOnWhereTheClusterStands(t *testing.T) {
 	}
 }
 
+func TestTheFirstBrokerEndsRollbacksToEarlierReleases(t *testing.T) {
+	t.Parallel()
+	target := ThisBuild("0.8.0")
+	plan := Make(cluster(t, 10, 1, "0.7.0"), target)
+	require.Empty(t, plan.Obstacles)
+	require.Contains(t, plan.Warnings[0].Text, "locks out releases before 0.6.0")
+	require.Contains(t, plan.Steps[1].Text, "applies migrations 11 to 28")
+
+	plan = Make(cluster(t, 26, 26, "0.5.0", "0.6.0"), target)
+	require.Equal(t, []Item{{Text: `broker "0.5.0" runs 0.5.0`}}, plan.Obstacles[0].Items)
+	require.Equal(t, "Upgrade them to 0.7.0 first, or stop them", plan.Obstacles[0].Remedy)
+
+	require.NotContains(t, noticeNames(Make(cluster(t, 27, 27, "0.6.0"), target).Warnings), "lock-out")
+}
+
 func TestADevelopmentBuildHasAllFeatures(t *testing.T) {
 	t.Parallel()
 	plan := Make(cluster(t, 27, 26, "0.6.0"), ThisBuild("dev"))
 	require.False(t, plan.Rollback)
-	require.Equal(t, "[anonymous credentials fields]", noticeNames(plan.Warnings), "it warns of no missing feature")
+	require.Equal(t, "[lock-out anonymous credentials fields]", noticeNames(plan.Warnings), "it warns of no missing feature")
 }
 
 func FuzzParseTarget(f *testing.F) {
@@ -87,7 +104,7 @@ func FuzzParseTarget(f *testing.F) {
 			require.ErrorContains(t, err, "choose one of")
 			return
 		}
-		require.GreaterOrEqual(t, target.Knows, schema.Releases[0].Knows)
+		require.GreaterOrEqual(t, target.Knows, schema.BuildNeeds)
 		require.Equal(t, target.Version, Make(cluster(t, 28, 26, "0.7.0"), target).To)
 	})
 }

@@ -108,7 +108,7 @@ func (p *planner) firstApplies() string {
 	if len(p.atStart) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(". The first one applies %s, which the old brokers ignore", listed(p.atStart))
+	return fmt.Sprintf(". The first one applies %s beside the old brokers", listed(p.atStart))
 }
 
 func (p *planner) asOwner() string {

@@ -19,13 +19,13 @@ type Target struct {
 // ThisBuild is the target of an upgrade to the running program.
 func ThisBuild(version string) Target { return Target{Build: schema.ThisBuild(version), isExact: true} }
 
-// ParseTarget takes the version of this build or an earlier one. A patch release counts as its minor release.
+// ParseTarget takes the version of a release in schema.Window. A patch release counts as its minor release.
 func ParseTarget(version string) (Target, error) {
 	version = strings.TrimPrefix(version, "v")
 	_, isVersion := compat.SeriesOf(version)
 
 	var known []string
-	for _, release := range schema.Releases {
+	for _, release := range schema.Window() {
 		if isVersion && compat.Compare(version, release.Version) == 0 {
 			target := Target{Build: release.Build, isExact: strings.Count(version, ".") > 1}
 			target.Version = version
@@ -34,7 +34,7 @@ func ParseTarget(version string) (Target, error) {
 		known = append(known, release.Version)
 	}
 
-	const format = "this build knows no release %q; choose one of %s, or run the plan of a later build"
+	const format = "this build cannot share a cluster with a release %q; choose one of %s, or plan with another build"
 	return Target{}, fmt.Errorf(format, version, strings.Join(known, ", "))
 }
 

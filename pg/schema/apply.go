@@ -68,8 +68,6 @@ type Result struct {
 	Dropped []string
 	// Kept lists the tables of reverted steps that Down has left in place.
 	Kept []KeptTable
-	// Topics names up to 20 queues whose Kafka marker or defaultPartition the builds that Down admits would ignore.
-	Topics []string
 	// SuspendedJobs counts the suspended jobs that Down has turned into dead letters.
 	SuspendedJobs int64
 }

@@ -82,8 +82,8 @@ func TestOnlyAnEmptyDatabaseIsFinalizedAutomatically(t *testing.T) {
 	}{
 		"empty":         {func(*migrating) {}, last + 4, last + 4},
 		"empty schema":  {func(m *migrating) { execute(m.T, open(m.T, m.db.URL), "create schema waggle") }, last + 4, last + 4},
-		"empty history": {func(m *migrating) { createHistoryOnly(m.T, m.db) }, schema.BuildStarts, 1},
-		"first release": {func(m *migrating) { m.up(schema.Releases[0].Knows) }, schema.BuildStarts, 1},
+		"empty history": {func(m *migrating) { createHistoryOnly(m.T, m.db) }, schema.BuildStarts, schema.BuildNeeds},
+		"first release": {func(m *migrating) { m.up(schema.Releases[0].Knows) }, schema.BuildStarts, schema.BuildNeeds},
 	} {
 		for method, migrate := range methods {
 			t.Run(state+"/"+method, func(t *testing.T) {
@@ -165,5 +165,5 @@ func TestCreationYieldsToAnOlderBuildThatHoldsTheLock(t *testing.T) {
 	createHistoryOnly(t, m.db)
 	require.NoError(t, old.Close(context.Background()))
 	require.NoError(t, <-done)
-	m.requireVersion(schema.BuildStarts, 1)
+	m.requireVersion(schema.BuildStarts, schema.BuildNeeds)
 }

@@ -23,6 +23,14 @@
 // supports with the database's current version and floor. A build that adds a floor-raising step n must require less
 // than n; only a later release may require n.
 //
+// # The window
+//
+// Only the releases that know step BuildNeeds can share a cluster with this build (window.go). A start applies all
+// steps up to that one, even those that raise the floor, and raises the floor to it. It refuses while an earlier broker
+// is live. So no other code checks for those steps, and they have no down files. Their up files stay for good.
+//
+// # Tables and indexes
+//
 // At startup a broker also compares the tables with their expected definitions for the current step (shape.go). Indexes
 // that are not needed for correctness are not migrations: the leader builds them concurrently (index.go). A queue's
 // record format is migrated separately (records.go), under the same gate lock as floor changes.

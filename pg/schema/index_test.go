@@ -84,7 +84,7 @@ func TestIndexesOfATableThatAnOlderSchemaLacksAreLeftForLater(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
 	conn := open(t, db.URL)
-	require.True(t, one[bool](t, conn, "select to_regclass('waggle.outbox') is null"))
+	require.True(t, one[bool](t, conn, "select to_regclass('waggle.task') is null"))
 
 	_, err := schema.BuildIndexes(t.Context(), db.URL, zap.NewNop())
 	require.NoError(t, err)

@@ -1,42 +1,14 @@
 package schema_test
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/storage/migration"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
-
-func TestDownRefusesAnOpenKafkaTransaction(t *testing.T) {
-	t.Parallel()
-	m := &migrating{T: t, db: pgtest.New(t, pgtest.Finalized()), options: schema.Options{Build: "test"}}
-	m.m = m.open()
-	conn := open(t, m.db.URL)
-	execute(t, conn, `insert into waggle.kafka_transaction
-		values (gen_random_uuid(), gen_random_uuid(), 'billing', 1, 0, -1, -1, 'Ongoing', '1m', now(), 1, '{}')`)
-	before := m.status().Database
-
-	_, err := m.m.Down(t.Context(), lastStepOf040)
-	require.ErrorAs(t, err, new(*schema.RefusedError))
-	require.ErrorContains(t, err, "billing")
-	require.Equal(t, before, m.status().Database)
-
-	// The step itself refuses one that begins after that check.
-	steps := schema.Steps()
-	at := slices.IndexFunc(steps, func(s schema.Step) bool { return s.Version == migration.KafkaTransactions })
-	_, err = conn.Exec(t.Context(), steps[at].Down[0].Text)
-	require.ErrorContains(t, err, "billing")
-
-	execute(t, conn, "update waggle.kafka_transaction set state = 'CompleteCommit'")
-	result, err := m.m.Down(t.Context(), lastStepOf040)
-	require.NoError(t, err)
-	require.Subset(t, result.Dropped, []string{"table waggle.kafka_transaction", "table waggle.timestamp_block"})
-}
 
 func TestRecordsDownRefusesAQueueWithStagedRecords(t *testing.T) {
 	t.Parallel()

@@ -35,9 +35,6 @@ const (
 		values (1, 1, 2, 1, 10, 0, now(), gen_random_uuid(), 'tasks', 'p');`
 	addSignal = `insert into waggle.signal
 		values (gen_random_uuid(), now(), 0, false, false, 'shop', 'paid', '', '');`
-	addUnique = `insert into waggle.unique_job
-		select tenant, tenant, now(), '', '', '', '[{"queue": "shop.normal"}]' from waggle.queue;
-		insert into waggle.deferred_job select tenant, tenant, 1, 2, now(), name, 'stored' from waggle.queue;`
 )
 
 // lossCases have data, the migration whose revert deletes it, and the names of the losses.
@@ -69,54 +66,9 @@ var lossCases = map[string]struct {
 	"figures": {
 		"insert into waggle.task_metric values (1, now(), 1, 0, 0, 1, 't', '{}')", migration.TaskActivity, "",
 	},
-	"an ended flow": {
-		`insert into waggle.flow
-		(ref, tenant, bytes, stage, running, continues, id, name, owner, queues, stage_sizes, singles, ended_at)
-		values (gen_random_uuid(), gen_random_uuid(), 0, 0, 0, false, 'album', '', '', '{q}', '{1}', '{f}', now())`,
-		migration.Tasks, "flow-results",
-	},
-	"an unread unique job": {
-		addUnique + "update waggle.deferred_job set record_offset = 10", migration.Tasks, "unique-values",
-	},
-	"a replayed unique job": {addUnique + addReplay, migration.Tasks, "unique-values"},
-	"an ended unique job":   {addUnique, migration.Tasks, ""},
-	"a delayed job's place": {`insert into waggle.deferred_job
-		select tenant, tenant, 1, 2, 'infinity', name, 'stored'
-		from waggle.queue`, migration.JobEndings, "job-endings"},
-	"dropped jobs": {
-		"insert into waggle.dropped_range values (1, 9, 0, 1, 'infinity', false, 'purge')",
-		migration.JobEndings, "job-endings",
-	},
-	"the history of a flow's job": {
-		`update waggle.consumer_group set flows = true;
-		insert into waggle.message_history values (9, 1, 0, 1, 1, now(), null, null, 1, false, '', '', '', '')`,
-		migration.JobControl, "job-history",
-	},
-	"a cancelled delayed job": {
-		"insert into waggle.cancelled_timer select tenant, name, 'k', now(), 'infinity' from waggle.queue",
-		migration.JobControl, "job-history",
-	},
-	"an interrupted upload": {
-		"insert into waggle.archive (partition_id, group_name, object_name) values (1, 'destination:a', 'o')",
-		migration.Archive, "archive-uploads",
-	},
-	"a deduplication ID": {
-		"insert into waggle.sqs_digest values (1, gen_random_uuid(), gen_random_uuid(), 'infinity')",
-		migration.SQS, "sqs-deduplication",
-	},
-	"an offset's metadata": {
-		"update waggle.cursor set kafka_committed = committed, kafka_metadata = 'm'",
-		migration.Kafka, "kafka-offset-metadata",
-	},
 	"a child's cancellation": {
 		"insert into waggle.child_cancellation values (gen_random_uuid(), now(), 'run:1')",
 		migration.ChildCancellations, "child-cancellations",
-	},
-	"a pending replay":   {addReplay, migration.OpenMessages, "pending-replays"},
-	"counted deliveries": {"update waggle.cursor set isolated_to = 6", migration.Isolation, "delivery-counts"},
-	"a dead letter":      {addDeadLetter, migration.DeadLetterTime, "dead-letter-times"},
-	"a future dead letter": {
-		addSuspended, migration.DeadLetterTime, "suspended-jobs dead-letter-times",
 	},
 }
 

@@ -13,7 +13,6 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/domain/brief"
-	"waggle/internal/storage/compat"
 	"waggle/pg/internal/sequences"
 )
 
@@ -351,9 +350,9 @@ func (m *Migration) Finalize(ctx context.Context, target int, dryRun bool) (Fina
 
 // Down takes the schema back to target and keeps it there until Up: first no build that needs more is admitted any more,
 // then the steps above target are undone, the last one first, and then the floor falls. It may be repeated when it was cut
-// off. The error is a *BlockedError while a live broker needs more than target, and a *GroupSettingsError while a
-// consumer group has settings that would be lost. It is a *LossError while there is data that would go, unless the
-// name of that loss is among the accepted ones.
+// off. The error is a *BlockedError while a live broker needs more than target, and a *RefusedError for a
+// target before the window or while a reverted feature is in use. It is a *LossError while there is data that would go,
+// unless the name of that loss is among the accepted ones.
 func (m *Migration) Down(ctx context.Context, target int, accepted ...string) (Result, error) {
 	if err := checkLossNames(accepted); err != nil {
 		return Result{}, err
@@ -399,11 +398,6 @@ func (m *Migration) Down(ctx context.Context, target int, accepted ...string) (R
 		if err := checkLosses(ctx, tx, above, accepted); err != nil {
 			return err
 		}
-		topics, err := findTopics(ctx, tx, at.current, target)
-		if err != nil {
-			return err
-		}
-		result.Topics = topics
 		if _, err := tx.Exec(ctx, sqlText("hold_write"), target); err != nil {
 			return fmt.Errorf("record hold: %w", err)
 		}
@@ -425,7 +419,7 @@ func (m *Migration) Down(ctx context.Context, target int, accepted ...string) (R
 		}
 	}
 	err = a.underGateLock(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sqlText("gate_lower"), m.floorAfterDown(at.floor, target))
+		_, err := tx.Exec(ctx, sqlText("gate_lower"), max(floorAt(m.options.Steps, target), 1))
 		return err
 	})
 	if err != nil {
@@ -465,15 +459,6 @@ func floorAt(steps []Step, target int) (floor int) {
 		}
 	}
 	return floor
-}
-
-// floorAfterDown keeps a floor that the first use of a feature has raised, while its additive migration stays applied.
-func (m *Migration) floorAfterDown(floor, target int) int {
-	hasRaisedIt := func(f *compat.Feature) bool { return f.FirstUse && f.Step == floor }
-	if floor <= target && slices.ContainsFunc(compat.Features, hasRaisedIt) {
-		return floor
-	}
-	return max(floorAt(m.options.Steps, target), 1)
 }
 
 func (m *Migration) checkTarget(target int) error {
@@ -527,6 +512,9 @@ func (m *Migration) needMore(ctx context.Context, q rowsQuerier, target int, any
 // noWayBack is a *RefusedError when one of the steps cannot be undone.
 func noWayBack(steps []Step) error {
 	for _, step := range slices.Backward(steps) {
+		if step.Required {
+			return beforeWindow()
+		}
 		if step.Down == nil {
 			return &RefusedError{fmt.Sprintf("step %d (%s) cannot be undone, so the schema cannot be downgraded below it", step.Version, step.Name)}
 		}

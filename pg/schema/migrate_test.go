@@ -2,11 +2,8 @@ package schema_test
 
 import (
 	"context"
-	"io/fs"
-	"os"
 	"slices"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"github.com/google/uuid"
@@ -21,28 +18,23 @@ import (
 // futureSteps are the steps of this build and four more: additive, floor, additive, floor.
 func futureSteps(t *testing.T) []schema.Step {
 	t.Helper()
-	files := fstest.MapFS{}
-	require.NoError(t, fs.WalkDir(os.DirFS("steps"), ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		text, err := os.ReadFile("steps/" + path)
-		files[path] = &fstest.MapFile{Data: text}
-		return err
-	}))
-	add := func(n int, kind, up, down string) {
-		name := numbered(schema.BuildKnows+n) + "_future.sql"
-		files[name] = &fstest.MapFile{Data: []byte("-- scope: system\n-- kind: " + kind + "\n" + up)}
-		if down != "" {
-			files["down/"+name] = &fstest.MapFile{Data: []byte(down)}
-		}
+	steps := schema.Steps()
+	add := func(kind, up, down string) {
+		files := folder(map[string]string{"0001_future.sql": kind + up, "down/0001_future.sql": down})
+		read, err := schema.ReadSteps(files)
+		require.NoError(t, err)
+
+		end := slices.IndexFunc(steps, func(s schema.Step) bool { return s.Scope == schema.Queue })
+		step := read[0]
+		step.Version = end + 1
+		step.File = numbered(step.Version) + "_future.sql"
+		steps = slices.Insert(steps, end, step)
 	}
-	add(1, "additive", "create table if not exists waggle.first (id int);", "drop table if exists waggle.first;")
-	add(2, "floor", "alter table waggle.first add column if not exists b int;", "alter table if exists waggle.first drop column if exists b;")
-	add(3, "additive", "create table if not exists waggle.second (id int);", "drop table if exists waggle.second;")
-	add(4, "floor", "create table if not exists waggle.third (id int);", "drop table if exists waggle.third;")
-	steps, err := schema.ReadSteps(files)
-	require.NoError(t, err)
+	add(additive, "create table if not exists waggle.first (id int);", "drop table if exists waggle.first;")
+	add(raising, "alter table waggle.first add column if not exists b int;",
+		"alter table if exists waggle.first drop column if exists b;")
+	add(additive, "create table if not exists waggle.second (id int);", "drop table if exists waggle.second;")
+	add(raising, "create table if not exists waggle.third (id int);", "drop table if exists waggle.third;")
 	return steps
 }
 
@@ -217,7 +209,7 @@ func TestDownNamesTheBrokersThatNeedMore(t *testing.T) {
 	_, err = m.m.Down(t.Context(), 1)
 	require.ErrorAs(t, err, &blocked, "who lives is named also where there is no way back")
 	require.Equal(t, "needy", blocked.Blockers[0].Name)
-	require.ErrorContains(t, blocked.Anyway, "cannot be undone")
+	require.ErrorContains(t, blocked.Anyway, "only to step 27")
 
 	execute(t, open(t, m.db.URL), "update waggle.broker set left_at = now()")
 	for target, text := range map[int]string{0: "needs --target-version", -1: "no step -1", last + 9: "no step"} {
@@ -226,7 +218,7 @@ func TestDownNamesTheBrokersThatNeedMore(t *testing.T) {
 		require.ErrorAs(t, err, &unknown)
 		require.ErrorContains(t, err, text)
 	}
-	for target, text := range map[int]string{last + 4: "to upgrade", 1: "cannot be undone, so the schema cannot be downgraded"} {
+	for target, text := range map[int]string{last + 4: "to upgrade", 26: "only to step 27"} {
 		var refused *schema.RefusedError
 		_, err := m.m.Down(t.Context(), target)
 		require.ErrorAs(t, err, &refused)

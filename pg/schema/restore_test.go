@@ -168,7 +168,7 @@ func TestARepeatedMigrationKeepsTheRowsOfItsOwnLog(t *testing.T) {
 	t.Parallel()
 	u := newUpgraded(t, migration.Objects)
 	u.fill("flow")
-	execute(t, u.conn, "delete from waggle.schema_step where version >= $1", migration.Tasks)
+	execute(t, u.conn, "delete from waggle.schema_step where version >= $1", migration.JobEndings)
 
 	u.finalize()
 	require.Equal(t, 1, u.rows("flow"))
@@ -233,17 +233,4 @@ func TestABrokerServesAMixtureThatWasInUseBefore(t *testing.T) {
 		values (1, now(), jsonb_build_object('table', 'waggle.schema_step'::regclass::oid::bigint))`)
 
 	require.NoError(t, u.pools().Pool().Ping(t.Context()))
-}
-
-func TestARollbackKeepsTheFloorThatTasksNeed(t *testing.T) {
-	t.Parallel()
-	db, m := openFinalized(t)
-	conn := open(t, db.URL)
-	execute(t, conn, "update waggle.gate set system_floor = $1", migration.Tasks)
-
-	for _, target := range []int{migration.Tasks, migration.Objects} {
-		_, err := m.Down(t.Context(), target)
-		require.NoError(t, err)
-		require.Equal(t, target, one[int](t, conn, "select system_floor from waggle.gate"))
-	}
 }

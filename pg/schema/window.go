@@ -46,6 +46,13 @@ func checkWindow(ctx context.Context, q rowsQuerier) error {
 	return fmt.Errorf("%s %w; stop them, or first upgrade them to %s", CodeOutsideWindow, blocked, previous)
 }
 
+// beforeWindow refuses a downgrade to a step before BuildNeeds.
+func beforeWindow() *RefusedError {
+	const format = "this build reverts the schema only to step %d, which is that of release %s; " +
+		"to go further back, roll back to that release, and continue with its `waggle migrate down`"
+	return &RefusedError{Text: fmt.Sprintf(format, BuildNeeds, Window()[0].Version)}
+}
+
 // Beginner is a connection or a pool.
 type Beginner interface {
 	Begin(ctx context.Context) (pgx.Tx, error)

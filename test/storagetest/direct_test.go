@@ -3,52 +3,30 @@ package storagetest
 import (
 	"testing"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
-	"waggle/pg"
 	"waggle/pg/schema"
 )
 
 var toDirect = options{"storage": "direct"}
 
-func TestADirectQueueLocksEarlierReleasesOut(t *testing.T) {
-	const before = migration.DirectWrites - 1
+func TestADirectQueueNeedsTheStoreAndItsFormat(t *testing.T) {
 	f := newFixture(t)
-	f.LowerFloor(t)
-	m, db := f.migration(), f.Env.DB
-	old := pg.Registration{StartID: uuid.New(), Name: "old", Build: schema.ThisBuild("0.5.0"), ObjectStore: "s3://b"}
-	old.Build.Knows = before
-	require.NoError(t, db.Admit(t.Context(), old))
 	require.NoError(t, f.configure("q", toTiered))
-	require.ErrorContains(t, f.configure("q", toDirect), "storage=direct needs a finished upgrade: upgrade old (0.5.0)")
-	require.ErrorAs(t, f.preview("q", toDirect), new(*broker.StorageConflictError))
-
-	require.NoError(t, db.Leave(t.Context(), old.StartID))
 	bare := f.register("bare", "")
 	require.ErrorContains(t, f.configure("q", toDirect), "storage=direct needs the object store")
-	require.NoError(t, db.Leave(t.Context(), bare))
-	require.NoError(t, f.preview("q", toDirect))
-	require.EqualValues(t, before, f.number(`select system_floor from waggle.gate`))
+	require.ErrorAs(t, f.preview("q", toDirect), new(*broker.StorageConflictError))
 
+	require.NoError(t, f.Env.DB.Leave(t.Context(), bare))
+	require.NoError(t, f.preview("q", toDirect))
 	require.NoError(t, f.configure("q", toDirect))
-	require.ErrorAs(t, db.Admit(t.Context(), old), new(*schema.GateError))
-	_, err := m.Down(t.Context(), before)
-	require.ErrorContains(t, err, "configure QUEUE storage=tiered")
-	_, err = m.RecordsDown(t.Context(), schema.Queues{}, 4)
+	_, err := f.migration().RecordsDown(t.Context(), schema.Queues{}, 4)
 	require.ErrorContains(t, err, "storage=database")
 
 	f.register("bare", "")
 	require.NoError(t, f.configure("q", toTiered))
-	_, err = m.Down(t.Context(), before)
-	require.NoError(t, err)
-	require.NoError(t, db.Admit(t.Context(), old))
-	err = f.configure("q", toDirect)
-	require.ErrorIs(t, err, broker.ErrNotFinalized)
-	require.ErrorContains(t, err, "storage=direct")
 }
 
 func TestCompactionWaitsForDirectWrites(t *testing.T) {

@@ -7,33 +7,15 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
-	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
 	"waggle/pg/schema"
 )
 
-func TestTieringNeedsTheMigrationAndEveryBroker(t *testing.T) {
+func TestTieringNeedsTheStoreOnEveryBroker(t *testing.T) {
 	f := newFixture(t)
-	m, db := f.migration(), f.Env.DB
-	_, err := m.Down(t.Context(), migration.Objects-1)
-	require.NoError(t, err)
-	early := f.register("early", "s3://b")
-	require.ErrorIs(t, f.configure("q", toTiered), broker.ErrNotFinalized)
-	require.NoError(t, f.configure("q", toDatabase))
-
-	_, err = m.Up(t.Context(), 0)
-	require.NoError(t, err)
-	_, err = m.Finalize(t.Context(), migration.Objects, false)
-	require.NoError(t, err)
-	testkit.RunSQL(t, f.conn, `update waggle.schema_step set applied_at = now() + interval '1 hour' where version = 26`)
-	pending, err := db.ObjectStoresPending(t.Context())
-	require.NoError(t, err)
-	require.True(t, pending)
-	require.NoError(t, db.PublishObjectStore(t.Context(), early, "s3://b"))
-	testkit.RunSQL(t, f.conn, `update waggle.schema_step set applied_at = now() - interval '1 hour' where version = 26`)
-
+	db := f.Env.DB
 	f.register("fit", "s3://b")
 	bare := f.register("bare", "")
 	var conflict *broker.StorageConflictError
@@ -139,8 +121,6 @@ func TestTheFloorDropsAfterTheLastBodyIsBack(t *testing.T) {
 	require.NoError(t, err)
 	rewrite()
 	require.Equal(t, 5, f.floor())
-	_, err = m.Down(t.Context(), migration.Objects-1)
-	require.ErrorContains(t, err, "--target-version 4")
 
 	// The scan passes over this row, as it would over a reference that was written behind it.
 	testkit.RunSQL(t, f.conn, `update waggle.segment set format = 4`)

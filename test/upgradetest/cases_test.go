@@ -3,12 +3,8 @@ package upgradetest
 import (
 	"net/http"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"waggle/api/sqs/sqstest"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/testkit"
 )
@@ -18,10 +14,6 @@ type featureCase struct {
 	// prepare returns the settings of this build.
 	prepare func(*site) []string
 	use     func(*site)
-	// stopUsing does the part of the remedy that has no command.
-	stopUsing func(*site)
-
-	olderSettings []string
 	// refused is a path that the older release does not serve.
 	refused string
 	older   func(*site)
@@ -34,242 +26,6 @@ const jwtSecret = "a secret of at least thirty-two bytes"
 var withTokens = []string{"WAGGLE_JWT_ENABLED=true", "WAGGLE_JWT_SECRET=" + jwtSecret}
 
 var cases = map[string]featureCase{
-	"dead-letter-retention": {
-		use: func(s *site) {
-			s.deadLetter()
-			s.run("queue", "configure", "q", "deadLetterRetentionSeconds=3600")
-		},
-		older: func(s *site) {
-			s.sql("update waggle.dead_letter set failed_at = now() - interval '1 day'")
-			s.awaitJob("retention")
-			require.True(s, s.holds("exists (select from waggle.dead_letter)"))
-		},
-		again: func(s *site) {
-			testkit.Eventually(s, "the dead letter expires", func() bool {
-				s.awaitJob("dead_letters")
-				return s.holds("not exists (select from waggle.dead_letter)")
-			})
-		},
-	},
-	"unique-dead-letters": {older: (*site).deadLetter},
-	"record-format-2": {
-		use: func(s *site) {
-			s.run("queue", "configure", "q")
-			s.run("migrate", "queue", "up", "q", "--target-version", "2")
-			s.run("migrate", "finalize", "--target-version", "11", "--record-format", "2")
-			s.push("")
-		},
-		older: (*site).awaitMessage,
-	},
-
-	"metadata": {use: func(s *site) { s.push(`,"key":"k"`) }, stopUsing: (*site).purge},
-	"delivery-options": {
-		use: func(s *site) {
-			s.push("")
-			s.run("queue", "pause", "q")
-		},
-		older: (*site).awaitMessage,
-	},
-	"kv": {
-		use: func(s *site) {
-			s.call("POST", "kv", `[{"op":"put","ns":"n","key":"k","value":"kept","forever":true}]`)
-		},
-		refused: "kv/n/k",
-		again:   func(s *site) { s.awaitBody("kv/n/k", "kept") },
-	},
-	"timers": {
-		use: func(s *site) {
-			s.call("POST", "timers",
-				`[{"op":"schedule","queue":"q","timerKey":"k","delayMs":3600000,"txn":"t","payload":"e30="}]`)
-		},
-		older: waitsAfter("update waggle.timer set deliver_at = now(), due_at = now()"), again: (*site).awaitMessage,
-	},
-	"schedules": {
-		use:   func(s *site) { s.call("PUT", "schedules/s", `{"cron":"@yearly","queue":"q","payload":1}`) },
-		older: waitsAfter("update waggle.schedule set cron = '@every 1s', next_at = now()"),
-		again: (*site).awaitMessage,
-	},
-	"outbox": {
-		use: func(s *site) {
-			s.sql("insert into waggle.outbox (topic, payload, scheduled_at) values ('q', '1', now() + '1 day')")
-		},
-		older: waitsAfter("update waggle.outbox set scheduled_at = null"), again: (*site).awaitMessage,
-	},
-	"connectors": {
-		prepare: func(s *site) []string {
-			return []string{testkit.ConnectorsFile(s, "sources: {hook: {type: http, queue: q}}")}
-		},
-		use: func(s *site) {
-			status := testkit.PostInbound(s.T, s.broker.URL+"/inbox/hook", "{}", "Idempotency-Key", "1")
-			require.Less(s, status, http.StatusMultipleChoices)
-		},
-		refused: "cluster/connectors",
-	},
-	"spool": {
-		prepare: func(s *site) []string { return []string{"WAGGLE_SPOOL_DIR=" + s.TempDir()} },
-		use: func(s *site) {
-			s.run("spool", "maintenance", "on")
-			s.push("")
-			require.Contains(s, names(s.plan("--to", "0.2.0").Obstacles), "spools")
-		},
-		refused: "system/spool", older: (*site).awaitMessage,
-		again: func(s *site) { s.run("spool", "status") },
-	},
-	"ephemeral": {use: func(s *site) { s.run("ephemeral", "push", "q", "1") }, refused: "ephemeral/queues"},
-
-	"group-settings": {
-		use: func(s *site) {
-			s.run("queue", "configure", "q")
-			s.call("PUT", groupPath, `{"delivery":"key","paused":true,"ratePerSecond":1,"topics":["a.*"]}`)
-		},
-	},
-	"group-replays": {
-		use: func(s *site) {
-			s.deadLetter()
-			s.run("dlq", "replay", "--queue", "q", "--group", "g", "--scope", "group", "--all")
-		},
-		older: func(s *site) { require.Contains(s, s.call("GET", "dlq?queue=q", ""), `"consumerGroup":"g"`) },
-	},
-	"delayed-push": {
-		use: func(s *site) { s.push(`,"delayMs":3600000`) },
-		older: func(s *site) {
-			s.push(`,"delayMs":3600000`)
-			s.awaitMessage()
-			s.sql("update waggle.timer set deliver_at = now(), due_at = now()")
-			s.awaitMessage()
-		},
-	},
-	"binary": {
-		use: func(s *site) {
-			const item = `{"queue":"q","payloadBase64":"/wA="`
-			s.call("POST", "push", `{"items":[%s},%[1]s,"delayMs":3600000}]}`, item)
-			s.call("PUT", "schedules/s", `{"cron":"@yearly","queue":"q","payloadBase64":"/wA="}`)
-			require.Len(s, find(s.plan("--to", "0.3.0").Obstacles, "binary").Items, 3)
-		},
-		stopUsing: (*site).purge,
-	},
-	"default-partition": {
-		use: func(s *site) { s.run("queue", "configure", "q", "defaultPartition=0") },
-		older: func(s *site) {
-			s.push("")
-			require.Contains(s, s.call("GET", "pop/queue/q?wait=true", ""), `"partition":"Default"`)
-		},
-	},
-	"compaction": {use: func(s *site) { s.run("queue", "configure", "q", "compaction=true") }},
-	"kafka": {
-		use:       func(s *site) { s.produce(s.kafkaClient()) },
-		stopUsing: (*site).purge, // the record is binary
-		older:     (*site).servesQueue,
-	},
-	"sqs": {
-		use: func(s *site) {
-			s.broker.Log.Await(s, "sqs listener open")
-			_, err := sqstest.NewClient(s, s.broker.SQSURL()).
-				CreateQueue(s.Context(), &sqs.CreateQueueInput{QueueName: aws.String("q")})
-			require.NoError(s, err)
-		},
-		older: (*site).servesQueue,
-	},
-	"archives": {
-		prepare: func(s *site) []string {
-			const file = "destinations: {a: {type: s3, queue: q, flushSeconds: 1, %s}}"
-			return []string{testkit.ConnectorsFile(s, file, s.newBucket())}
-		},
-		use: func(s *site) {
-			s.push("")
-			testkit.AwaitSQL(s, s.conn, "exists (select from waggle.cursor where committed = 0)")
-		},
-		older: func(s *site) { s.push("") },
-		again: func(s *site) { testkit.AwaitSQL(s, s.conn, "exists (select from waggle.cursor where committed = 1)") },
-	},
-
-	"kafka-epochs": {older: keepsNoTrace("select count(*) from waggle.kafka_epoch")},
-	"clock-repair": {older: keepsNoTrace("select count(stamp) from waggle.cursor")},
-	"job-settings": {
-		use: func(s *site) {
-			s.run("queue", "configure", "q")
-			s.call("PUT", groupPath,
-				`{"delivery":"key","maxOpen":5000,"fair":true,"maxInFlightPerPartition":2,"historySeconds":60}`)
-		},
-	},
-	"cancellations": {
-		use: func(s *site) {
-			s.push(`,"partition":"p","transactionId":"first"`)
-			s.push(`,"partition":"p","transactionId":"second"`)
-			s.call("PUT", groupPath, `{"delivery":"key","subscriptionMode":"all"}`)
-			s.call("POST", groupPath+"/messages/cancel", `{"partition":"p","transactionId":"second"}`)
-		},
-	},
-	"kafka-transactions": {
-		use: func(s *site) {
-			producer := s.kafkaClient(kgo.TransactionalID("billing"))
-			require.NoError(s, producer.BeginTransaction())
-			s.produce(producer)
-		},
-		stopUsing: func(s *site) { require.NoError(s, s.kafka.EndTransaction(s.Context(), kgo.TryCommit)) },
-		older:     (*site).awaitMessage,
-	},
-	"api-keys": {use: func(s *site) { s.run("api-key", "create", "ci", "--role", "admin") }},
-	"grants": {
-		prepare: func(s *site) []string {
-			s.token = testkit.SignToken(s, jwtSecret, "admin", "")
-			return withTokens
-		},
-		use:           func(s *site) { require.Equal(s, http.StatusCreated, s.pushWithGrant()) },
-		olderSettings: withTokens,
-		older:         func(s *site) { require.Equal(s, http.StatusForbidden, s.pushWithGrant()) },
-	},
-	"size-limits": {
-		use: func(s *site) { s.run("queue", "configure", "q", "maxBytes=1073741824", "whenFull=dropOldest") },
-	},
-	"audit": {
-		use:     func(s *site) { s.run("queue", "configure", "audited", "leaseTime=7") },
-		refused: "audit",
-		again:   func(s *site) { s.awaitBody("audit", "audited") },
-	},
-	"group-activity": {refused: "analytics/group-activity?queue=other"},
-	"object-storage": {
-		prepare: (*site).withObjectStore,
-		use: func(s *site) {
-			s.run("queue", "configure", "q", "storage=tiered")
-			s.push("")
-		},
-		older: (*site).awaitMessage,
-	},
-
-	"job-endings": {older: keepsNoTrace("select count(*) from waggle.dropped_range")},
-	"tasks": {
-		use: func(s *site) {
-			s.call("POST", "tasks/declare", `{"app":"shop"}`)
-			require.Empty(s, s.plan("--to", "0.5.0").Obstacles, "an idle app is not in the way")
-			s.call("POST", "push", `{"items":[{%s}]}`, taskJob)
-		},
-	},
-	"unique-jobs": {
-		use: func(s *site) {
-			s.call("POST", "tasks/declare", `{"app":"shop"}`)
-			s.call("POST", "tasks/submit", `{%s,"unique":"1","transactionId":"t"}`, taskJob)
-		},
-	},
-	"flows": {
-		use: func(s *site) {
-			s.call("POST", "tasks/declare", `{"app":"shop"}`)
-			s.call("POST", "flows", `{"id":"album","stages":[{"jobs":[{%s}]}]}`, taskJob)
-		},
-		refused: "flows",
-	},
-	"direct-writes": {
-		prepare: (*site).withObjectStore,
-		use:     func(s *site) { s.run("queue", "configure", "q", "storage=direct") },
-	},
-	"kafka-consumer-protocol": {
-		use: func(s *site) {
-			s.produce(s.kafkaClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("q"), kgo.ServerSideBalancer()))
-			require.Equal(s, 1, s.kafka.PollFetches(s.Context()).NumRecords())
-		},
-		stopUsing: func(s *site) { s.kafka.Close() },
-	},
-
 	"cron-task-ticks": {
 		use: func(s *site) { s.call("POST", "tasks/declare", cronTask, "") },
 		older: func(s *site) {
@@ -401,8 +157,7 @@ var cases = map[string]featureCase{
 }
 
 const (
-	groupPath = "consumer-groups/g/queues/q"
-	taskJob   = `"queue":"shop.normal","headers":{"waggle-task":"resize"},"payload":{}`
-	taskPop   = "pop/queue/shop.normal?consumerGroup=tasks&delivery=key"
-	cronTask  = `{"app":"shop","schedules":[{"task":"tick","cron":"@every 1s"%s}]}`
+	taskJob  = `"queue":"shop.normal","headers":{"waggle-task":"resize"},"payload":{}`
+	taskPop  = "pop/queue/shop.normal?consumerGroup=tasks&delivery=key"
+	cronTask = `{"app":"shop","schedules":[{"task":"tick","cron":"@every 1s"%s}]}`
 )

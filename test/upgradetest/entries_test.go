@@ -75,7 +75,8 @@ func TestEveryRouteHasAnEntry(t *testing.T) {
 }
 
 func TestEachReleaseHasItsRoutes(t *testing.T) {
-	for _, release := range schema.Releases[:len(schema.Releases)-1] {
+	window := schema.Window()
+	for _, release := range window[:len(window)-1] {
 		t.Run(release.Version, func(t *testing.T) {
 			t.Parallel()
 			served := routesOf(t, buildOf(t, release.Version))
@@ -88,12 +89,12 @@ func TestEachReleaseHasItsRoutes(t *testing.T) {
 
 func TestEveryMigrationHasAnEntry(t *testing.T) {
 	t.Parallel()
-	first := schema.Releases[0]
+	first := schema.Window()[0]
 	for _, step := range schema.Steps() {
 		entries := compat.Select(func(f *compat.Feature) bool { return f.Step == step.Version })
 		isOriginal := step.Version <= first.Knows
 		if step.Scope == schema.Queue {
-			entries = compat.Select(func(f *compat.Feature) bool { return f.RecordFormat == step.Version })
+			entries = nil // the table has no way to describe a record format
 			isOriginal = step.Version <= first.RecordKnows
 		}
 		assert.True(t, isOriginal || len(entries) > 0, "%s needs an entry in internal/storage/compat", step.File)
@@ -105,7 +106,6 @@ func TestEveryEntryFitsItsRelease(t *testing.T) {
 	for _, f := range compat.Features {
 		before, own := releasesAround(t, f)
 		assert.True(t, f.Step == 0 || before.Knows < f.Step && f.Step <= own.Knows, "the migration of %s", f.Name)
-		assert.True(t, f.RecordFormat == 0 || f.RecordFormat == own.RecordKnows, "the record format of %s", f.Name)
 		assert.Contains(t, cases, f.Name, "add a case to cases_test.go")
 
 		page, _, _ := strings.Cut(f.Page, "#")
@@ -121,14 +121,15 @@ func TestAFeatureThatOlderBrokersGetWrongHasALock(t *testing.T) {
 		needsFinalize := !f.Early && slices.ContainsFunc(schema.Steps(), func(s schema.Step) bool {
 			return s.Scope == schema.System && s.RaisesFloor && before.Knows < s.Version && s.Version <= f.Step
 		})
-		assert.True(t, needsFinalize || f.FirstUse || f.RecordFormat > 0, f.Name)
+		assert.True(t, needsFinalize, f.Name)
 		assert.True(t, f.Traceable() && f.Stop != "", "%s needs a probe and a remedy", f.Name)
 	}
 }
 
 // releasesAround returns the release before a feature, and the one that brought it.
 func releasesAround(t *testing.T, f *compat.Feature) (before, own schema.Release) {
-	index := slices.IndexFunc(schema.Releases, func(r schema.Release) bool { return r.Version == f.Release })
+	window := schema.Window()
+	index := slices.IndexFunc(window, func(r schema.Release) bool { return r.Version == f.Release })
 	require.Positive(t, index, "the release of %s", f.Name)
-	return schema.Releases[index-1], schema.Releases[index]
+	return window[index-1], window[index]
 }

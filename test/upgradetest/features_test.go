@@ -61,11 +61,8 @@ func (tr *trial) upgrade() {
 
 	plan := tr.plan("--to", tr.before.Version)
 	require.Empty(tr, plan.Obstacles)
-	if !tr.feature.Always && tr.feature.Name != "audit" { // finalizing leaves an entry
+	if !tr.feature.Always {
 		require.NotContains(tr, names(plan.Warnings), tr.feature.Name, "it is not in use yet")
-	}
-	if tr.feature.FirstUse {
-		require.False(tr, plan.Downtime, "only its first use locks the older release out")
 	}
 
 	if tr.prepare != nil {
@@ -95,9 +92,6 @@ func (tr *trial) requireLockedOut() {
 	late := tr.launch(tr.old)
 	require.Equal(tr, exitGate, late.ExitCode(tr, testkit.Timeout), late.Log)
 	require.Contains(tr, late.Log.Tail(1), schema.CodeDatabaseNewer)
-	if tr.feature.DownProceeds {
-		return
-	}
 
 	down := tr.try(testkit.Program(tr), "migrate", "down", "--target-version", strconv.Itoa(tr.before.Knows))
 	require.Equal(tr, exitRefused, down.code, down.stderr)
@@ -107,10 +101,6 @@ func (tr *trial) requireLockedOut() {
 
 // rollBack resolves the obstacles with their commands, and then takes the plan's steps.
 func (tr *trial) rollBack() {
-	if tr.stopUsing != nil {
-		tr.stopUsing(tr.site)
-	}
-
 	var plan upgrade.Plan
 	testkit.EventuallyEvery(tr, 200*time.Millisecond, "nothing is in the way", func() bool {
 		plan = tr.plan("--to", tr.before.Version)
@@ -129,7 +119,7 @@ func (tr *trial) rollBack() {
 			down := slices.IndexFunc(steps, func(s upgrade.Step) bool { return s.Name == "down" })
 			tr.run(steps[down].Command[1:]...)
 		case "start", "replace":
-			tr.start(tr.old, tr.olderSettings...)
+			tr.start(tr.old)
 		}
 	}
 	require.Equal(tr, tr.old, tr.broker.Build)
@@ -141,12 +131,6 @@ func (tr *trial) resolve(obstacle upgrade.Notice) {
 		for _, command := range item.Commands {
 			tr.run(command[1:]...)
 		}
-	}
-
-	// The leader would do this within a minute.
-	hasFormat := func(f *compat.Feature) bool { return f.Name == obstacle.Name && f.RecordFormat > 0 }
-	if slices.ContainsFunc(compat.Features, hasFormat) {
-		tr.try(testkit.Program(tr), "leader", "run", "records")
 	}
 }
 
@@ -160,7 +144,6 @@ func (tr *trial) checkOlder() {
 		tr.older(tr.site)
 	}
 
-	require.True(tr, tr.feature.Effect != compat.Delays || tr.again != nil, "the case must show the delayed work")
 	if tr.again == nil {
 		return
 	}

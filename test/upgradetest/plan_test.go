@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/feature/upgrade"
 	"waggle/internal/testkit"
@@ -46,24 +45,25 @@ func TestThePlanFollowsAnUpgrade(t *testing.T) {
 	require.False(t, s.holds("to_regnamespace('waggle') is not null"))
 
 	s.run("migrate", "up", "--target-version", "20")
-	s.register("a", "0.4.0", 20)
-	s.register("b", "0.4.0", 20)
+	s.register("a", "0.6.0", 27)
+	s.register("b", "0.6.0", 27)
 	plan := s.plan()
 	require.Equal(t, []string{"backup", "replace", "finalize"}, stepNames(plan))
 	require.False(t, plan.Rollback || plan.Downtime)
-	require.Contains(t, plan.Steps[1].Text, "a, b. The first one applies migrations 21 to 22")
-	require.Regexp(t, "locks out releases before 0.7.0.*API keys.*flows", plan.Steps[2].Text)
+	require.Contains(t, find(plan.Warnings, "lock-out").Text, "locks out releases before 0.6.0")
+	require.Contains(t, plan.Steps[1].Text, "a, b. The first one applies migrations 21 to 28")
+	require.Regexp(t, "locks out releases before 0.7.0.*steps", plan.Steps[2].Text)
 
-	partly := s.plan("--to", "0.5")
-	require.Equal(t, "waggle migrate finalize --target-version 26", strings.Join(partly.Steps[2].Command, " "))
-	require.NotContains(t, partly.Steps[2].Text, "flows")
+	partly := s.plan("--to", "0.7")
+	require.Contains(t, partly.Steps[1].Text, "applies migrations 21 to 22")
+	require.Equal(t, "waggle migrate finalize --target-version 32", strings.Join(partly.Steps[2].Command, " "))
 
 	s.start("")
 	s.sql("delete from waggle.broker where name = 'a'")
 	require.Equal(t, []string{"replace", "finalize"}, stepNames(s.plan()))
 	page := func() string { return testkit.Call(t, "GET", s.broker.URL+"/ui/cluster", "").Body }
 	require.Regexp(t, "mixed versions(.|\n)*one at a time: b", page())
-	back := s.plan("--to", "0.4.0", "--rolling")
+	back := s.plan("--to", "0.6.0", "--rolling")
 	require.True(t, back.Rollback)
 	require.Equal(t, []string{"replace"}, stepNames(back))
 
@@ -73,11 +73,11 @@ func TestThePlanFollowsAnUpgrade(t *testing.T) {
 	require.Contains(t, s.run("migrate", "plan"), "nothing is left to do")
 	require.Contains(t, page(), "up to date")
 
-	back = s.plan("--to", "0.4.0")
+	back = s.plan("--to", "0.6.0")
 	require.Equal(t, []string{"backup", "stop", "down", "start"}, stepNames(back))
-	require.Contains(t, back.Loses, "The states and results of flows")
-	require.Equal(t, []string{"downtime"}, names(s.plan("--to", "0.4.0", "--rolling").Obstacles))
-	require.NotContains(t, s.plan("--to", "0.6.0").Loses, "The states and results of flows")
+	require.Contains(t, back.Loses, "The figures and workers of tasks")
+	require.Equal(t, []string{"downtime"}, names(s.plan("--to", "0.6.0", "--rolling").Obstacles))
+	require.Empty(t, s.plan("--to", "0.7.0").Loses)
 
 	s.stop()
 	s.run(back.Steps[2].Command[1:]...)
@@ -91,29 +91,26 @@ func TestThePlanNamesAllObstaclesAndChangesNothing(t *testing.T) {
 	s.token = testkit.SignToken(t, jwtSecret, "admin", "*")
 	s.start("", withTenants...)
 	tenant := uuid.NewString()
-	const odd = "-it's $(odd)"
-	s.run("queue", "configure", "--tenant", tenant, "--", odd, "maxBytes=1073741824", "whenFull=dropOldest")
-	s.run("group", "configure", "--tenant", tenant, "--queue="+odd, "--delivery", "key", "--fair", "--", "-g")
-	for i := range 22 {
-		s.run("api-key", "create", fmt.Sprint("key-", i), "--role", "read-only", "--database-url", s.database.URL)
-	}
 	s.stop()
+	s.sql(`insert into waggle.queue (tenant, name) values ('` + tenant + `', 'shop.normal');
+		insert into waggle.task (queue_id, name, paused)
+		select id, 'it''s $(odd) ' || n, true from waggle.queue, generate_series(1, 22) n`)
 
 	before := s.contents()
-	got := s.try(testkit.Program(t), "migrate", "plan", "--to", "0.4.0")
-	plan := s.plan("--to", "0.4.0")
+	got := s.try(testkit.Program(t), "migrate", "plan", "--to", "0.6.0")
+	plan := s.plan("--to", "0.6.0")
 	require.Equal(t, before, s.contents())
 	require.Equal(t, 1, got.code)
-	require.Contains(t, got.stderr, "resolve 3 obstacles")
-	require.Equal(t, []string{"size-limits", "api-keys", "job-settings"}, names(plan.Obstacles))
-	require.Equal(t, 2, plan.Obstacles[1].More)
+	require.Contains(t, got.stderr, "resolve 1 obstacle")
+	require.Equal(t, []string{"task-limits"}, names(plan.Obstacles))
+	require.Equal(t, 2, plan.Obstacles[0].More)
 
 	// The printed commands work in a shell.
 	s.start("", withTenants...)
-	got = s.try(testkit.Program(t), "migrate", "plan", "--to", "0.4.0")
+	got = s.try(testkit.Program(t), "migrate", "plan", "--to", "0.6.0")
 	for line := range strings.Lines(got.stdout) {
 		command, isCommand := strings.CutPrefix(strings.TrimSpace(line), "$ waggle ")
-		if isCommand && strings.Contains(command, "configure") {
+		if isCommand && strings.Contains(command, "resume") {
 			require.Contains(t, command, "--url "+s.broker.URL)
 			shell := exec.CommandContext(t.Context(), "sh", "-c", `"$0" `+command, testkit.Program(t))
 			shell.Env = []string{"WAGGLE_TOKEN=" + s.token}
@@ -121,12 +118,12 @@ func TestThePlanNamesAllObstaclesAndChangesNothing(t *testing.T) {
 			require.NoError(t, err, "%s: %s", command, output)
 		}
 	}
-	require.Equal(t, []string{"api-keys"}, names(s.plan("--to", "0.4.0").Obstacles))
+	require.Len(t, s.plan("--to", "0.6.0").Obstacles[0].Items, 2)
 
-	for _, release := range []string{"9.9.0", "latest", "5"} {
+	for _, release := range []string{"9.9.0", "0.5.0", "latest", "5"} {
 		got := s.try(testkit.Program(t), "migrate", "plan", "--to", release)
 		require.Equal(t, 2, got.code)
-		require.Contains(t, got.stderr, "choose one of 0.1.0, ")
+		require.Contains(t, got.stderr, "choose one of 0.6.0, ")
 	}
 }
 
@@ -160,8 +157,8 @@ func TestThePlanNamesWorkersSpoolsAndLockOuts(t *testing.T) {
 	s.run("migrate", "up", "--target-version", "28")
 	s.start("")
 	s.stop()
-	s.register("a", "0.5.0", 26)
 	s.register("b", "0.6.0", 27)
+	s.register("c", "0.7.0", 32)
 	s.sql(`insert into waggle.group_worker
 		select 1, row_number() over (), now(), now(), now() + interval '1 hour', 'g', '', 'host', client, ''
 		from unnest('{waggle-python, waggle-go/0.8.0, curl/8}'::text[]) client;
@@ -175,18 +172,16 @@ func TestThePlanNamesWorkersSpoolsAndLockOuts(t *testing.T) {
 		find(plan.Warnings, "workers").Items)
 	require.Contains(t, find(plan.Warnings, "spools").Items[0].Text, "orphaned")
 
-	back := s.plan("--to", "0.5.0")
-	require.Len(t, find(back.Warnings, "workers").Items, 2)
+	back := s.plan("--to", "0.6.0")
+	require.Len(t, find(back.Warnings, "workers").Items, 1)
 	require.Equal(t, []string{"spools"}, names(back.Obstacles))
 
-	s.sql(`insert into waggle.flow (ref, tenant, bytes, stage, running, continues, id, name, owner, queues, stage_sizes,
-		singles) values (gen_random_uuid(), gen_random_uuid(), 0, 0, 1, false, 'album', '', '', '{q}', '{1}', '{f}')`)
+	s.sql("update waggle.gate set system_floor = 26")
+	s.register("a", "0.5.0", 26)
 	require.Equal(t, `broker "a" runs 0.5.0`, find(s.plan().Obstacles, "lock-out").Items[0].Text)
-	s.sql("delete from waggle.broker where name = 'a'")
-	require.Contains(t, names(s.plan().Warnings), "lock-out")
 
 	s.sql("update waggle.gate set system_floor = 99")
-	plan = s.plan("--to", "0.5.0")
+	plan = s.plan("--to", "0.6.0")
 	require.Equal(t, []string{"schema"}, names(plan.Obstacles))
 	require.Empty(t, plan.Steps)
 }
@@ -197,72 +192,11 @@ func TestThePlansCommandsNameTheInstallation(t *testing.T) {
 	s.run("migrate", "up", "--schema", "shop")
 
 	s.run("migrate", "up")
-	for _, schema := range []string{"waggle", "shop"} {
-		s.run("api-key", "create", "admin", "--role", "admin", "--schema", schema)
-	}
 
-	plan := s.plan("--schema", "shop", "--to", "0.4.0")
-	s.run(plan.Obstacles[0].Items[0].Commands[0][1:]...)
-	require.True(t, s.holds("exists (select from waggle.api_key)"))
+	plan := s.plan("--schema", "shop", "--to", "0.6.0")
 	s.run(plan.Steps[1].Command[1:]...)
-	require.True(t, s.holds("max(version) = 20 from shop.schema_step"))
-}
-
-func TestOnePassOfTheRemediesMovesADirectQueueBack(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	s.start("", s.withObjectStore()...)
-	s.run("queue", "configure", "q", "storage=direct")
-
-	for _, obstacle := range s.plan("--to", "0.4.0").Obstacles {
-		for _, command := range obstacle.Items[0].Commands {
-			s.run(command[1:]...)
-		}
-	}
-	require.True(t, s.holds("write_format = 4 from waggle.queue"))
-}
-
-func TestAnAppWithoutJobsIsNotDeleted(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	s.start("")
-	s.call("POST", "tasks/declare", `{"app":"shop","schedules":[{"task":"report","cron":"0 0 29 2 *"}]}`)
-	s.sql(`insert into waggle.group_worker
-		select id, 1, now(), now(), now() + interval '1 hour', 'tasks', '', '', '', ''
-		from waggle.queue where name = 'shop.high'`)
-
-	items := s.plan("--to", "0.5.0").Obstacles[0].Items
-	require.Equal(t, upgrade.Item{Text: `queue "shop.high", with workers`}, items[0])
-	require.Equal(t, "waggle schedule pause shop.report", strings.Join(items[1].Commands[0][:4], " "))
-	s.run(items[1].Commands[0][1:]...)
-	s.sql("delete from waggle.group_worker")
-	require.Empty(t, s.plan("--to", "0.5.0").Obstacles)
-}
-
-// Kafka's consumer protocol and record format 5 both work without their migrations.
-func TestARollbackFromAnUnfinalizedSchema(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	s.run("migrate", "up", "--target-version", "20")
-	s.start("")
-	s.produce(s.kafkaClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("q"), kgo.ServerSideBalancer()))
-	require.Equal(t, 1, s.kafka.PollFetches(t.Context()).NumRecords())
-	s.kafka.Close()
-	s.run("migrate", "queue", "up", "q", "--target-version", "5")
-	s.stop()
-	require.Equal(t, exitRefused, s.try(testkit.Program(t), "migrate", "down", "--target-version", "15").code)
-
-	plan := s.plan("--to", "0.5.0")
-	require.True(t, plan.Downtime)
-	s.run(plan.Steps[1].Command[1:]...)
-
-	plan = s.plan("--to", "0.5.0", "--rolling")
-	require.Empty(t, plan.Obstacles)
-	require.Equal(t, []string{"start", "up", "finalize"}, stepNames(plan))
-	for _, step := range plan.Steps[1:] {
-		s.run(step.Command[1:]...)
-	}
-	require.True(t, s.holds("system_floor = 26 from waggle.gate"))
+	require.True(t, s.holds("max(version) = 27 from shop.schema_step"))
+	require.True(t, s.holds("max(version) > 27 from waggle.schema_step"))
 }
 
 // fakeDocker runs the program that a container or an image is named after.
@@ -305,8 +239,8 @@ func TestTheComposeRollPlansWithTheLaterRelease(t *testing.T) {
 		require.NoError(t, err, output)
 		require.Contains(t, output, "Rollback to 0.6.0, without downtime")
 
-		s.call("POST", "tasks/declare", `{"app":"shop"}`)
-		output, err = plan(buildOf(t, "0.5.0"), own)
+		s.run("migrate", "finalize")
+		output, err = plan(previous, own)
 		require.Error(t, err, output)
 		require.Contains(t, output, "nothing was replaced")
 	})

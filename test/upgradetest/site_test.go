@@ -13,7 +13,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/feature/upgrade"
 	"waggle/internal/testkit"
@@ -40,8 +39,6 @@ type site struct {
 	broker   *testkit.Member
 	// token is sent with every request and command.
 	token string
-	// kafka is the last client that a case has made.
-	kafka *kgo.Client
 }
 
 func newSite(t *testing.T) *site {

@@ -4,10 +4,10 @@
 select client, count(distinct digest), min(host)
 from (
   select client, digest, host from waggle.group_worker where expires_at > now()
-  /*idle union all
+  union all
   select p.client, p.digest, p.host from waggle.idle_period p
   cross join lateral (select from waggle.idle_run r where r.id = p.run and r.expires_at > now() limit 1) r
-  where p.until = 'infinity' idle*/
+  where p.until = 'infinity'
 ) w
 where client ~ '^waggle-(go|python|typescript)(/|$)'
 group by client order by client limit $1::int

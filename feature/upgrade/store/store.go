@@ -61,13 +61,17 @@ type Workers struct {
 	Host string
 }
 
-// ListWorkers returns nothing before migration.Teams.
-func ListWorkers(ctx context.Context, conn *pgx.Conn, current int) ([]Workers, error) {
-	if current < migration.Teams {
-		return nil, nil
-	}
-
-	statement := sqlfs.WithPart(sql("list_workers"), "idle", current >= migration.IdleQueues)
-	rows, _ := conn.Query(ctx, statement, maxRows)
+// ListWorkers returns the workers by their SDK.
+func ListWorkers(ctx context.Context, conn *pgx.Conn) ([]Workers, error) {
+	rows, _ := conn.Query(ctx, sql("list_workers"), maxRows)
 	return pgx.CollectRows(rows, pgx.RowToStructByPos[Workers])
+}
+
+// HasKeys reports whether a database of any schema version has an API key.
+func HasKeys(ctx context.Context, conn *pgx.Conn, current int) (found bool, _ error) {
+	if current < migration.Teams {
+		return false, nil
+	}
+	err := conn.QueryRow(ctx, sql("has_keys")).Scan(&found)
+	return found, err
 }

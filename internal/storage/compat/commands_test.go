@@ -9,17 +9,17 @@ import (
 
 func TestACommandNamesItsTenant(t *testing.T) {
 	var use Use
-	use.Queue, use.Tenant = "q", defaultTenant
-	require.Equal(t, []Command{{"waggle", "queue", "delete", "q"}}, deleteQueue(use, Target{}))
+	use.Name, use.Tenant, use.Details = "shop.resize", defaultTenant, []string{"pause"}
+	require.Equal(t, []Command{{"waggle", "task", "resume", "shop.resize"}}, freeTask(use))
 
 	use.Tenant = uuid.New()
-	want := Command{"waggle", "queue", "delete", "q", "--tenant", use.Tenant.String()}
-	require.Equal(t, []Command{want}, deleteQueue(use, Target{}))
+	want := Command{"waggle", "task", "resume", "shop.resize", "--tenant", use.Tenant.String()}
+	require.Equal(t, []Command{want}, freeTask(use))
 }
 
 func TestANameThatLooksLikeAFlagStaysAName(t *testing.T) {
 	var use Use
-	use.Queue = "--all"
-	command := deleteQueue(use, Target{})[0].With("--schema", "s")
-	require.Equal(t, Command{"waggle", "queue", "delete", "--schema", "s", "--", "--all"}, command)
+	use.Name, use.Details = "--all", []string{"limit"}
+	command := freeTask(use)[0].With("--schema", "s")
+	require.Equal(t, Command{"waggle", "task", "unlimit", "--schema", "s", "--", "--all"}, command)
 }

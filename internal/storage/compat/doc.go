@@ -1,20 +1,15 @@
 // Package compat has the table of features: for each, the release that brought it, what the release before does with
 // it, how to find out whether it is in use, and how to stop using it.
 //
-// The version gate, `waggle migrate down`, `waggle migrate plan`, `waggle doctor` and the compatibility page all read
-// the table. Every migration and route belongs to an entry, and test/upgradetest checks each entry against the binary
-// of the release before it.
+// `waggle migrate down`, `waggle migrate plan`, `waggle doctor` and the compatibility page all read the table. Every
+// migration and route that a release in schema.Window lacks belongs to an entry, and test/upgradetest checks each entry
+// against the binary of the release before it.
 //
 // # Locking older brokers out
 //
-// A feature that an older broker would get wrong has the effect [LockedOut], and must keep that broker from running
-// before its first use. There are three ways:
-//
-//   - Its migration raises the floor, so it waits for `waggle migrate finalize`.
-//   - It needs a record format, and the first queue in that format raises the record floor.
-//   - Its first use raises the floor to its migration. It sets [Feature.FirstUse], and calls package lockout.
-//
-// Only `waggle migrate down` lowers the floor again, and it refuses while such a feature is in use.
+// A feature that an older broker would get wrong has the effect [LockedOut]. Its migration raises the floor, so it waits
+// for `waggle migrate finalize`. Only `waggle migrate down` lowers the floor again, and it refuses while such a feature
+// is in use.
 //
 // # Losses
 //

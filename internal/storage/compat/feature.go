@@ -12,8 +12,6 @@ type Effect string
 const (
 	// Ignores means that it runs, and that the feature does not work through it.
 	Ignores Effect = "ignores"
-	// Delays means that it runs, and that the feature's work waits for a newer broker.
-	Delays Effect = "delays"
 	// LockedOut means that it would get the feature wrong, and so cannot start.
 	LockedOut Effect = "locked-out"
 )
@@ -30,22 +28,12 @@ type Feature struct {
 	Step int
 	// Early says that it works before Step is applied.
 	Early bool
-	// RecordFormat is the format that it moves queues to, or 0.
-	RecordFormat int
-	// Options are the queue options that are refused while a broker without the feature is live.
-	Options []string
 
 	// Effect is what the release before does with it.
 	Effect Effect
 	// Older says so in words. It continues the sentence "An older broker", or "An older broker would" if that is
 	// locked out.
 	Older string
-	// FirstUse says that its first use raises the floor to Step.
-	FirstUse bool
-	// Urgent says that a use which did not raise the floor justifies stopping the older brokers that are live.
-	Urgent bool
-	// DownProceeds says that `migrate down` does not refuse while it is in use, although it locks older brokers out.
-	DownProceeds bool
 	// Stop says how to stop using it, or what else to do before a rollback. It may be empty.
 	Stop string
 	// Loses says which data goes when Step is reverted. It may be empty.
@@ -55,10 +43,8 @@ type Feature struct {
 	Always bool
 	// probes find its uses. A feature that leaves no trace in the database has none.
 	probes []probe
-	// traces replace the probes when deciding on a lock-out. They also find uses that may go on at any time.
-	traces []probe
-	// commands returns those that end a use, for a rollback to the target. It may be nil.
-	commands func(Use, Target) []Command
+	// commands returns those that end a use. It may be nil.
+	commands func(Use) []Command
 }
 
 // Traceable reports whether the database shows if the feature is in use.
@@ -66,7 +52,7 @@ func (f *Feature) Traceable() bool { return f.Always || len(f.probes) > 0 }
 
 // AvailableAt reports whether the feature can have an effect on a database with this schema version.
 func (f *Feature) AvailableAt(current int) bool {
-	return current >= f.Step || f.Early || f.RecordFormat > 0
+	return current >= f.Step || f.Early
 }
 
 // Named returns a feature of the table. It panics if there is none.
@@ -95,17 +81,6 @@ func Titles(features []*Feature) []string {
 		titles[i] = f.Title
 	}
 	return titles
-}
-
-// OptionSteps maps each of the features' Options to its Step.
-func OptionSteps() map[string]int {
-	steps := map[string]int{}
-	for _, f := range Features {
-		for _, option := range f.Options {
-			steps[option] = f.Step
-		}
-	}
-	return steps
 }
 
 // Series is the first two numbers of a version. Its releases have the same features and migrations.

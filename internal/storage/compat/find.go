@@ -20,7 +20,7 @@ var defaultTenant = uuid.MustParse("00000000-0000-0000-0000-000000000001")
 // probe is a statement of package store.
 type probe struct {
 	statement string
-	// step is the migration that the statement needs.
+	// step is the migration that the statement needs, if that is after schema.BuildNeeds.
 	step int
 	// needs replaces step in the probe of a loss; see rowsOf.
 	needs []string
@@ -72,20 +72,20 @@ type Finding struct {
 	More int
 }
 
-// Commands returns those that end a use before a rollback to the target. There is none if it ends by itself, or if
+// Commands returns those that end a use before a rollback. There is none if it ends by itself, or if
 // clients have to change.
-func (f Finding) Commands(use Use, target Target) []Command {
+func (f Finding) Commands(use Use) []Command {
 	if f.commands == nil {
 		return nil
 	}
-	return f.commands(use, target)
+	return f.commands(use)
 }
 
 // Find returns those of the features that are in use on a database with this schema version. It locks nothing.
 func Find(ctx context.Context, db store.Querier, current int, features []*Feature) ([]Finding, error) {
 	var findings []Finding
 	for _, f := range features {
-		finding, err := f.run(ctx, db, current, f.probes)
+		finding, err := f.run(ctx, db, current)
 		if err != nil {
 			return nil, err
 		}
@@ -96,47 +96,16 @@ func Find(ctx context.Context, db store.Querier, current int, features []*Featur
 	return findings, nil
 }
 
-// FindExposed returns those of the features whose first use should have raised the floor, but has not. That happens
-// if an earlier release began the use, or if an older broker was live then.
-func FindExposed(ctx context.Context, db store.Querier, current, floor int, features []*Feature) ([]*Feature, error) {
-	var exposed []*Feature
-	for _, f := range features {
-		if !f.FirstUse || floor >= f.Step {
-			continue
-		}
-
-		probes := f.traces
-		if probes == nil {
-			probes = f.probes
-		}
-
-		finding, err := f.run(ctx, db, current, probes)
-		if err != nil {
-			return nil, err
-		}
-		if len(finding.Uses) > 0 {
-			exposed = append(exposed, f)
-		}
-	}
-	return exposed, nil
-}
-
 // FindObstacles returns the features that keep `migrate down` from going to the target version.
 func FindObstacles(ctx context.Context, db store.Querier, current, target int) ([]Finding, error) {
-	var reverted []*Feature
-	losesFormat := false // a later record format includes the earlier ones, and can be in use without its migration
-	for _, f := range Select(func(f *Feature) bool { return f.Effect == LockedOut && !f.DownProceeds }) {
-		isFormat := f.RecordFormat > 0
-		if target < f.Step && (current >= f.Step || f.Early || isFormat && losesFormat) {
-			reverted = append(reverted, f)
-			losesFormat = losesFormat || isFormat
-		}
-	}
+	reverted := Select(func(f *Feature) bool {
+		return f.Effect == LockedOut && target < f.Step && f.AvailableAt(current)
+	})
 	return Find(ctx, db, current, reverted)
 }
 
-func (f *Feature) run(ctx context.Context, db store.Querier, current int, probes []probe) (Finding, error) {
-	runnable := slices.DeleteFunc(slices.Clone(probes), func(p probe) bool { return current < p.step })
+func (f *Feature) run(ctx context.Context, db store.Querier, current int) (Finding, error) {
+	runnable := slices.DeleteFunc(slices.Clone(f.probes), func(p probe) bool { return current < p.step })
 	uses, more, err := runProbes(ctx, db, runnable)
 	if err != nil {
 		return Finding{}, fmt.Errorf("find uses of %s: %w", f.Title, err)
@@ -160,16 +129,3 @@ func runProbes(ctx context.Context, db store.Querier, probes []probe) (uses []Us
 	}
 	return uses, more, nil
 }
-
-// InUseError is the refusal of `migrate down`, with the features that caused it.
-type InUseError struct {
-	// Findings are the features.
-	Findings []Finding
-	// Refusal is the error of package schema.
-	Refusal error
-}
-
-func (e *InUseError) Error() string { return e.Refusal.Error() }
-
-// Unwrap returns the refusal.
-func (e *InUseError) Unwrap() error { return e.Refusal }

@@ -3,7 +3,6 @@ package node_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -11,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
@@ -22,19 +20,16 @@ import (
 	"waggle/pg/pgtest"
 )
 
-// fourReleasesFrom are the releases beside this build. The first is the oldest with Kafka and SQS.
-var fourReleasesFrom = []string{"0.4.0", "0.5.0", "0.6.0"}
-
-// fourReleases grows a cluster from three brokers to six while four releases serve it, and then ends the upgrade as the
-// plan says. Tasks are submitted all along. They must be refused until every broker has them, and then all run.
-func fourReleases(t *testing.T, programs []string) {
+// mixedLoad grows a cluster from three brokers to six while three releases serve every protocol and tasks. It then goes
+// back to the oldest release, and ends the upgrade as the plan says.
+func mixedLoad(t *testing.T, oldest, previous string) {
 	database := pgtest.New(t, pgtest.Empty())
 	c := make(testkit.Cluster, 6)
 	for i := range c {
 		c[i] = testkit.NewMember(t, fmt.Sprintf("broker-%d", i+1), database.URL)
 		c[i].EnableKafka(t)
 		c[i].EnableSQS(t)
-		c[i].Build = programs[0]
+		c[i].Build = oldest
 		c[i].Restart(t)
 	}
 
@@ -57,26 +52,24 @@ func fourReleases(t *testing.T, programs []string) {
 		}
 		orders.AwaitProgress(t)
 		load.awaitProgress(t)
+		tasks.awaitProgress(t)
 	}
 
-	change(c[1], programs[1])
-	change(c[2], programs[2])
-	for i, m := range c[3:] {
-		change(m, programs[3-i])
+	own := testkit.Program(t)
+	for i, program := range []string{previous, own, own, previous, oldest} {
+		change(c[i+1], program)
 	}
 	c.AwaitMesh(t)
-	require.Contains(t, planOf(t, database.URL).State, "1 on 0.4.0, 2 on 0.5.0, 2 on 0.6.0, 1 on ")
-	require.Zero(t, tasks.acceptedCount(), "a task was accepted beside brokers that would get it wrong")
+	require.Contains(t, planOf(t, database.URL).State, "2 on 0.6.0, 2 on 0.7.0, 2 on ")
 
-	for _, m := range []*testkit.Member{c[0], c[1], c[5]} {
-		change(m, programs[3])
+	for _, program := range []string{oldest, own} {
+		for _, m := range c {
+			if m.Build != program {
+				change(m, program)
+			}
+		}
 	}
-	require.Zero(t, migrate(t, programs[3], database.URL, "finalize", "--target-version", "28").code)
-	for _, m := range []*testkit.Member{c[2], c[4]} {
-		tasks.awaitProgress(t)
-		change(m, programs[3])
-	}
-	require.Zero(t, migrate(t, programs[3], database.URL, "finalize").code)
+	require.Zero(t, migrate(t, own, database.URL, "finalize").code)
 	tasks.awaitProgress(t)
 	require.Empty(t, planOf(t, database.URL).Steps)
 
@@ -92,13 +85,13 @@ func planOf(t *testing.T, database string) (plan plans.Plan) {
 	return plan
 }
 
-// taskLoad submits numbered jobs, and runs a worker that is restarted whenever the brokers refuse it.
+// taskLoad submits numbered jobs, and runs a worker.
 type taskLoad struct {
 	stopSending func()
 
-	mu                sync.Mutex // guards what follows
-	accepted, refused []int
-	ran               map[int]bool
+	mu       sync.Mutex // guards what follows
+	accepted []int
+	ran      map[int]bool
 }
 
 type numbered struct{ Number int }
@@ -151,8 +144,6 @@ func (l *taskLoad) note(t *testing.T, number int, err error) {
 	switch {
 	case err == nil:
 		l.accepted = append(l.accepted, number)
-	case errors.Is(err, client.ErrUnsupported):
-		l.refused = append(l.refused, number)
 	case t.Context().Err() == nil:
 		t.Errorf("submit %d: %v", number, err)
 	}
@@ -178,12 +169,4 @@ func (l *taskLoad) awaitProgress(t *testing.T) {
 func (l *taskLoad) audit(t *testing.T) {
 	l.stopSending()
 	testkit.Eventually(t, "every accepted task has run", func() bool { return l.ranCount() >= l.acceptedCount() })
-
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	assert.NotEmpty(t, l.refused)
-	for _, number := range l.refused {
-		assert.False(t, l.ran[number], "the refused task %d has run", number)
-	}
-	t.Logf("%d tasks were refused, and %d accepted", len(l.refused), len(l.accepted))
 }

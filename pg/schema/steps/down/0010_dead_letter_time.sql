@@ -1,1 +1,0 @@
-alter table waggle.dead_letter drop column if exists pushed_at;
