@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"waggle/feature/flow"
 	"waggle/feature/job"
 	"waggle/feature/kv"
-	"waggle/feature/lockout"
 	"waggle/feature/sizelimit"
 	jobstep "waggle/feature/step"
 	"waggle/feature/task"
@@ -115,9 +113,6 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, err := lockout.Protect(ctx, env); err != nil {
-		return &DatabaseError{fmt.Errorf("lock out builds that lack a feature in use: %w", err)}
-	}
 
 	flows := n.parts.start("flows", func(ctx context.Context) error {
 		f.flows.Run(ctx)
@@ -177,7 +172,6 @@ func (f *features) lead(ctx context.Context, fenced *pg.Fenced) <-chan struct{} 
 		loops.Go(func() { f.sizes.Run(ctx, fenced) })
 		loops.Go(func() { f.flows.Lead(ctx) })
 		loops.Go(func() { f.steps.Lead(ctx) })
-		loops.Go(func() { lockout.Lead(ctx, f.env) })
 		loops.Wait()
 		close(ended)
 	})

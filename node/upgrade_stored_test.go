@@ -295,3 +295,29 @@ func (s storage) fifoQueue(t *testing.T) func(*testing.T) {
 		require.Equal(t, attributes, rest[0].MessageAttributes)
 	}
 }
+
+// popAndComplete returns the transaction IDs of one pop.
+func popAndComplete(t *testing.T, c *client.Client, request client.PopRequest) []string {
+	t.Helper()
+	got, err := c.Pop(t.Context(), request)
+	require.NoError(t, err)
+	if got == nil {
+		return nil
+	}
+
+	var ids []string
+	for i := range got.Messages {
+		ids = append(ids, got.Messages[i].TransactionID)
+	}
+	requireAcked(t, c, got.Completed())
+	return ids
+}
+
+func requireAcked(t *testing.T, c *client.Client, acks []client.Ack) {
+	t.Helper()
+	results, err := c.AckEach(t.Context(), "g", acks)
+	require.NoError(t, err)
+	for _, result := range results {
+		require.True(t, result.Success, result.Error)
+	}
+}

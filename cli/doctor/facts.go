@@ -138,7 +138,7 @@ type DatabaseFacts struct {
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
 	reach, installation, unregistered, addresses,
-	server, access, termination, restores, gate, unprotectedFeatures, poolers, locks, leadership, jobs, mesh,
+	server, access, termination, restores, gate, poolers, locks, leadership, jobs, mesh,
 	connectors, spools, tokens, versions, clocks, clockSteps, connections, speed, holders, slots, tables,
 	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, sizes, objects, missed,
 }

@@ -4,21 +4,18 @@ import (
 	"context"
 	"strings"
 
-	"waggle/internal/storage/compat"
 	leftovers "waggle/internal/storage/leftover/store"
 	"waggle/internal/storage/pgconnect"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
 
-// versionFacts are the rows that do not fit the database's schema version or its floor.
+// versionFacts are the rows that do not fit the database's schema version.
 type versionFacts struct {
 	// incomplete says why the schema is only partly there, or is empty.
 	incomplete string
 	// newer and undropped are tables that a restore has not replaced, and olderFlows are rows of one.
 	newer, undropped, olderFlows []string
-	// exposed are the features in use that an older release could still reach.
-	exposed []*compat.Feature
 }
 
 func (v *versionFacts) read(ctx context.Context, url string, at schema.DatabaseStatus) error {
@@ -36,10 +33,6 @@ func (v *versionFacts) read(ctx context.Context, url string, at schema.DatabaseS
 		v.newer = append(v.newer, tables...)
 	}
 
-	v.exposed, err = compat.FindExposed(ctx, conn, at.Current, at.Floor, compat.Features)
-	if err != nil {
-		return err
-	}
 	v.undropped, err = leftovers.FindUndropped(ctx, conn)
 	if err != nil {
 		return err
@@ -71,20 +64,6 @@ func restores(f *Facts) []Finding {
 	if len(facts.olderFlows) > 0 {
 		const format = "these flows are older than the migration that adds flows: %s"
 		findings = append(findings, found("flow-outlived-log", format, strings.Join(facts.olderFlows, ", ")))
-	}
-	return findings
-}
-
-// unprotectedFeatures finds features in use that an older release could still reach.
-func unprotectedFeatures(f *Facts) []Finding {
-	if f.Database == nil {
-		return nil
-	}
-
-	var findings []Finding
-	for _, exposed := range f.Database.versions.exposed {
-		const format = "releases before %s are not locked out, although this is in use: %s. An older broker would %s"
-		findings = append(findings, found("feature-unprotected", format, exposed.Release, exposed.Title, exposed.Older))
 	}
 	return findings
 }

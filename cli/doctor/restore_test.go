@@ -62,16 +62,3 @@ func TestATableThatARestoreCouldNotReplaceIsFound(t *testing.T) {
 	backup.RestoreWithErrors("")
 	require.Contains(t, requireFinding(t, examine(t, Config{DirectURL: url}), "restore-mixed").Text, "flow")
 }
-
-func TestFlowsThatAnOlderReleaseCouldFailAreFound(t *testing.T) {
-	t.Parallel()
-	url := pgtest.New(t, pgtest.Finalized()).URL
-	execute(t, url, "update waggle.gate set system_floor = 26")
-	require.False(t, examine(t, Config{DirectURL: url}).Has("feature-unprotected"))
-
-	execute(t, url, insertFlow)
-	requireFinding(t, examine(t, Config{DirectURL: url}), "feature-unprotected")
-
-	execute(t, url, "update waggle.gate set system_floor = 27")
-	require.False(t, examine(t, Config{DirectURL: url}).Has("feature-unprotected"))
-}

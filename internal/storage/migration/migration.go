@@ -1,24 +1,12 @@
-// Package migration names the schema migrations that code depends on, after their files in pg/schema/steps. The builds
-// of a migration are those that know it.
+// Package migration names the schema migrations that code depends on, after their files in pg/schema/steps.
+//
+// A broker always has those up to schema.BuildNeeds. Only code that examines an older database or a restore names them.
 package migration
 
 const (
-	// Settings creates waggle.setting.
-	Settings = 4
-	// DeadLetterTime indexes dead letters by time. Its builds know deadLetterRetentionSeconds.
-	DeadLetterTime = 10
-	// DeadLetterOnce keeps a message from being dead-lettered twice for one group.
-	DeadLetterOnce = 11
-	// Isolation is needed by deliveryLimit. Its builds read record format 3, and know retry delays and pauses.
-	Isolation = 12
 	// KVTimers creates the tables of keys, timers and schedules.
 	KVTimers = 13
-	// Outbox creates waggle.outbox.
-	Outbox = 14
-	// SourceKeys creates waggle.source_key, and indexes dead timers.
-	SourceKeys = 15
-	// OpenMessages adds group settings, open messages and replays. Its builds read record format 4, deduplicate
-	// delayed pushes, and know defaultPartition and the marker of Kafka topics.
+	// OpenMessages adds group settings, open messages and replays.
 	OpenMessages = 16
 	// Compaction adds the key index of compacted queues.
 	Compaction = 17
@@ -38,20 +26,10 @@ const (
 	KafkaTransactions = 24
 	// Teams adds API keys, the audit trail, size limits and the activity of groups.
 	Teams = 25
-	// Objects adds the tables and columns of tiered storage. Its builds read record format 5.
+	// Objects adds the tables and columns of tiered storage.
 	Objects = 26
-	// JobEndings records what became of delayed, spooled and dropped jobs.
+	// JobEndings records what became of delayed, spooled and dropped jobs. It also adds unique jobs and flows.
 	JobEndings = 27
-	// IdleQueues is the same migration. It adds idle periods, and its builds write change notices.
-	IdleQueues = JobEndings
-	// Tasks is the same migration. It adds unique jobs and flows, and its builds know the retryLimit of an ack.
-	Tasks = JobEndings
-	// ConnectionShares is the same migration. It adds broker.connections, and its builds divide the connections.
-	ConnectionShares = JobEndings
-	// DirectWrites is the same migration. Its builds know storage=direct, whose first use raises the floor to it.
-	DirectWrites = JobEndings
-	// KafkaConsumers is the same migration. The first use of Kafka's consumer protocol raises the floor to it.
-	KafkaConsumers = JobEndings
 	// Ticks adds what a schedule remembers of the ticks that it has fired.
 	Ticks = 28
 	// TaskRouting adds routing, limits and pauses by task.

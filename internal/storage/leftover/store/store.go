@@ -102,8 +102,8 @@ func InUse(ctx context.Context, conn *pgx.Conn) (used bool, _ error) {
 }
 
 // FindOlderFlows returns the IDs of a few unfinished flows that were submitted before their migration was applied.
-// Release 0.6.0 applied it without emptying the tables. It needs migration.Tasks.
+// Release 0.6.0 applied it without emptying the tables.
 func FindOlderFlows(ctx context.Context, conn *pgx.Conn) (ids []string, _ error) {
-	err := conn.QueryRow(ctx, sql("find_older_flows"), once, migration.Tasks).Scan(&ids)
+	err := conn.QueryRow(ctx, sql("find_older_flows"), once, migration.JobEndings).Scan(&ids)
 	return ids, err
 }
