@@ -69,7 +69,7 @@ func TestMigrateLooksAndMoves(t *testing.T) {
 	require.Contains(t, got.stdout, "nothing blocks")
 
 	got = migrate(ExitRefused, "down", "--target-version", "1")
-	require.Contains(t, got.stderr, "cannot be undone")
+	require.Contains(t, got.stderr, "only to step 27")
 	conn, err := pgtest.Connect(t.Context(), db.URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
