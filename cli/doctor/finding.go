@@ -83,14 +83,14 @@ func sorted(findings []Finding) []Finding {
 	return findings
 }
 
-// Table writes all kinds as rows of Markdown, the worst first.
+// Table writes all kinds as rows of Markdown, the worst first. It leaves out the remedies, which every finding has.
 func Table() string {
 	var b strings.Builder
-	b.WriteString("| Finding | Severity | Meaning | What to do |\n|---|---|---|---|\n")
+	b.WriteString("| Finding | Severity | Meaning |\n|---|---|---|\n")
 	for _, severity := range order {
 		for _, k := range table {
 			if k.Severity == severity {
-				fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", k.Name, k.Severity, k.Meaning, k.Remedy)
+				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", k.Name, k.Severity, k.Meaning)
 			}
 		}
 	}
