@@ -1,12 +1,13 @@
 package leasecache
 
 import (
-	"container/list"
 	"iter"
+	"math"
 	"slices"
 	"sync"
 
 	"github.com/google/uuid"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
@@ -18,15 +19,13 @@ type Cache struct {
 	mu     sync.Mutex // guards everything below
 	budget int
 	bytes  int
-	leases map[uuid.UUID]*heldLease
-	order  *list.List // newest first
+	// leases are read with Peek, so that they are evicted in the order in which they were granted.
+	leases *simplelru.LRU[uuid.UUID, *heldLease]
 }
 
 type heldLease struct {
-	id       uuid.UUID
 	consumer contract.Consumer
 	parts    []Part
-	element  *list.Element
 }
 
 // Part is what a lease holds in one partition.
@@ -71,7 +70,10 @@ func New(budget int, metrics process.Metrics) *Cache {
 func (m *Cache) Reset() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.leases, m.order, m.bytes = map[uuid.UUID]*heldLease{}, list.New(), 0
+
+	removed := func(_ uuid.UUID, h *heldLease) { m.bytes -= h.cost() }
+	m.leases, _ = simplelru.NewLRU(math.MaxInt, removed) // it fails only for a size below 1
+	m.bytes = 0
 }
 
 func (h *heldLease) cost() int {
@@ -85,29 +87,23 @@ func (h *heldLease) cost() int {
 
 // Add caches a lease with at least one part, and evicts the oldest leases if the cache is full.
 func (m *Cache) Add(id uuid.UUID, consumer contract.Consumer, parts []Part) {
-	h := &heldLease{id: id, consumer: consumer, parts: slices.Clone(parts)}
+	h := &heldLease{consumer: consumer, parts: slices.Clone(parts)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h.element = m.order.PushFront(h)
-	m.leases[id] = h
+	m.leases.Remove(id) // Add would replace it without subtracting its cost
+	m.leases.Add(id, h)
 	m.bytes += h.cost()
-	for m.bytes > m.budget && m.order.Len() > 1 {
-		m.drop(m.order.Back().Value.(*heldLease))
+	for m.bytes > m.budget && m.leases.Len() > 1 {
+		m.leases.RemoveOldest()
 	}
-}
-
-func (m *Cache) drop(h *heldLease) {
-	m.order.Remove(h.element)
-	delete(m.leases, h.id)
-	m.bytes -= h.cost()
 }
 
 // Find returns what the lease holds of the partition for the group.
 func (m *Cache) Find(id uuid.UUID, partition int64, group string) (Part, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h := m.leases[id]
-	if h == nil {
+	h, cached := m.leases.Peek(id)
+	if !cached {
 		return Part{}, false
 	}
 	for _, p := range h.parts {
@@ -122,13 +118,13 @@ func (m *Cache) Find(id uuid.UUID, partition int64, group string) (Part, bool) {
 func (m *Cache) End(id uuid.UUID, cursor int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h := m.leases[id]
-	if h == nil {
+	h, cached := m.leases.Peek(id)
+	if !cached {
 		return
 	}
 	if len(h.parts) == 1 {
 		if h.parts[0].Cursor == cursor {
-			m.drop(h)
+			m.leases.Remove(id)
 		}
 		return
 	}
@@ -146,7 +142,7 @@ func (m *Cache) End(id uuid.UUID, cursor int64) {
 func (m *Cache) Advance(id uuid.UUID, cursor, low int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if h := m.leases[id]; h != nil {
+	if h, cached := m.leases.Peek(id); cached {
 		for i := range h.parts {
 			if p := &h.parts[i]; p.Cursor == cursor {
 				p.Acked = max(p.Acked, low)
@@ -169,7 +165,7 @@ func (m *Cache) Holding(leases iter.Seq[uuid.UUID]) map[Place][]uuid.UUID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id := range leases {
-		if h := m.leases[id]; h != nil {
+		if h, cached := m.leases.Peek(id); cached {
 			for _, p := range h.parts {
 				at := Place{p.Partition.ID, p.GroupName}
 				found[at] = append(found[at], id)
@@ -193,8 +189,8 @@ type Holder struct {
 func (m *Cache) HolderOf(lease uuid.UUID) (Holder, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h := m.leases[lease]
-	if h == nil {
+	h, cached := m.leases.Peek(lease)
+	if !cached {
 		return Holder{}, false
 	}
 	return Holder{Consumer: h.consumer, Queue: h.parts[0].Queue, Group: h.parts[0].GroupName}, true
@@ -203,5 +199,5 @@ func (m *Cache) HolderOf(lease uuid.UUID) (Holder, bool) {
 func (m *Cache) stats() (bytes, leases int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.bytes, len(m.leases)
+	return m.bytes, m.leases.Len()
 }

@@ -1,9 +1,11 @@
 package producer
 
 import (
-	"container/list"
+	"math"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
 // maxIdle is how long an unused state is kept. It is well below the shortest window, so that retention and compaction
@@ -25,14 +27,11 @@ type Cache struct {
 	limit int
 
 	mu      sync.Mutex // guards everything below
-	entries map[Key]*list.Element
-	// order has the most recently used entry first.
-	order list.List
-	bytes int
+	entries *simplelru.LRU[Key, *cached]
+	bytes   int
 }
 
 type cached struct {
-	key   Key
 	state *State
 	made  time.Time
 	bytes int
@@ -40,7 +39,10 @@ type cached struct {
 
 // NewCache returns a cache of about limit bytes.
 func NewCache(limit int) *Cache {
-	return &Cache{limit: limit, entries: map[Key]*list.Element{}}
+	c := &Cache{limit: limit}
+	removed := func(_ Key, entry *cached) { c.bytes -= entry.bytes }
+	c.entries, _ = simplelru.NewLRU(math.MaxInt, removed) // it fails only for a size below 1
+	return c
 }
 
 // Get returns a state, which is empty if there was none, or if it has not caught up with its log for too long.
@@ -48,24 +50,19 @@ func (c *Cache) Get(key Key, now time.Time) *State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	element := c.entries[key]
-	if element != nil && element.Value.(*cached).outdated(now) {
-		c.remove(element)
-		element = nil
-	}
-	if element == nil {
-		element = c.order.PushFront(&cached{key: key, state: NewState(key.Window), made: now})
-		c.entries[key] = element
+	entry, found := c.entries.Get(key)
+	if !found || entry.outdated(now) {
+		c.entries.Remove(key)
+		entry = &cached{state: NewState(key.Window), made: now}
+		c.entries.Add(key, entry)
 	}
 
-	entry := element.Value.(*cached)
 	c.bytes -= entry.bytes
 	entry.bytes = entry.state.bytes()
 	c.bytes += entry.bytes
-	c.order.MoveToFront(element)
 
-	for c.bytes > c.limit && c.order.Back() != element {
-		c.remove(c.order.Back())
+	for c.bytes > c.limit && c.entries.Len() > 1 {
+		c.entries.RemoveOldest()
 	}
 	return entry.state
 }
@@ -82,16 +79,10 @@ func (c *Cache) Trim(now time.Time, most int) {
 	defer c.mu.Unlock()
 
 	for range most {
-		last := c.order.Back()
-		if last == nil || !last.Value.(*cached).outdated(now) {
+		_, oldest, found := c.entries.GetOldest()
+		if !found || !oldest.outdated(now) {
 			return
 		}
-		c.remove(last)
+		c.entries.RemoveOldest()
 	}
-}
-
-func (c *Cache) remove(element *list.Element) {
-	entry := c.order.Remove(element).(*cached)
-	delete(c.entries, entry.key)
-	c.bytes -= entry.bytes
 }

@@ -123,6 +123,6 @@ func TestTheCacheEvictsBySizeAndAge(t *testing.T) {
 	require.NotSame(t, first, cache.Get(Key{Partition: 1}, start.Add(2*maxIdle+time.Second)))
 
 	cache.Trim(start.Add(time.Hour), 10)
-	require.Empty(t, cache.entries)
+	require.Zero(t, cache.entries.Len())
 	require.Zero(t, cache.bytes)
 }
