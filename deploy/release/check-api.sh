@@ -1,5 +1,6 @@
 #!/bin/sh
 # Fails if the working tree breaks the promised Go API of the last release in deploy/test/releases.
+# deploy/release/removed.txt lists the exceptions.
 # Run it from the repository root. An argument replaces the pattern of the promised names.
 set -eu
 
@@ -13,8 +14,9 @@ version=$("$(dirname "$0")/../test/extract-release.sh" "$work/source")
 "${GO:-go}" build -C "$(dirname "$0")/../../test" -buildvcs=false -o "$work/apilist" ./apilist
 
 "$work/apilist" -since "$work/source" ./... >"$work/changes"
-if grep -E "$promised" "$work/changes" >&2; then
-	echo "these changes break the Go API of $version; restore the released declarations and add new ones beside them" >&2
+grep -E "$promised" "$work/changes" >"$work/broken" || [ $? -eq 1 ]
+if ! "$(dirname "$0")/unlisted-changes.sh" "$work/broken"; then
+	echo "these changes break the Go API of $version; restore them, or see deploy/release/removed.txt" >&2
 	exit 1
 fi
 echo "the Go API is compatible with $version"

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Fails if the TypeScript or Python client of the working tree has lost a public name of the last release in
-# deploy/test/releases, or requires more of its callers. Run it from the repository root, after ensure-clients.sh.
+# deploy/test/releases, or requires more of its callers. deploy/release/removed.txt lists the exceptions.
+# Run it from the repository root, after ensure-clients.sh.
 set -eu
 tools=$(cd "$(dirname "$0")/../.." && pwd)
 
@@ -11,14 +12,15 @@ ln -s "$tools/clients/typescript/node_modules" "$work/clients/typescript/node_mo
 
 status=0
 
-# check LANGUAGE COMMAND...
+# check LANGUAGE COMMAND...: a command that fails without printing a change has crashed.
 check() {
 	language=$1
 	shift
-	if "$@" >&2; then
+	if "$@" >"$work/changes" ||
+		{ [ -s "$work/changes" ] && "$tools/deploy/release/unlisted-changes.sh" "$work/changes"; }; then
 		echo "the $language API is compatible with $version"
 	else
-		echo "these changes break the $language API of $version; restore the released names and make new ones optional" >&2
+		echo "these changes break the $language API of $version; restore them, or see deploy/release/removed.txt" >&2
 		status=1
 	fi
 }

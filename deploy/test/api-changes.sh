@@ -6,7 +6,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
-mkdir -p deploy/test pg/schema client internal/cache broker/internal/contract broker/internal/pop api
+mkdir -p deploy/test deploy/release pg/schema client internal/cache broker/internal/contract broker/internal/pop api
+touch deploy/release/removed.txt
 printf 'module waggle\n\ngo 1.27\n' >go.mod
 echo 'package schema; const BuildKnows, RecordKnows, RecordNeeds = 11, 2, 1; func Apply() {}' >pg/schema/schema.go
 echo 'package client; func New() {}' >client/client.go
@@ -109,6 +110,13 @@ rejects api/api.go 's/ID int//' 'api.handle.ID: removed'
 
 echo 'package schema; const BuildKnows, RecordNeeds = 12, 2' >pg/schema/schema.go
 "$check" >output 2>&1 || fail "rejected a change of what is not promised"
+
+echo 'package client' >client/client.go
+echo 'waggle/client.New: removed # tidier' >deploy/release/removed.txt
+if "$check" >output 2>&1; then fail "accepted a removal without a valid reason"; fi
+echo 'waggle/client.New: removed # not in the manual: use Open' >deploy/release/removed.txt
+"$check" >output 2>&1 || fail "rejected a listed removal"
+
 rm -r client
 if "$check" >output 2>&1; then fail "accepted the removal of a promised package"; fi
 echo 'package waggle; import "waggle/internal/lib/cache"; func Find() (e cache.Other) { return }' >find.go

@@ -29,7 +29,8 @@ echo "$manifest" >clients/typescript/package.json
 git init --quiet
 git add .
 git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --quiet --message release
-mkdir -p deploy/test
+mkdir -p deploy/test deploy/release
+touch deploy/release/removed.txt
 echo "1.0.0 $(git rev-parse HEAD)" >deploy/test/releases
 
 use compatible
@@ -38,4 +39,7 @@ use compatible
 use breaking
 if "$root/deploy/release/check-client-api.sh" >output 2>&1; then fail "accepted breaking changes"; fi
 diff "$versions/breaking.txt" output >&2 || fail "reported other changes than those in breaking.txt"
+
+sed 's/$/ # upgrade step: use another/' "$versions/breaking.txt" >deploy/release/removed.txt
+"$root/deploy/release/check-client-api.sh" >output 2>&1 || fail "rejected listed changes"
 echo "check-client-api.sh detects breaking changes"

@@ -19,12 +19,17 @@ import (
 // releasedFile lists every released command, argument, flag, environment variable and route, one per line.
 const releasedFile = "test/repotest/testdata/released.txt"
 
+// removedFile lists the released names that were removed on purpose, each with its reason.
+const removedFile = "deploy/release/removed.txt"
+
+var removal = regexp.MustCompile(`(?m)^(.+?) +# (?:not in the manual|upgrade step): .+$`)
+
 var recordRelease = flag.Bool("record-release", false, "add this build's commands, flags, variables and routes to "+releasedFile)
 
 func TestCompatibilityWithTheLastRelease(t *testing.T) {
 	current := slices.Concat(commandEntries(kong.Must(&cli.CLI{}, kong.Name("waggle")).Model.Node), routeEntries(t))
 	require.Empty(t, missingEntries(releasedEntries(t), current),
-		"released names must keep working; see docs/reference/compatibility.md")
+		"released names must keep working, unless %s lists them", removedFile)
 	if *recordRelease {
 		slices.Sort(current)
 		require.NoError(t, os.WriteFile(releasedFile, []byte(strings.Join(slices.Compact(current), "\n")+"\n"), 0o644))
@@ -61,9 +66,16 @@ func TestCompatibilityCheckDetectsRemovals(t *testing.T) {
 	require.NotContains(t, missing, "waggle pop --group")
 }
 
+// releasedEntries leaves out the entries of removedFile.
 func releasedEntries(t *testing.T) []string {
 	t.Helper()
-	return strings.Split(strings.TrimSpace(readFile(t, releasedFile)), "\n")
+	var removed []string
+	for _, match := range removal.FindAllStringSubmatch(readFile(t, removedFile), -1) {
+		removed = append(removed, match[1])
+	}
+
+	released := strings.Split(strings.TrimSpace(readFile(t, releasedFile)), "\n")
+	return missingEntries(released, removed)
 }
 
 func missingEntries(released, current []string) []string {
