@@ -103,7 +103,7 @@ func (x *exchange) authorizeTimers(operations []timer.Operation) error {
 // sharesBatch reports whether the operation sets the timer of an SDK's batch, whose counter the caller may change.
 // The worker that finishes the last job replaces that timer, which another subject has set.
 func (x *exchange) sharesBatch(operation *timer.Operation) bool {
-	const namespace, keyPrefix = "batch", "batch:" // as in client/worker
+	const namespace, keyPrefix = "batch", "batch:" // as in the Batch of the clients up to 0.7.0
 	setsBatch := !operation.Cancel && strings.HasPrefix(operation.Key, keyPrefix)
 	return setsBatch && x.identity.Grants.Allows(grant.ToUseKV(namespace))
 }

@@ -211,17 +211,6 @@ func ackTakesOffsetsAsArguments(q jobQueue) {
 	q.requirePending(1)
 }
 
-func TestPopByKeyTakesNothingFromAnOlderBroker(t *testing.T) {
-	t.Parallel()
-	f := newFake(t)
-	requireCode(t, ExitDone, run(t, "1\n", "push", "q", "--url", f.URL))
-
-	got := run(t, "", "pop", "q", "--delivery", "key", "--auto-ack", "--url", f.URL)
-	requireCode(t, ExitRefused, got)
-	require.Contains(t, got.stderr, "upgrade all brokers")
-	require.Empty(t, f.pops)
-}
-
 func TestDeliveryFlagsAreChecked(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)

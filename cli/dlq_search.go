@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"waggle/client"
 )
@@ -41,9 +39,6 @@ func searchLetters(
 	var unreadable int64
 	for wantsMore := true; wantsMore; {
 		found, err := cl.Admin().SearchDeadLetters(ctx, search)
-		if search.Task == "" && errors.Is(err, client.ErrUnsupported) {
-			return fmt.Errorf("--contains needs a broker of release 0.5.0 or later: %w", err)
-		}
 		if err != nil {
 			return named("search dead letters", err)
 		}

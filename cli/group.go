@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -53,9 +52,6 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 
 		if c.Output.Output != "json" {
 			pausedQueues, allPaused, err = cl.Admin().PausedQueues(ctx)
-		}
-		if errors.Is(err, client.ErrUnsupported) { // brokers up to 0.3.0 cannot tell
-			return groups, nil
 		}
 		return groups, named("list paused queues", err)
 	}

@@ -135,9 +135,6 @@ func (c *PopCmd) Run(ctx context.Context, s *Session) error {
 	if err := p.applyFrom(ctx, &request); err != nil {
 		return err
 	}
-	if err := p.checkDeliverySupport(ctx); err != nil {
-		return err
-	}
 	if c.PerKey > 0 {
 		p.followGroup(ctx, &request)
 		if request.Delivery != client.PerKey {

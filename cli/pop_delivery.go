@@ -44,23 +44,6 @@ func leasesMessages(mode client.DeliveryMode) bool {
 	return mode == client.PerKey || mode == client.PerMessage
 }
 
-// checkDeliverySupport refuses a broker without delivery modes, where a pop would create the group with partition
-// delivery. It leaves other failures to that pop.
-func (p *popper) checkDeliverySupport(ctx context.Context) error {
-	c := p.command
-	if !leasesMessages(client.DeliveryMode(c.Delivery)) {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, queueCheckTimeout)
-	defer cancel()
-	_, err := p.client.GroupSettings(ctx, c.Group, c.Queue)
-	if errors.Is(err, client.ErrUnsupported) {
-		return Fail(ExitRefused, client.ErrDeliveryUnsupported)
-	}
-	return nil
-}
-
 // explainRefusal names the flag that a pop in the wrong mode needs, and sets the exit code of a refused mode.
 func (p *popper) explainRefusal(ctx context.Context, err error) error {
 	c := p.command

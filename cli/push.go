@@ -169,7 +169,7 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 		},
 	}
 	if c.delays() {
-		p.client, p.batch = &timerPusher{client: cl}, min(p.batch, maxTimerBatch)
+		p.batch = min(p.batch, maxTimerBatch)
 	}
 	var dry dryRun
 	if c.DryRun {

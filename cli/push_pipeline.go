@@ -361,7 +361,7 @@ func (p *pipeline) divide(ctx context.Context, batch []entry, refusal error) err
 // worthRetrying: an outage may end, a refusal does not. Before the first line is stored, a wrong URL is the likelier
 // reason, or a setting that the broker names, and nobody wants to wait for that.
 func (p *pipeline) worthRetrying(err error, started time.Time) bool {
-	if errors.Is(err, errTimersUnknown) || errors.Is(err, client.ErrUnsupported) {
+	if errors.Is(err, client.ErrUnsupported) {
 		return false
 	}
 	var refused *client.Error

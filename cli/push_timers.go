@@ -1,21 +1,16 @@
 package cli
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"math"
 	"regexp"
 	"strconv"
-	"sync"
 	"time"
 
 	"waggle/client"
 )
 
 const maxTimerBatch, maxTimerDelay = 256, 90 * 24 * time.Hour
-
-var errTimersUnknown = errors.New("some timers may have been scheduled; resume before they are due, or they are delivered twice")
 
 // delays reports whether the flags ask for a delayed delivery.
 func (c *PushCmd) delays() bool {
@@ -86,63 +81,4 @@ func deliveryTimeOf(text []byte, field string) (time.Time, error) {
 		return time.Time{}, fmt.Errorf(format, field)
 	}
 	return at, nil
-}
-
-// timerPusher sends items that have a delay. If the cluster does not take delayed pushes, it schedules explicit timers,
-// whose key is the transaction ID. A rerun then replaces pending timers, but repeats those that have fired.
-type timerPusher struct {
-	client *client.Client
-
-	mu sync.Mutex // guards what follows
-	// asked is set once supported is known.
-	asked, supported bool
-}
-
-// Push implements pusher.
-func (p *timerPusher) Push(ctx context.Context, items []client.Item) ([]client.PushResult, error) {
-	supported, err := p.supportsDelay(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if supported {
-		return p.client.Push(ctx, items)
-	}
-	return p.schedule(ctx, items)
-}
-
-func (p *timerPusher) supportsDelay(ctx context.Context) (bool, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.asked {
-		return p.supported, nil
-	}
-
-	supported, err := p.client.SupportsDelay(ctx)
-	p.asked, p.supported = err == nil, supported
-	return supported, err
-}
-
-func (p *timerPusher) schedule(ctx context.Context, items []client.Item) ([]client.PushResult, error) {
-	operations := make([]client.TimerOp, len(items))
-	for i, item := range items {
-		if item.DeliverAt.IsZero() {
-			operations[i] = client.TimerAfter("", item.Delay, item)
-		} else {
-			operations[i] = client.TimerAt("", item.DeliverAt, item)
-		}
-	}
-
-	scheduled, err := p.client.Timers(ctx, operations...)
-	if errors.Is(err, client.ErrOutcomeUnknown) {
-		return nil, errors.Join(errTimersUnknown, err)
-	}
-
-	results := make([]client.PushResult, len(scheduled))
-	for i, r := range scheduled {
-		results[i].Status = client.Scheduled
-		if r.Status == "rescheduled" {
-			results[i].Status = client.Duplicate
-		}
-	}
-	return results, err
 }

@@ -49,7 +49,7 @@ func (c *queueTarget) setPaused(ctx context.Context, s *Session, paused bool, do
 		return fmt.Errorf("configure queue: %w", err)
 	}
 	if len(got.Ignored) > 0 {
-		return errors.New("the broker cannot pause queues: upgrade it to 0.3.0 or newer")
+		return errors.New("the broker cannot pause queues: upgrade it to 0.6.0 or later")
 	}
 	return c.print(s.Stdout, got, func(w io.Writer) { printf(w, done, c.Queue) })
 }

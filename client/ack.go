@@ -30,11 +30,9 @@ type Ack struct {
 	Error string `json:"error,omitempty"`
 	// DelayMs, if not nil, replaces the queue's back-off after AckFailed or Retry. The maximum is 24 hours.
 	DelayMs *int64 `json:"delayMs,omitempty"`
-	// PreferQueueBackoff, with AckFailed, applies DelayMs only if the queue has no retryBackoffMs. Brokers up to 0.4.0
-	// ignore it.
+	// PreferQueueBackoff, with AckFailed, applies DelayMs only if the queue has no retryBackoffMs.
 	PreferQueueBackoff bool `json:"preferQueueBackoff,omitempty"`
-	// RetryLimit, if not nil, replaces the queue's retryLimit for AckFailed. Partition delivery and brokers up to 0.5.0
-	// ignore it.
+	// RetryLimit, if not nil, replaces the queue's retryLimit for AckFailed. Partition delivery ignores it.
 	RetryLimit *int `json:"retryLimit,omitempty"`
 	// Sequential, on a negative ack, says that the later messages of the lease were not started. Their delivery does not count as an
 	// attempt, and retryLimit counts per message.

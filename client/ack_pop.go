@@ -11,7 +11,7 @@ import (
 )
 
 // AckAndPop is AckEach followed by Pop, in one request. group is that of the acks, and r.Group that of the pop. The
-// pop runs even if some acks are rejected. A broker up to 0.3.0 takes two requests.
+// pop runs even if some acks are rejected.
 //
 // If the acks were answered, the results are returned even when the pop fails. An error without results applies to the
 // whole request: after ErrInvalid no ack was applied, and otherwise the acks can be sent again.
@@ -106,15 +106,14 @@ func (c *Client) sendAckAndPop(ctx context.Context, group string, acks []Ack, r 
 	return response, nil
 }
 
-// finishPop returns the outcome of the pop. It pops separately if the broker ignored the pop, or if Pop would try
-// another broker.
+// finishPop returns the outcome of the pop. It pops separately if Pop would try another broker.
 func (c *Client) finishPop(ctx context.Context, r PopRequest, response *ackPopResponse) (*PopAnswer, error) {
 	r = withoutWaitAfterFailure(r, response.results)
 
 	failure := response.popFailure
 	switch {
 	case response.popIgnored:
-		return c.Pop(ctx, r)
+		return nil, fmt.Errorf("the acks were applied, but a pop in their request is %w", errBrokerTooOld)
 	case failure == nil:
 		return c.acceptPop(ctx, r, response.pop)
 	case failure.Status < http.StatusInternalServerError:

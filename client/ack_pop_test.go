@@ -45,20 +45,16 @@ func TestAckAndPopIsOneRequestToTheBrokerOfTheLease(t *testing.T) {
 	require.Len(t, b.got(), 1)
 }
 
-func TestAckAndPopPopsSeparatelyAtAnOlderBroker(t *testing.T) {
+func TestAckAndPopReportsTheAcksOfABrokerThatIgnoresThePop(t *testing.T) {
 	t.Parallel()
 	old := newOlderBroker(t)
 
 	results, got, err := ackAndPopAt(t, PopRequest{Queue: "q", Group: "g"}, old)
-	require.NoError(t, err)
-	require.Len(t, results, 1)
-	require.Len(t, got.Messages, 3)
-	require.Equal(t, "/api/v1/pop/queue/q?consumerGroup=g", old.last(t).URI)
-
-	results, got, err = ackAndPopAt(t, PopRequest{Queue: "q", Group: "g", Delivery: PerKey}, old)
-	require.ErrorIs(t, err, ErrDeliveryUnsupported)
+	require.ErrorIs(t, err, ErrUnsupported)
+	require.ErrorContains(t, err, "upgrade all brokers to 0.6.0")
 	require.Len(t, results, 1)
 	require.Nil(t, got)
+	require.Len(t, old.got(), 1)
 }
 
 func TestASeparatePopDoesNotDelayTheReportOfAFailedAck(t *testing.T) {

@@ -246,7 +246,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	} else if k.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	req.Header.Set("User-Agent", userAgent) // with the default, brokers report failed push items in the 0.2.0 format
+	req.Header.Set("User-Agent", userAgent)
 	req.Header.Set("Waggle-Worker", processName())
 	req.Header.Set("Accept", "application/json")
 	if k.compact {

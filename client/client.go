@@ -71,10 +71,10 @@ type Client struct {
 	owned   *http.Transport
 	servers []*server
 	token   *tokenSource
-	// finalizedAt is when a broker last reported that the database upgrade is finalized, or nil.
-	finalizedAt atomic.Pointer[time.Time]
-	pushes      pushNegotiation
-	sharedAcks  ackSender
+	// readsWire is set once a broker has reported that no broker of the cluster can ignore the wire object.
+	readsWire  atomic.Bool
+	pushes     pushNegotiation
+	sharedAcks ackSender
 }
 
 // server is one broker's address and the moment until which it is passed over.

@@ -34,8 +34,7 @@ type FoundDeadLetters struct {
 	NextAfter string `json:"nextAfter"`
 }
 
-// SearchDeadLetters scans a bounded part of the dead letters. Brokers up to 0.4.0 return ErrNotFound. With a Task,
-// brokers up to 0.5.0 return ErrUnsupported.
+// SearchDeadLetters scans a bounded part of the dead letters.
 func (a *Admin) SearchDeadLetters(ctx context.Context, search DeadLetterSearch) (FoundDeadLetters, error) {
 	query := url.Values{}
 	set(query, "queue", search.Queue)

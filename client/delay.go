@@ -11,8 +11,7 @@ import (
 
 // ErrDelayIgnored means that a broker of release 0.3.0 or earlier accepted a delayed message and ignored the delay. The
 // message is stored and is delivered at once, so do not send it again. The error also matches ErrUnsupported.
-var ErrDelayIgnored = fmt.Errorf("a delay is %w: it stored the message for immediate delivery; "+
-	"upgrade all brokers, then run `waggle migrate finalize`", ErrUnsupported)
+var ErrDelayIgnored = fmt.Errorf("the message was stored for immediate delivery: a delay is %w", errBrokerTooOld)
 
 // WithDelay delivers the message after a delay of up to 90 days, measured by the database's clock. It replaces an
 // earlier WithDelay or WithDeliverAt, and a delay of 0 sends the message at once.
@@ -31,12 +30,16 @@ func WithDeliverAt(at time.Time) SendOption {
 // SupportsDelay reports whether the cluster takes delayed messages: its database is finalized, so that no broker can
 // ignore a delay. It stores nothing, and needs only the right to push.
 func (c *Client) SupportsDelay(ctx context.Context) (bool, error) {
-	emptyPush := call{method: http.MethodPost, path: "/api/v1/push", body: []byte(`{"items":[]}`), alive: hurry}
-	got, err := c.do(ctx, emptyPush)
+	got, err := c.pushNothing(ctx)
 	if err != nil {
 		return false, err
 	}
 	return got.takesDelay, nil
+}
+
+// pushNothing makes a push without items. The headers of its response say what the cluster can store.
+func (c *Client) pushNothing(ctx context.Context) (*answer, error) {
+	return c.do(ctx, call{method: http.MethodPost, path: "/api/v1/push", body: []byte(`{"items":[]}`), alive: hurry})
 }
 
 func (i *Item) isDelayed() bool { return i.Delay != 0 || !i.DeliverAt.IsZero() }

@@ -51,7 +51,7 @@ type Delivery struct {
 	} `json:"deadLetters"`
 	// Message is nil unless one was asked for and its place is known.
 	Message *DeliveryMessage `json:"message"`
-	// Settings are the group's. They are zero from brokers up to 0.3.0.
+	// Settings are the group's.
 	Settings GroupSettings `json:"settings"`
 	// RateBalance is how many deliveries the rate limit allows now. It is nil without a limit.
 	RateBalance *float64 `json:"rateBalance,omitempty"`
@@ -92,7 +92,7 @@ type DeliveryPartition struct {
 	Given bool `json:"given"`
 	// Closed says why the broker cannot read what comes next.
 	Closed string `json:"closed"`
-	// Pending counts the unfinished messages. It is zero from brokers up to 0.3.0, like the following fields.
+	// Pending counts the unfinished messages.
 	Pending int64 `json:"pending"`
 	// Processing counts those of them that are leased.
 	Processing int64 `json:"processing"`
@@ -130,7 +130,7 @@ type DeliveryLease struct {
 	ID        string    `json:"id"`
 	ExpiresAt time.Time `json:"expiresAt"`
 	To        int64     `json:"to"`
-	// GrantedAt is by the clock of the broker that granted the lease. It is zero from brokers up to 0.3.0.
+	// GrantedAt is by the clock of the broker that granted the lease.
 	GrantedAt time.Time `json:"grantedAt,omitzero"`
 	// Consumer is nil unless the broker that answered gave the lease.
 	Consumer *LeaseConsumer `json:"consumer"`
@@ -181,7 +181,7 @@ type DeliveryOpen struct {
 	Limit int64 `json:"limit"`
 	// ReadAheadLimit is the Total from which only partitions with few waiting messages are read.
 	ReadAheadLimit int64 `json:"readAheadLimit"`
-	// HighestLimit is the highest maxOpen that fits in the broker's memory. It is zero from brokers up to 0.4.0.
+	// HighestLimit is the highest maxOpen that fits in the broker's memory.
 	HighestLimit int64 `json:"highestLimit,omitempty"`
 	// Counts, like the remaining fields, cover the partitions that were asked for.
 	Counts OpenCounts `json:"counts"`

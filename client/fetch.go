@@ -57,8 +57,6 @@ func (c *Client) Fetch(ctx context.Context, queue, partition string, offset int6
 
 // FetchFrom is Fetch for a reader that must not skip records when the log loses its end and reuses the offsets. Pass
 // each page's Position to the next call. It moves up to Start if retention has removed the records in between.
-//
-// A broker before 0.5.0 shows the loss only while the log ends below the position. The reader then returns to Start.
 func (c *Client) FetchFrom(ctx context.Context, queue, partition string, from Position) (Fetched, error) {
 	return c.fetchFrom(ctx, fetchRequest{Queue: queue, Partition: partition}, from)
 }

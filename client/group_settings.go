@@ -3,20 +3,12 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 
 	"waggle/internal/domain/ineffective"
 	"waggle/internal/lib/topicpattern"
-)
-
-var (
-	errNoGroupSettings = fmt.Errorf("group settings are %w: upgrade all brokers", ErrUnsupported)
-	errNoJobSettings   = fmt.Errorf("maxOpen, fair, maxInFlightPerPartition and historySeconds are %w: "+
-		"upgrade all brokers", ErrUnsupported)
-	errNoFilters = fmt.Errorf("group filters are %w: upgrade all brokers", ErrUnsupported)
 )
 
 // DefaultMaxOpen is the MaxOpen of a group that has not set one.
@@ -122,13 +114,13 @@ func (c *Client) ConfigureGroup(ctx context.Context, r ConfigureGroupRequest) (G
 	topicsIgnored := r.Topics != nil && len(*r.Topics) > 0 && settings.Topics.IsZero()
 	filterIgnored := r.Filter != nil && *r.Filter != "" && settings.Filter == ""
 	if topicsIgnored || filterIgnored {
-		return GroupSettings{}, errNoFilters
+		return GroupSettings{}, fmt.Errorf("group filters are %w", errBrokerTooOld)
 	}
 
 	limitIgnored := ignored(r.MaxOpen, cmp.Or(settings.MaxOpen, DefaultMaxOpen)) ||
 		ignored(r.MaxInFlightPerPartition, settings.MaxInFlightPerPartition)
 	if limitIgnored || ignored(r.Fair, settings.Fair) || ignored(r.HistorySeconds, settings.HistorySeconds) {
-		return GroupSettings{}, errNoJobSettings
+		return GroupSettings{}, fmt.Errorf("limits, fairness and history are %w", errBrokerTooOld)
 	}
 	return settings, nil
 }
@@ -147,16 +139,11 @@ func (c *Client) callGroupSettings(ctx context.Context, method, group, queue str
 	var settings GroupSettings
 	path := groupPath(cmp.Or(group, QueueMode)) + "/queues/" + url.PathEscape(queue)
 	err := c.sendJSON(ctx, call{method: method, path: path, key: queue}, body, &settings)
-
-	// Older brokers refuse the PUT with 405, and take the GET for the description of a group that does not exist.
-	var refused *Error
 	switch {
-	case errors.As(err, &refused) && refused.Status == http.StatusMethodNotAllowed:
-		return GroupSettings{}, fmt.Errorf("%w: %w", errNoGroupSettings, err)
 	case err != nil:
-		return GroupSettings{}, err
+		return GroupSettings{}, explainMissingRoute("changing group settings", err)
 	case settings.Delivery == "":
-		return GroupSettings{}, errNoGroupSettings
+		return GroupSettings{}, fmt.Errorf("group settings are %w", errBrokerTooOld)
 	case settings.MaxOpen == DefaultMaxOpen:
 		settings.MaxOpen = 0 // programs compare the settings with values that lack the field
 	}

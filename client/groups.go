@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -16,18 +15,17 @@ const QueueModeGroup = "__QUEUE_MODE__"
 
 // GroupSummary is one consumer group on one queue. MaxTimeLag is in seconds.
 type GroupSummary struct {
-	Name              string     `json:"name"`
-	Queue             string     `json:"queueName"`
-	Members           int64      `json:"members"`
-	PartitionsWithLag int64      `json:"partitionsWithLag"`
-	TotalLag          int64      `json:"totalLag"`
-	MaxTimeLag        float64    `json:"maxTimeLag"`
-	State             string     `json:"state"`
-	SubscriptionMode  string     `json:"subscriptionMode"`
-	SubscribedAt      *time.Time `json:"subscriptionTimestamp"`
-	Conflation        bool       `json:"conflation"`
-	// Settings are zero from brokers up to 0.3.0.
-	Settings GroupSettings `json:"settings"`
+	Name              string        `json:"name"`
+	Queue             string        `json:"queueName"`
+	Members           int64         `json:"members"`
+	PartitionsWithLag int64         `json:"partitionsWithLag"`
+	TotalLag          int64         `json:"totalLag"`
+	MaxTimeLag        float64       `json:"maxTimeLag"`
+	State             string        `json:"state"`
+	SubscriptionMode  string        `json:"subscriptionMode"`
+	SubscribedAt      *time.Time    `json:"subscriptionTimestamp"`
+	Conflation        bool          `json:"conflation"`
+	Settings          GroupSettings `json:"settings"`
 	// MaxDueLag is nil if it equals MaxTimeLag, and from brokers up to 0.6.0. See DueLag.
 	MaxDueLag *float64 `json:"maxDueLag,omitempty"`
 	// PendingReplays counts the replayed dead letters among TotalLag. It is zero from brokers up to 0.7.0.
@@ -59,9 +57,7 @@ func (a *Admin) QueueGroups(ctx context.Context, queue string) ([]GroupSummary, 
 	var got []GroupSummary
 	path := "/api/v1/consumer-groups?queue=" + url.QueryEscape(queue)
 	_, err := a.client.doJSON(ctx, call{method: http.MethodGet, path: path}, &got)
-
-	// Brokers up to 0.5.0 ignore the parameter.
-	return slices.DeleteFunc(got, func(g GroupSummary) bool { return g.Queue != queue }), err
+	return got, err
 }
 
 // LaggingPartition is a partition that a group has not consumed for long.
@@ -99,8 +95,7 @@ type GroupPartition struct {
 type GroupQueue struct {
 	Conflation bool             `json:"conflation"`
 	Partitions []GroupPartition `json:"partitions"`
-	// Settings are zero from brokers up to 0.3.0.
-	Settings GroupSettings `json:"settings"`
+	Settings   GroupSettings    `json:"settings"`
 	// Kafka is nil unless Kafka clients are members of the group.
 	Kafka *KafkaGroup `json:"kafka,omitempty"`
 }
@@ -111,7 +106,7 @@ type KafkaGroup struct {
 	State string `json:"state"`
 	// Members counts the members whose sessions have not ended.
 	Members int64 `json:"members"`
-	// Protocol is the group.protocol of its members: classic or consumer. It is empty from brokers up to 0.5.0.
+	// Protocol is the group.protocol of its members: classic or consumer.
 	Protocol string `json:"protocol,omitempty"`
 }
 
@@ -149,7 +144,7 @@ type SeekRequest struct {
 	Queue     string
 	Partition string
 	To        *time.Time
-	// Offset, if set, is the next message of Partition to deliver, and replaces To. Brokers before 0.3.0 refuse it.
+	// Offset, if set, is the next message of Partition to deliver, and replaces To.
 	Offset *int64
 }
 

@@ -166,7 +166,6 @@ func TestAWaitOutlastsTemporaryFailures(t *testing.T) {
 
 func TestAWaitThatFailsSaysWhy(t *testing.T) {
 	t.Parallel()
-	release040 := jobReply{404, `{"error":"` + noSuchQueueText + `","code":"group_not_found"}`}
 	for _, test := range []struct {
 		reply    jobReply
 		text     string
@@ -175,7 +174,7 @@ func TestAWaitThatFailsSaysWhy(t *testing.T) {
 		{noGroupReply, "start its worker", true},
 		{jobReply{200, `{"state":"ready"}`}, "wait for the job", true},
 		{noMessageReply, "no such message", false},
-		{release040, "upgrade all brokers", false},
+		{jobReply{200, `{}`}, "upgrade all brokers", false},
 		{jobReply{503, `{"code":"encryption_key_missing"}`}, "encryption_key_missing", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -42,7 +42,6 @@ type jobExtender interface {
 }
 
 // ExtendJobs is Extend that also stores the progress of up to 1,000 of the lease's jobs, and finds its cancelled ones.
-// Brokers up to 0.4.0 only extend.
 func (c *Client) ExtendJobs(
 	ctx context.Context, lease string, d time.Duration, progress []JobProgress,
 ) (Renewal, error) {

@@ -3,18 +3,12 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
 )
-
-var errNoJobControl = fmt.Errorf("the status and cancellation of jobs are %w: upgrade all brokers", ErrUnsupported)
-
-// noSuchQueueText is how release 0.4.0 refuses a status request, whose path it takes for a queue's name.
-const noSuchQueueText = "the queue does not exist or has no such consumer group"
 
 // JobState is where a job stands in one consumer group.
 type JobState string
@@ -151,14 +145,11 @@ func (c *Client) readJobStatus(
 
 	status := new(JobStatus)
 	_, err := c.doJSON(ctx, k, status)
-	if refused, ok := errors.AsType[*Error](err); ok && refused.Message == noSuchQueueText {
-		return nil, errNoJobControl
-	}
 	if err != nil {
 		return nil, err
 	}
 	if status.State == "" {
-		return nil, errNoJobControl
+		return nil, fmt.Errorf("the status of jobs is %w", errBrokerTooOld)
 	}
 	return status, nil
 }
@@ -172,8 +163,5 @@ func (c *Client) CancelJob(ctx context.Context, job JobRef) (JobState, error) {
 		path += "?messageId=" + url.QueryEscape(job.MessageID)
 	}
 	err := c.sendJSON(ctx, call{method: http.MethodPost, path: path, key: job.Queue}, job, &status)
-	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusMethodNotAllowed {
-		return "", errNoJobControl
-	}
-	return status.State, err
+	return status.State, explainMissingRoute("cancelling a job", err)
 }

@@ -137,7 +137,7 @@ func (a *Admin) OpenMessages(ctx context.Context, q OpenMessageQuery) (*OpenMess
 
 	// An earlier broker takes the whole path for the name of a group, which it describes as empty.
 	if page.Delivery == "" {
-		return nil, fmt.Errorf("list open messages: %w: upgrade it", ErrUnsupported)
+		return nil, fmt.Errorf("listing open messages is %w", errBrokerTooOld)
 	}
 	return page, nil
 }
@@ -175,14 +175,10 @@ func (a *Admin) actOnOpenMessage(ctx context.Context, action string, message Ope
 
 	err := a.client.sendJSON(ctx, call{method: http.MethodPost, path: path, key: message.Queue}, request, &struct{}{})
 	refused, ok := errors.AsType[*Error](err)
-	switch {
-	case !ok:
-	case refused.Status == http.StatusMethodNotAllowed: // an earlier broker takes the path for the name of a group
-		return fmt.Errorf("%s an open message: %w: upgrade it", action, ErrUnsupported)
-	case refused.Again && (refused.Status == http.StatusNotFound || refused.Status == http.StatusConflict):
+	if ok && refused.Again && (refused.Status == http.StatusNotFound || refused.Status == http.StatusConflict) {
 		return &LostAnswerError{URL: refused.URL, Err: err} // the first request may have caused this
 	}
-	return err
+	return explainMissingRoute("changing an open message", err)
 }
 
 func openMessagesPath(queue, group string) string {

@@ -17,7 +17,7 @@ type QueuePending struct {
 	Partitions int64 `json:"partitions"`
 }
 
-// Pending measures one queue, or all if the name is empty. Brokers up to 0.4.0 return ErrNotFound.
+// Pending measures one queue, or all if the name is empty.
 func (a *Admin) Pending(ctx context.Context, queue string) (map[string]QueuePending, error) {
 	query := url.Values{}
 	set(query, "queue", queue)

@@ -29,7 +29,7 @@ type PopRequest struct {
 	// Batch caps the messages of the answer; zero leaves it to the broker.
 	Batch int
 	// MaxBytes, if positive, lowers the size limit of the answer, which is 32 MiB. The answer has at least one stored
-	// segment: up to 1 MiB of messages, or one larger message. Brokers up to 0.3.0 ignore it.
+	// segment: up to 1 MiB of messages, or one larger message.
 	MaxBytes int
 	// Partitions caps how many partitions the answer may claim; zero leaves it to the broker (one), below zero means
 	// no cap.
@@ -77,7 +77,7 @@ type PopAnswer struct {
 	// Delivery is PerKey or PerMessage, and empty for partition delivery.
 	Delivery DeliveryMode `json:"delivery,omitempty"`
 
-	// Compact is set if the response was not JSON, which implies a broker of release 0.3.0 or later.
+	// Compact is set if the response was not JSON.
 	Compact bool `json:"-"`
 
 	// base is the URL of the broker that gave the answer: it remembers what it handed out.
@@ -113,7 +113,7 @@ type Message struct {
 	// Offset is the position in the partition with PerKey and PerMessage delivery, and zero otherwise.
 	Offset int64 `json:"offset,omitempty"`
 	// UncountedAttempts is the number of earlier deliveries that did not count towards retryLimit: snoozes and expired
-	// leases. It needs PerKey or PerMessage delivery, PopRequest.Compact and a broker after 0.5.0, or else is zero.
+	// leases. It needs PerKey or PerMessage delivery and PopRequest.Compact, or else is zero.
 	UncountedAttempts int `json:"-"`
 }
 

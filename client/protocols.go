@@ -23,7 +23,7 @@ type KafkaMembership struct {
 	MemberCount int64 `json:"memberCount"`
 	// Members are the oldest 100 of them.
 	Members []KafkaMember `json:"members"`
-	// Protocol is the group.protocol of its members: classic or consumer. It is empty from brokers up to 0.5.0.
+	// Protocol is the group.protocol of its members: classic or consumer.
 	Protocol string `json:"protocol,omitempty"`
 }
 
@@ -53,8 +53,7 @@ type SQSCounts struct {
 	Delayed int64 `json:"delayed"`
 }
 
-// GroupProtocols describes a group on one queue. The result is empty if either does not exist. Brokers up to 0.3.0
-// respond with status 404.
+// GroupProtocols describes a group on one queue. The result is empty if either does not exist.
 func (a *Admin) GroupProtocols(ctx context.Context, group, queue string) (GroupProtocols, error) {
 	path := "/api/v1/status/protocols?" + url.Values{"queue": {queue}, "group": {group}}.Encode()
 

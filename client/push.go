@@ -25,12 +25,11 @@ type Item struct {
 	// Payload is any JSON value; nil stands for null.
 	Payload json.RawMessage
 	// Bytes, unless nil, is a payload of any bytes and replaces Payload. JSON readers see it as {"base64":"..."}.
-	// Bytes and Wire need a finalized database of release 0.4.0 or later; otherwise the error is ErrUnsupported.
 	Bytes []byte
 	// Wire restores a received message; see Message.Item. With an Encoding, Payload is the message's Data.
 	Wire *Wire
 	// Key chooses the partition if Partition is empty: messages with the same key stay in order. Key, Headers and SchemaVersion are
-	// omitted when zero. Brokers before 0.3.0 ignore them.
+	// omitted when zero.
 	Key           string
 	Headers       map[string]string
 	SchemaVersion uint32
@@ -64,14 +63,13 @@ type PushResult struct {
 	Queue         string     `json:"queueName"`
 	Status        PushStatus `json:"status"`
 	Error         string     `json:"error,omitempty"`
-	// Offset is the position in the partition of a queued item, or of a duplicate's original. Brokers before 0.3.0 leave it 0.
+	// Offset is the position in the partition of a queued item, or of a duplicate's original.
 	Offset int64 `json:"offset,omitempty"`
 	// TimerKey names the timer of a delayed item, for Client.Timer and TimerCancel. Such an item has no Offset.
 	TimerKey string `json:"timerKey,omitempty"`
 	// Reason describes the failure if retrying cannot help, and is empty otherwise.
 	Reason string `json:"reason,omitempty"`
-	// Cause classifies the failure. It is fault.OutcomeUnknown if any attempt may have stored the item. A 0.2.0 broker reports
-	// no classification.
+	// Cause classifies the failure. It is fault.OutcomeUnknown if any attempt may have stored the item.
 	Cause fault.Cause `json:"-"`
 }
 

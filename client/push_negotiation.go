@@ -56,7 +56,7 @@ func (c *Client) sendPush(ctx context.Context, k call, items []Item) (*answer, e
 	}
 
 	c.pushes.pause()
-	c.finalizedAt.Store(nil) // the cluster may have been rolled back
+	c.readsWire.Store(false) // the cluster may have been rolled back
 	got, err = c.sendJSONPush(ctx, k, items)
 	switch {
 	case !refused.Again:

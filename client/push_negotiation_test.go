@@ -136,6 +136,20 @@ func TestAnOlderBrokerNeverGetsWireAsJSON(t *testing.T) {
 	}
 }
 
+func TestWireSupportIsCheckedUntilABrokerConfirmsIt(t *testing.T) {
+	t.Parallel()
+	finalizedBroker := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Waggle-Delayed-Push", "true")
+		currentBroker(w, r)
+	}
+	f, c := balancer(t, currentBroker, finalizedBroker)
+
+	require.ErrorIs(t, c.requireWire(t.Context()), ErrUnavailable, "a broker without its database")
+	require.NoError(t, c.requireWire(t.Context()))
+	require.NoError(t, c.requireWire(t.Context()))
+	require.Len(t, f.got(), 2)
+}
+
 func TestABrokerThatWasRolledBackGetsNoWireAsJSON(t *testing.T) {
 	t.Parallel()
 	finalizedBroker := func(w http.ResponseWriter, r *http.Request) {
@@ -149,14 +163,7 @@ func TestABrokerThatWasRolledBackGetsNoWireAsJSON(t *testing.T) {
 	_, err := c.Push(t.Context(), items)
 	require.ErrorIs(t, err, ErrUnsupported)
 
-	// A transaction is always JSON, so no refusal reveals the rollback.
-	other, c := balancer(t, finalizedBroker, olderBroker)
-	require.NoError(t, c.requireWire(t.Context()))
-	c.finalizedAt.Store(new(c.finalizedAt.Load().Add(-finalizedFor)))
-	_, err = c.Transact(t.Context(), Transaction{Push: items})
-	require.ErrorIs(t, err, ErrUnsupported)
-
-	for _, request := range append(f.got(), other.got()...) {
+	for _, request := range f.got() {
 		require.NotContains(t, request.Body, "payload")
 	}
 }

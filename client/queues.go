@@ -90,7 +90,7 @@ type QueueSummary struct {
 	RetainedBytes int64          `json:"retainedBytes"`
 	Segments      SegmentCounts  `json:"segments"`
 	Messages      MessageSummary `json:"messages"`
-	// StoredBytes is RetainedBytes with an estimate of row and index overhead. Brokers up to 0.4.0 report 0.
+	// StoredBytes is RetainedBytes with an estimate of row and index overhead.
 	StoredBytes int64 `json:"storedBytes"`
 	// TieredBytes estimates how much of StoredBytes is in the object store.
 	TieredBytes int64 `json:"tieredBytes,omitempty"`
@@ -142,8 +142,7 @@ type QueueDetail struct {
 	Totals        Counts            `json:"totals"`
 	RetainedBytes int64             `json:"retainedBytes"`
 	Segments      SegmentCounts     `json:"segments"`
-	// EverEncrypted is set if the queue may hold encrypted messages, whatever its options are now. Brokers up to 0.3.0
-	// do not report it.
+	// EverEncrypted is set if the queue may hold encrypted messages, whatever its options are now.
 	EverEncrypted bool `json:"everEncrypted,omitempty"`
 	// StoredBytes is as in QueueSummary.
 	StoredBytes int64 `json:"storedBytes"`

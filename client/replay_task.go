@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 )
 
 // replayTask is ReplayDeadLetters with a Task. A response counts only the part that its request has scanned, so a dry
@@ -72,7 +70,7 @@ func (c *Client) scanTask(
 			NextAfter string `json:"nextAfter"`
 		}
 		if err := c.sendJSON(ctx, r.call(), request, &part); err != nil {
-			return sum, explainUnknownTask(err)
+			return sum, explainMissingRoute("replay by task", err)
 		}
 
 		sum.Replayed += part.Replayed
@@ -88,13 +86,4 @@ func (c *Client) scanTask(
 		request.To = part.To
 		request.Limit = max(r.Limit-sum.Replayed, 0)
 	}
-}
-
-// explainUnknownTask adds the remedy to the refusal of a broker up to 0.5.0.
-func explainUnknownTask(err error) error {
-	const feature = "replay by task"
-	if refused, ok := errors.AsType[*Error](err); ok && strings.HasPrefix(refused.Message, "unknown field") {
-		return fmt.Errorf("%s is %w: upgrade all brokers: %w", feature, ErrUnsupported, err)
-	}
-	return explainMissingRoute(feature, err)
 }

@@ -23,7 +23,7 @@ func TestAnOlderBrokerCannotIgnoreTheTask(t *testing.T) {
 	})
 
 	_, err := c.ReplayDeadLetters(t.Context(), client.ReplayManyRequest{Queue: "q", Task: "resize"})
-	require.ErrorIs(t, err, client.ErrUnsupported)
+	require.ErrorContains(t, err, `unknown field "task"`)
 	_, err = c.Admin().SearchDeadLetters(t.Context(), client.DeadLetterSearch{Task: "resize"})
 	require.ErrorIs(t, err, client.ErrUnsupported)
 }

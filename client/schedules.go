@@ -57,7 +57,7 @@ func (c *Client) PutSchedule(ctx context.Context, s Schedule) (stored Schedule, 
 }
 
 // DeclareSchedule is PutSchedule, except that a paused schedule stays paused. It is safe to call at every start of an
-// application. Brokers up to 0.5.0 treat it as PutSchedule.
+// application.
 func (c *Client) DeclareSchedule(ctx context.Context, s Schedule) (stored Schedule, err error) {
 	s.clearStatus()
 	request := struct {

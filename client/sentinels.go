@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"waggle/fault"
 )
@@ -45,6 +44,10 @@ var (
 	ErrPrecondition = errors.New("required key-value write not applied")
 )
 
+// errBrokerTooOld follows a response that only a broker before 0.6.0 gives.
+var errBrokerTooOld = fmt.Errorf("%w: upgrade all brokers to 0.6.0 or later, then run `waggle migrate finalize`",
+	ErrUnsupported)
+
 var statusErrors = map[int]error{
 	http.StatusBadRequest: ErrInvalid, http.StatusUnauthorized: ErrUnauthorized, http.StatusForbidden: ErrForbidden, http.StatusNotFound: ErrNotFound,
 	http.StatusConflict: ErrConflict, http.StatusRequestEntityTooLarge: ErrTooLarge, http.StatusTooManyRequests: ErrUnavailable,
@@ -78,7 +81,7 @@ func (e *Error) Is(target error) bool {
 		return true
 	case target == ErrUnsupported && e.Code == fault.MigrationRequired:
 		return true
-	case e.Code == "no_such_route", strings.Contains(e.Message, " is not supported by this "): // how 0.2.0 refuses riders
+	case e.Code == "no_such_route":
 		return target == ErrUnsupported
 	case statusErrors[e.Status] != nil:
 		return target == statusErrors[e.Status]
@@ -110,5 +113,5 @@ func (e *RollbackError) Is(target error) bool {
 	if e.Reason != "db_error" {
 		return reasonErrors[e.Reason] == target
 	}
-	return reasonIs(cmp.Or(e.Cause, fault.OutcomeUnknown), target) // 0.2.0 does not classify
+	return reasonIs(cmp.Or(e.Cause, fault.OutcomeUnknown), target)
 }

@@ -59,7 +59,7 @@ type OrphanedSpool struct {
 	Path   string `json:"path"`
 }
 
-// OrphanedSpools returns up to 100 orphaned spools of the cluster. Release 0.2.0 returns status 404.
+// OrphanedSpools returns up to 100 orphaned spools of the cluster.
 func (a *Admin) OrphanedSpools(ctx context.Context) (orphans []OrphanedSpool, err error) {
 	_, err = a.client.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/orphaned-spools"}, &orphans)
 	return orphans, err

@@ -36,8 +36,7 @@ func NewStream[T any](c *Client, queue string, options ...SendOption) *Stream[T]
 	return NewStreamWithCodec(c, queue, JSONCodec[T]{}, options...)
 }
 
-// NewStreamWithCodec is NewStream for payloads that the codec encodes. Unless the codec is a JSONWriter, sending needs
-// a finalized database of release 0.4.0 or later, and otherwise fails with ErrUnsupported.
+// NewStreamWithCodec is NewStream for payloads that the codec encodes.
 func NewStreamWithCodec[T any](c *Client, queue string, codec Codec[T], options ...SendOption) *Stream[T] {
 	s := &Stream[T]{defaults: withOptions(Item{Queue: queue}, options), producer: producer{client: c, queue: queue}, idPrefix: rand.Text()[:16]}
 	s.delayed = producer{client: c, queue: queue, delayed: true}

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 )
 
-var errNoTasks = fmt.Errorf("tasks and flows are %w: upgrade all brokers to 0.6.0 or later", ErrUnsupported)
+var errNoTasks = fmt.Errorf("tasks and flows are %w", errBrokerTooOld)
 
 // TaskSchedule sends a task without arguments at each tick.
 type TaskSchedule struct {

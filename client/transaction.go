@@ -17,7 +17,7 @@ type Transaction struct {
 	// Ack acknowledges messages for Group, which is empty for queue mode.
 	Ack   []Ack
 	Group string
-	// KV and Timers take up to 64 operations each, and need brokers of release 0.3.0 or later. A write whose
+	// KV and Timers take up to 64 operations each. A write whose
 	// condition fails rolls the transaction back, unless it has OrContinue.
 	KV     []KVOp
 	Timers []TimerOp

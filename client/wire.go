@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -169,4 +170,25 @@ func needsWire(items []Item) bool {
 		}
 	}
 	return false
+}
+
+// requireWire returns an error unless every broker reads the wire object in JSON. It asks with an empty push, until a
+// broker has confirmed it once.
+func (c *Client) requireWire(ctx context.Context) error {
+	if c.readsWire.Load() {
+		return nil
+	}
+
+	got, err := c.pushNothing(ctx)
+	switch {
+	case err != nil:
+		return err
+	case got.takesDelay:
+		c.readsWire.Store(true)
+		return nil
+	case got.takesCompactPush:
+		return fmt.Errorf("%w: nothing was sent: the broker has no database, or needs `waggle migrate finalize`",
+			ErrUnavailable)
+	}
+	return fmt.Errorf("nothing was stored: binary payloads and Wire are %w", errBrokerTooOld)
 }

@@ -102,8 +102,7 @@ func (c *Client) JoinGroup(ctx context.Context, group, queue string, own GroupFi
 	return nil
 }
 
-// WorkerFilters returns the filters of a group and of its workers; group is empty for queue mode. The error matches
-// ErrUnsupported with brokers up to 0.5.0.
+// WorkerFilters returns the filters of a group and of its workers; group is empty for queue mode.
 func (a *Admin) WorkerFilters(ctx context.Context, group, queue string) (WorkerFilters, error) {
 	return a.client.callWorkerFilters(ctx, http.MethodGet, group, queue, nil)
 }

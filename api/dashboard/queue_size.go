@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"cmp"
-	"errors"
 	"strings"
 
 	"waggle/client"
@@ -11,9 +10,8 @@ import (
 	"waggle/internal/storage/objectref"
 )
 
-// queueSize falls back on the figure of brokers up to 0.4.0.
 func queueSize(q *client.QueueSummary) cell {
-	usage := queuesize.Usage(cmp.Or(q.StoredBytes, q.RetainedBytes), q.MaxBytes)
+	usage := queuesize.Usage(q.StoredBytes, q.MaxBytes)
 	return cell{Text: usage + queuesize.TieredNote(q.TieredBytes), Class: "number"}
 }
 
@@ -34,9 +32,6 @@ func (v *visit) showWarnings(warnings []string) {
 func (v *visit) showSize(queue string) {
 	const title = "Size and retention"
 	report, err := v.client.QueueSize(v.ctx, queue)
-	if errors.Is(err, client.ErrUnsupported) {
-		return
-	}
 	if err != nil {
 		v.section(title).orElse("The size could not be read.", "")
 		return

@@ -73,7 +73,7 @@ func (w *worker) backoffOptions(ctx context.Context) (firstMs, maxMs float64) {
 		return cache.firstMs, cache.maxMs
 	}
 
-	cache.firstMs, _ = status.Options["retryBackoffMs"].(float64) // 0.2.0 has neither option
+	cache.firstMs, _ = status.Options["retryBackoffMs"].(float64)
 	cache.maxMs, _ = status.Options["retryBackoffMaxMs"].(float64)
 	cache.expires = time.Now().Add(optionsLifetime)
 	return cache.firstMs, cache.maxMs

@@ -30,8 +30,6 @@ type handlerCall struct {
 
 	mu      sync.Mutex // guards what follows
 	results jobResults
-	// settled holds the statuses of the jobs that a Batch has acknowledged.
-	settled map[client.JobPlace]client.AckStatus
 }
 
 type jobResults map[client.JobPlace]*json.RawMessage
@@ -80,54 +78,14 @@ func (c *handlerCall) resultOf(job client.JobPlace) *json.RawMessage {
 	return c.results[job]
 }
 
-func (c *handlerCall) noteSettled(job client.JobPlace, status client.AckStatus) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	if c.settled == nil {
-		c.settled = map[client.JobPlace]client.AckStatus{}
-	}
-	c.settled[job] = status
-}
-
 // end takes what the handler has reported. Later reports have no effect.
-func (c *handlerCall) end() (results jobResults, settled map[client.JobPlace]client.AckStatus) {
+func (c *handlerCall) end() jobResults {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	results, settled = c.results, c.settled
-	c.results, c.settled = nil, nil
-	return results, settled
-}
-
-// dropSettled removes from a run the jobs that the handler has acknowledged. A dead letter takes the later messages of
-// its key along, because the broker has ended their lease. It returns how many of the first n messages remain.
-func (s *source) dropSettled(r *run, n int, settled map[client.JobPlace]client.AckStatus) (remaining int) {
-	var kept []client.Message
-	returnedKeys := map[string]bool{}
-	for i := range r.messages {
-		m := &r.messages[i]
-		status := settled[placeOf(m)]
-		if status == client.DeadLetter && s.Delivery == PerKey && keyOf(m) != "" {
-			returnedKeys[keyOf(m)] = true
-		}
-		if status != "" || returnedKeys[keyOf(m)] {
-			continue
-		}
-
-		kept = append(kept, *m)
-		if i < n {
-			remaining++
-		}
-	}
-
-	s.pool.mu.Lock()
-	defer s.pool.mu.Unlock()
-
-	s.settle(r.lease, len(r.messages)-len(kept))
-	r.messages = kept
-	s.changed.Signal() // a stopping source may have waited for this lease
-	return remaining
+	results := c.results
+	c.results = nil
+	return results
 }
 
 // endCancelled ends a run after a call with a cancelled job. The broker settles that job with any negative ack of it or

@@ -228,25 +228,31 @@ func TestKeyDeliveryIsRefusedBeforeFinalize(t *testing.T) {
 func TestABrokerWithoutDeliveryModesIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
-		settings string
-		want     []string
+		status int
+		join   string
+		err    error
+		want   []string
 	}{
-		"before the first pop":       {settings: `{}`},
-		"when a response lacks echo": {settings: `{"delivery":"key"}`, want: []string{"retry 1"}},
+		"before the first pop":       {http.StatusNotFound, `{"code":"no_such_route"}`, client.ErrUnsupported, nil},
+		"when a response lacks echo": {http.StatusOK, `{}`, client.ErrDeliveryUnsupported, []string{"retry 1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := newStubBroker("p")
-			settings := handlerTransport(
-				func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, row.settings) },
-			)
-			c, err := client.New(client.Config{Direct: ignoringDelivery{b}, HTTP: &http.Client{Transport: settings}})
+			join := handlerTransport(func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(row.status)
+				_, _ = fmt.Fprint(w, row.join)
+			})
+			c, err := client.New(client.Config{
+				URLs: []string{"http://127.0.0.1:1"}, Direct: ignoringDelivery{b}, HTTP: &http.Client{Transport: join},
+			})
 			require.NoError(t, err)
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 
 			err = worker.Run(ctx, c, worker.Config{Queue: "q", Delivery: worker.PerKey}, worker.Handle(succeed))
-			require.ErrorIs(t, err, client.ErrDeliveryUnsupported)
+			require.ErrorIs(t, err, row.err)
+			require.ErrorContains(t, err, "upgrade all brokers")
 			require.Equal(t, row.want, b.events)
 		})
 	}

@@ -51,7 +51,7 @@ func (w *worker) join(ctx context.Context) error {
 	options := client.JoinOptions{Replace: w.ReplaceFilter, Mode: w.startMode(), Delivery: w.Delivery}
 	err := w.client.JoinGroup(ctx, w.Group, w.Queue, w.ownFilter(), options)
 	switch {
-	case errors.Is(err, client.ErrFilterConflict):
+	case errors.Is(err, client.ErrFilterConflict), lacksRoute(err):
 		return err
 	case errors.Is(err, client.ErrUnsupported) && (w.hasFilter() || w.ReplaceFilter):
 		return w.replaceFilter(ctx)
@@ -59,6 +59,12 @@ func (w *worker) join(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+// lacksRoute reports whether a join has reached a broker before 0.6.0.
+func lacksRoute(err error) bool {
+	refused, ok := errors.AsType[*client.Error](err)
+	return ok && refused.Code == "no_such_route"
 }
 
 func (c Config) startMode() string {
@@ -130,10 +136,6 @@ func (w *worker) watchFilter(ctx context.Context) (stop func()) {
 // checkFilter keeps a different filter, which a newer version of the application may have set.
 func (w *worker) checkFilter(ctx context.Context) {
 	filters, err := w.client.AnnounceFilter(ctx, w.Group, w.Queue, w.ownFilter())
-	if err != nil { // brokers up to 0.5.0 know only the group's filter
-		filters.Stored, err = w.storedFilter(ctx)
-	}
-
 	switch {
 	case err != nil: // the pops report an outage
 	case w.hasFilter() && filters.Stored.IsZero():

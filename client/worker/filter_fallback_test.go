@@ -19,6 +19,9 @@ func TestAFilterConflictIsLoggedOnceWithAnOlderBroker(t *testing.T) {
 	routes.HandleFunc("/api/v1/consumer-groups/", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"delivery":"key","topics":["a","b"]}`)
 	})
+	routes.HandleFunc("/api/v1/resources/worker-filters", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"stored":{"topics":["a","b"]},"workers":[]}`) // 0.7.0 ignores the join
+	})
 	server := httptest.NewServer(routes)
 	t.Cleanup(server.Close)
 	c, err := client.New(client.Config{URLs: []string{server.URL}})

@@ -41,10 +41,6 @@ func TestJobControl(t *testing.T) {
 		"failed":  theLastFailureKeepsItsResult,
 		"cancel":  aCancelledJobLeavesItsBatchHandler,
 		"dropped": droppedResultsAreLoggedOnce,
-		"count":   aBatchCountsConcurrentJobs,
-		"replay":  aReplayedJobIsCountedOnce,
-		"timeout": aLostJobLeavesTheBatchToItsTimer,
-		"empty":   anEmptyBatchEndsAtOnce,
 	}
 	clients := map[string]*client.Client{"http": testkit.NewClient(t, b.URL()), "embedded": b.Client()}
 

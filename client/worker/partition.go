@@ -147,13 +147,6 @@ func (p *partition) fail(ctx context.Context, err error) bool {
 			return false // the lease expires instead
 		}
 	}
-	if !p.answer.Compact { // a 0.2.0 broker ignores delayMs
-		select {
-		case <-time.After(v.delay):
-		case <-ctx.Done():
-		case <-p.stopping:
-		}
-	}
 	p.acknowledge(ctx, p.done+1, client.Ack{
 		Status: v.status, Error: shortenError(err.Error()), DelayMs: new(v.delay.Milliseconds()), Sequential: true,
 		PreferQueueBackoff: v.isDefault,

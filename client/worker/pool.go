@@ -67,9 +67,6 @@ func RunPool(ctx context.Context, c *client.Client, config PoolConfig, queues ..
 	slices.SortStableFunc(pool.sources, func(a, b *source) int { return cmp.Compare(b.priority, a.priority) })
 
 	for _, s := range pool.sources {
-		if err := s.checkBroker(ctx); err != nil {
-			return err
-		}
 		if s.routing.TaskDigests != "" { // tasks are routed by name, and have no filter
 			continue
 		}

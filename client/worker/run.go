@@ -106,14 +106,10 @@ func (s *source) step(r *run, h Handler) {
 	took := time.Since(began)
 	r.abandoned = abandoned
 
-	results, settled := call.end()
-	r.results = results
-	if settled != nil && abandoned == nil {
-		n = s.dropSettled(r, n, settled)
-	}
+	r.results = call.end()
 
 	switch {
-	case err == nil, n == 0:
+	case err == nil:
 	case errors.Is(err, jobrules.ErrReleased):
 		s.release(r)
 	case r.lease.cancellations.affect(call):

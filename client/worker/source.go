@@ -2,12 +2,9 @@ package worker
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"time"
 
-	"waggle/client"
 	"waggle/client/internal/jobrules"
 	"waggle/internal/lib/retry"
 )
@@ -79,19 +76,6 @@ func newSource(pool *scheduler, w *worker, priority, weight int) *source {
 		}
 	}
 	return s
-}
-
-// checkBroker refuses a broker without delivery modes before a pop there can create the group with partition delivery.
-// Other failures are left to the pops, which also check the mode of every response.
-func (s *source) checkBroker(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-
-	_, err := s.client.GroupSettings(ctx, s.Group, s.Queue)
-	if errors.Is(err, client.ErrUnsupported) {
-		return fmt.Errorf("consume %q: %w", s.Queue, client.ErrDeliveryUnsupported)
-	}
-	return nil
 }
 
 // serve runs the source until ctx ends and all its leases are settled. It calls stop if a broker refuses it.

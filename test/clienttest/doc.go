@@ -24,7 +24,6 @@
 //   - cancels a handler whose lease is lost, also if it reaches no broker. The handler's result then has no effect.
 //   - cancels the handler of a cancelled job, and no other. If the handler succeeds anyway, the job is completed.
 //   - sends progress with an early renewal, and a result with the ack, also in a transaction.
-//   - counts each job of a batch once, so that one follow-up job is sent even if it crashes.
 //   - on a stop, lets running handlers finish within the stop timeout, and hands back the other jobs at once without
 //     using up an attempt.
 //   - stops within a second if it holds no job, even if the broker or its database is down or hung.
@@ -50,7 +49,7 @@
 // # Intended differences
 //
 // The TypeScript and Python workers know when a handler has acknowledged its job in a transaction. They send no second
-// ack, and let the handler continue. The Go worker knows only of the acks of a Batch. The broker ignores a second ack,
+// ack, and let the handler continue. The Go worker does not. The broker ignores a second ack,
 // and a handler that continues can be cancelled for a lost lease.
 //
 // The default delivery is by key in TypeScript and Python, and by partition in Go. A Go handler takes only the schema

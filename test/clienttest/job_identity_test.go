@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/client"
 	. "waggle/test/clienttest"
 )
 
@@ -23,38 +22,5 @@ func TestAHandleSparesALaterJobWithItsID(t *testing.T) {
 		}
 		require.Equal(t, "delayed", producer.ask(Command{Status: next}, Answered).State)
 		producer.finish()
-	})
-}
-
-func TestABatchCountsAReplayedJobOnce(t *testing.T) {
-	scenario(t)
-	eachQueue(t, startBrokers(t, 1), func(t *testing.T, q *queue) {
-		batch := &Batch{Name: q.name, FollowUp: q.sibling("done").name, Total: 2, Fail: true}
-		worker := q.startWorker(Worker{})
-		worker.ask(Command{StartBatch: batch}, BatchStarted)
-		runs := 0
-		expectLeft := func(want string) {
-			t.Helper()
-			runs++
-			worker.await(runs, Committed)
-			left, err := q.client.KV(t.Context(), client.KVGet("batch", q.name+"/left"))
-			require.NoError(t, err)
-			require.Equal(t, want, string(left[0].Value))
-		}
-
-		q.push(newJob("bad", "k", Run{Batch: batch}, Run{Batch: batch}))
-		expectLeft("1")
-		for _, scope := range []client.ReplayScope{client.ScopeQueue, client.ScopeGroup, client.ScopeQueue} {
-			_, err := q.client.ReplayDeadLetters(t.Context(), client.ReplayManyRequest{Queue: q.name, Scope: scope})
-			require.NoError(t, err)
-			expectLeft("1")
-		}
-
-		q.push(newJob("dlq:99:replay-of:bad", "k", Run{Batch: batch})) // a copy without room for the header
-		expectLeft("1")
-
-		q.push(newJob("other", "k", Run{Batch: batch}))
-		expectLeft("0")
-		worker.stop()
 	})
 }

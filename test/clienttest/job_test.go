@@ -2,7 +2,6 @@ package clienttest_test
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -147,46 +146,5 @@ func TestCancellingStopsOnlyThatHandler(t *testing.T) {
 		require.ElementsMatch(t, []string{"running", "stubborn", "next", "other"}, idsOf(worker.seen(Started)))
 		require.Empty(t, worker.seen(Cancelled, "other"))
 		worker.requireOneAtATimePerKey()
-	})
-}
-
-func TestABatchEndsOnceDespiteAKilledWorkerAndADeadLetter(t *testing.T) {
-	scenario(t)
-	eachQueue(t, startBrokers(t, 1), func(t *testing.T, q *queue) {
-		followUps := q.sibling("done")
-		followUps.setRetryLimit(1) // creates the queue
-		batch := &Batch{Name: q.name, FollowUp: followUps.name, Total: 3}
-		failing := &Batch{Name: q.name, FollowUp: followUps.name, Fail: true}
-
-		first := q.startWorker(Worker{LeaseMs: shortLeaseMs})
-		require.Equal(t, 1, first.ask(Command{StartBatch: batch}, BatchStarted).N)
-		q.push(
-			newJob("good", "k", Run{Batch: batch}),
-			newJob("bad", "k", Run{Batch: failing}),
-			newJob("last", "k", Run{Block: true, Batch: batch, SleepMs: longLeaseMs}))
-		first.await(1, Started, "last")
-		first.Kill()
-		require.Empty(t, followUps.stored())
-
-		// The second worker dies too, once it has counted the last job.
-		second := q.inAnotherLanguage().startWorker(Worker{})
-		require.Zero(t, second.ask(Command{StartBatch: batch}, BatchStarted).N)
-		second.release()
-		second.await(1, Committed, "last")
-		second.Kill()
-
-		eventually(t, "the batch has no timer left", func() bool {
-			timers, err := q.client.ListTimers(t.Context(), followUps.name, "", 10)
-			return err == nil && len(timers.Rows) == 0
-		})
-		sent := payloadsOf(followUps.stored())
-		require.Len(t, sent, 1)
-		require.JSONEq(t, fmt.Sprintf(`{"batch":%q,"timedOut":false}`, q.name), sent[0])
-
-		q.awaitSettled()
-		require.Contains(t, q.deadLetters()["bad"], Reason)
-		failed, err := q.client.KV(t.Context(), client.KVGet("batch", q.name+"/failed"))
-		require.NoError(t, err)
-		require.Equal(t, "1", string(failed[0].Value))
 	})
 }

@@ -97,9 +97,6 @@ type Run struct {
 	// TransactTo sends the job's transaction ID as a payload to this queue, and acknowledges the job in the same
 	// transaction. The handler reports Committed or Failed, and continues.
 	TransactTo string `json:"transactTo,omitempty"`
-	// Batch finishes the job in that batch or, with Fail, fails it with the text Reason. The handler reports Committed
-	// or Failed, and continues.
-	Batch *Batch `json:"batch,omitempty"`
 	// SleepMs is the duration of the work.
 	SleepMs int `json:"sleepMs,omitempty"`
 	// BusyMs yields to the event loop once, for as short a time as possible, and then holds the thread for this long.
@@ -133,24 +130,10 @@ type Command struct {
 	Cancel string `json:"cancel,omitempty"`
 	// Wait does the same with a wait of at least a minute, whose progress callback reports Progressed.
 	Wait string `json:"wait,omitempty"`
-	// StartBatch starts a batch with the default timeout and no pushes, and reports BatchStarted or Failed.
-	StartBatch *Batch `json:"startBatch,omitempty"`
 }
 
 // Group is the consumer group of submitted jobs.
 const Group = "workers"
-
-// Batch names a batch of jobs.
-type Batch struct {
-	// Name is its name.
-	Name string `json:"name"`
-	// FollowUp is the queue of its follow-up job.
-	FollowUp string `json:"followUp"`
-	// Total is the number of its jobs, in a Command.
-	Total int `json:"total"`
-	// Fail, in a Run, counts the job as failed.
-	Fail bool `json:"fail,omitempty"`
-}
 
 // Feature names a fixed sequence of calls. QUEUE stands for Options.Queue, and payloads in quotes are JSON strings.
 type Feature string
@@ -228,9 +211,8 @@ const (
 	Decided   Kind = "decided"   // a tested handler ended: the ack's status as ID, and the delay it chose as N, in ms
 	Stopped   Kind = "stopped"   // the worker ended: N handler calls if measured, and Error if it was refused
 
-	Answered     Kind = "answered"     // a call on a handle returned: Handle, State, Result, Progress, Outcomes
-	Progressed   Kind = "progressed"   // a wait saw new progress: Handle, Progress
-	BatchStarted Kind = "batchStarted" // the name as ID, and N 1, or 0 if the batch had been started before
+	Answered   Kind = "answered"   // a call on a handle returned: Handle, State, Result, Progress, Outcomes
+	Progressed Kind = "progressed" // a wait saw new progress: Handle, Progress
 )
 
 // Event is something that a program saw.

@@ -9,12 +9,10 @@ import (
 	"waggle/client"
 )
 
-// listCancelled returns nothing if the group does not exist, or its broker cannot cancel jobs: release 0.4.0 refuses
-// the state, and earlier ones lack the route.
+// listCancelled returns nothing if the group does not exist.
 func (r groupReader) listCancelled(ctx context.Context) (map[string][]int64, error) {
 	cancelled, err := r.listOpen(ctx, "", client.OpenCancelled)
-	tooOld := errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrUnsupported)
-	if tooOld || errors.Is(err, client.ErrNotFound) {
+	if errors.Is(err, client.ErrNotFound) {
 		return nil, nil
 	}
 	return cancelled, err

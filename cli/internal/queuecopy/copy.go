@@ -67,7 +67,7 @@ func (q *Queue) prepare(ctx context.Context) (err error) {
 		return fmt.Errorf("source: %w", err)
 	}
 	if _, err := q.To.KV(ctx, client.KVGet(namespace, "probe")); err != nil {
-		return fmt.Errorf("the target needs release 0.3.0 or later with a usable key-value store: %w", err)
+		return fmt.Errorf("the target needs a usable key-value store: %w", err)
 	}
 	if err := q.probe(ctx); err != nil {
 		return err

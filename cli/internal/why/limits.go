@@ -11,18 +11,6 @@ import (
 
 func unreadIn(p *client.DeliveryPartition) int64 { return max(p.End-p.NextUnread-p.Cancelled, 0) }
 
-// isStopped reports whether maxOpen keeps the group from reading the partition.
-func (f *Facts) isStopped(p *client.DeliveryPartition) bool {
-	open := f.delivery.Open
-	if open.HighestLimit > 0 {
-		return p.Stopped
-	}
-
-	// Brokers up to 0.4.0 have fixed limits, which apply to the whole group.
-	pastKeys := f.delivery.Settings.Delivery == client.PerKey && open.Total >= open.ReadAheadLimit
-	return unreadIn(p) > 0 && (open.Total >= open.Limit || pastKeys)
-}
-
 // holdWhere sums up the partitions in which held counts any messages.
 func (f *Facts) holdWhere(held func(*client.DeliveryPartition) int64) (h hold) {
 	for i := range f.delivery.Partitions {
@@ -46,7 +34,7 @@ func (h hold) place() string {
 // openLimit explains the partitions that maxOpen has stopped, if there are any.
 func (f *Facts) openLimit() []Reason {
 	h := f.holdWhere(func(p *client.DeliveryPartition) int64 {
-		if !f.isStopped(p) || f.isSkipped(p) {
+		if !p.Stopped || f.isSkipped(p) {
 			return 0
 		}
 		return unreadIn(p)

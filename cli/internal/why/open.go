@@ -72,7 +72,7 @@ func (f *Facts) heldUnread() []Reason {
 		if (name == "ready" || name == "no_consumer") && f.waitsForTask(&p) {
 			return true
 		}
-		return name == "ready" && (f.isStopped(&p) || f.isFull(&p))
+		return name == "ready" && (p.Stopped || f.isFull(&p))
 	})
 	return slices.Concat(f.openLimit(), f.partitionLimit(), f.holdsOf(unread))
 }

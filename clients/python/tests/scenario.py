@@ -16,11 +16,9 @@ from functools import partial
 from pathlib import Path
 
 from waggle import (
-    AsyncBatch,
     AsyncClient,
     AsyncWorker,
     AsyncWorkerPool,
-    Batch,
     Client,
     DeadLetter,
     JobCancelledError,
@@ -248,8 +246,6 @@ class AsyncProgram:
             load_ended.set()
         elif "use" in command:
             self.tasks.append(asyncio.create_task(self.use(command["use"])))
-        elif "startBatch" in command:
-            self.tasks.append(asyncio.create_task(self.start_batch(command["startBatch"])))
         else:
             self.tasks.append(asyncio.create_task(self.call_handle(command)))
 
@@ -330,8 +326,6 @@ class AsyncProgram:
                 await self.wait(self.released.wait(), job, ignore_cancel=run.get("ignoreCancel"))
             if "transactTo" in run:
                 await self.transact(job, run["transactTo"])
-            if "batch" in run:
-                await self.count_in_batch(job, run["batch"])
             if "sleepMs" in run:
                 await self.wait(asyncio.sleep(run["sleepMs"] / 1000), job)
             if "busyMs" in run:
@@ -374,24 +368,6 @@ class AsyncProgram:
         except Exception as error:
             report_error("failed", error)
 
-    async def start_batch(self, given):
-        try:
-            is_new = await AsyncBatch(self.client, given["name"], given["followUp"]).start(given["total"])
-            report("batchStarted", id=given["name"], n=int(is_new))
-        except Exception as error:
-            report_error("failed", error)
-
-    async def count_in_batch(self, job, given):
-        batch = AsyncBatch(self.client, given["name"], given["followUp"])
-        try:
-            if given.get("fail"):
-                await batch.fail(job, REASON)
-            else:
-                await batch.finish(job)
-            report("committed", id=job.transaction_id)
-        except WaggleError as error:
-            report_error("failed", error, id=job.transaction_id)
-
     async def relay(self, job):
         report_received(job)
         await self.client.queue(OPTIONS["relayTo"]).send(job.data, transaction_id=job.transaction_id)
@@ -431,8 +407,6 @@ class BlockingProgram:
             load_ended.set()
         elif "use" in command:
             in_thread(self.use, command["use"])
-        elif "startBatch" in command:
-            in_thread(self.start_batch, command["startBatch"])
         else:
             in_thread(self.call_handle, command)
 
@@ -515,8 +489,6 @@ class BlockingProgram:
                 self.block(job, ignore_cancel=run.get("ignoreCancel"))
             if "transactTo" in run:
                 self.transact(job, run["transactTo"])
-            if "batch" in run:
-                self.count_in_batch(job, run["batch"])
             if "sleepMs" in run and job.cancelled.wait(run["sleepMs"] / 1000):
                 report_cancelled(job)
                 raise job.cancel_reason
@@ -560,24 +532,6 @@ class BlockingProgram:
                     report_status(handle, handle.wait(120, on_progress=partial(report_progress, handle)))
         except Exception as error:
             report_error("failed", error)
-
-    def start_batch(self, given):
-        try:
-            is_new = Batch(self.client, given["name"], given["followUp"]).start(given["total"])
-            report("batchStarted", id=given["name"], n=int(is_new))
-        except Exception as error:
-            report_error("failed", error)
-
-    def count_in_batch(self, job, given):
-        batch = Batch(self.client, given["name"], given["followUp"])
-        try:
-            if given.get("fail"):
-                batch.fail(job, REASON)
-            else:
-                batch.finish(job)
-            report("committed", id=job.transaction_id)
-        except WaggleError as error:
-            report_error("failed", error, id=job.transaction_id)
 
     def relay(self, job):
         report_received(job)

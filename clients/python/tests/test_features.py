@@ -258,9 +258,14 @@ async def test_an_old_cluster_gets_no_binary_payload():
         for write in WRITES.values():
             with pytest.raises(waggle.UnsupportedError):
                 await write(client, b"x")
-        with pytest.raises(waggle.UnsupportedError):
+    assert {request.target for request in server.requests} == {"/api/v1/push"}
+
+
+async def test_a_transaction_reports_an_ignored_delay():
+    committed = {"success": True, "results": [{"type": "push", "transactionId": "t", "messageId": "m"}]}
+    async with Server(lambda request: request.reply(200, committed)) as server, AsyncClient(server.url) as client:
+        with pytest.raises(waggle.UnsupportedError, match="ignored the delay"):
             await client.transaction().send("q", 1, delay=1).commit()
-    assert {request.target for request in server.requests} == {"/api/v1/push", "/health"}
 
 
 async def test_a_cancelled_commit_may_have_acked(settlements):

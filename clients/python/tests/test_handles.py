@@ -243,7 +243,6 @@ async def test_the_wait_for_a_spool_is_bounded(monkeypatch):
     ("method", "response"),
     [
         ("cancel", (405,)),
-        ("wait", (404, {"code": "group_not_found", "error": "the queue does not exist or has no such consumer group"})),
         ("wait", (409, {"code": "migration_required"})),
         ("wait", (200, {})),
     ],

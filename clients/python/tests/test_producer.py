@@ -261,34 +261,25 @@ async def test_cancelling_a_send_does_not_harm_the_others(server, client):
 
 async def test_delayed_messages_do_not_hold_up_the_others(server, client):
     delayed = start(client, 1, delay=60)
-    check = await server.next()
+    held = await server.next()
 
     immediate = start(client, 2)
     (await server.next()).accept()
     await immediate
 
-    check.accept(headers=FINALIZED)
-    (await server.next()).accept("scheduled", timerKey="t")
+    held.accept("scheduled", timerKey="t")
     assert (await delayed).timer_key == "t"
 
 
-async def test_an_old_cluster_gets_no_delayed_message(server, client):
-    server.respond = lambda request: request.reply(200, [])
-    assert isinstance(await failure_of(start(client, 1, delay=60)), waggle.UnsupportedError)
-    assert not any(b"delayMs" in request.body for request in server.requests)
+async def test_binary_support_is_checked_until_a_broker_confirms_it(server, client):
+    checks = [{"Waggle-Compact-Push": "1"}, FINALIZED]
+    server.respond = lambda request: request.accept(headers=checks.pop(0))
 
-
-async def test_an_outage_is_not_taken_for_an_old_cluster(server, client):
-    send = start(client, 1, delay=60)
-    (await server.next()).accept()
-    await turns()
-    health = await server.next()
-    assert health.target == "/health"
-    health.reply(503, {"reason": "database_unreachable"})
-
-    (await server.next()).accept(headers=FINALIZED)
-    (await server.next()).accept("scheduled", timerKey="t")
-    assert (await send).status == "scheduled"
+    with pytest.raises(waggle.UnavailableError):  # An outage is not taken for an old cluster.
+        await client._transport.require_binary_support()
+    await client._transport.require_binary_support()
+    await client._transport.require_binary_support()
+    assert len(server.requests) == 2
 
 
 async def test_an_ignored_delay_is_reported(server, client):
@@ -301,6 +292,7 @@ async def test_an_old_broker_refuses_binary_payloads(server, client):
     request = await server.next()
     assert "payload" not in request.items[0]
     request.reply(400, {"error": 'bad body: items[0]: missing field "payload"'})
+    (await server.next()).accept()
     assert isinstance(await failure_of(send), waggle.UnsupportedError)
 
 

@@ -345,31 +345,18 @@ async def test_the_failure_of_a_pop_after_acks_is_raised(rig):
         await rig.run(succeed, concurrency=1)
 
 
-async def test_an_old_broker_is_refused_before_the_first_pop(rig):
-    rig.intercept = lambda request: reply(200, {}) if request.path == rig.group_path else None
+async def test_an_old_broker_is_refused_before_the_first_pop_even_after_an_outage(rig):
+    responses = [reply(429, {}), reply(404, {"code": "no_such_route"})]
+    rig.join = lambda: responses.pop(0)
 
-    with pytest.raises(UnsupportedError, match="upgrade"):
+    with pytest.raises(UnsupportedError, match="upgrade all brokers"):
         await rig.run(succeed)
 
-    assert rig.pops() == []
+    assert rig.requests == []
 
 
-async def test_an_old_broker_is_refused_after_an_outage_at_the_start(rig):
-    def act_as_old_broker(request):
-        if len(rig.pops()) > 1:
-            rig.worker.stop()
-        return reply(200, {}) if request.path == rig.group_path and rig.pops() else reply(503, {})
-
-    rig.intercept = act_as_old_broker
-    with pytest.raises(UnsupportedError, match="upgrade"):
-        await rig.run(succeed)
-
-    assert len(rig.pops()) == 1
-
-
-@pytest.mark.parametrize("response", [reply(405, {}), reply(200, {"delivery": "key"})])
-async def test_a_broker_without_filters_is_refused(rig, response):
-    rig.intercept = lambda request: response if request.method == "PUT" else None
+async def test_a_broker_without_filters_is_refused(rig):
+    rig.intercept = lambda request: reply(200, {"delivery": "key"}) if request.method == "PUT" else None
 
     with pytest.raises(UnsupportedError, match="upgrade"):
         await rig.run(succeed, topics=["a"])

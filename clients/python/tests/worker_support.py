@@ -60,6 +60,8 @@ class Rig:
         self.queue = queue
         self.requests = []
         self.intercept = lambda request: None
+        # As with release 0.7.0, the worker goes on to the requests that the test is about.
+        self.join = lambda: reply(404, {"error": "no such group"})
         self.server = _Server(("127.0.0.1", 0), _Proxy)
         self.server.rig = self
         self.url = f"http://127.0.0.1:{self.server.server_port}"
@@ -140,8 +142,7 @@ class _Proxy(http.server.BaseHTTPRequestHandler):
         headers = {name: self.headers[name] for name in _FORWARDED if name in self.headers}
         request = Request(self.command, self.path, headers, body)
         if "/worker-filters" in self.path and b'"join"' in body:
-            # As with an older broker, the worker goes on to the requests that the test is about.
-            status, content_type, content = 404, "application/json", b'{"error":"no such group"}'
+            status, content_type, content = rig.join()
         else:
             rig.requests.append(request)
             status, content_type, content = rig.intercept(request) or rig.forward(request)

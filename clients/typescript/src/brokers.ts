@@ -1,8 +1,10 @@
 // The brokers of a client, and the order in which a request tries them.
+
 import { lookup } from "node:dns";
 import { InvalidRequestError } from "./errors.js";
 import { PollLimit } from "./long-poll.js";
 import { murmur2 } from "./murmur2.js";
+import type { IpAddress } from "./request.js";
 
 /** How long requests prefer other brokers after one has failed. */
 const PASS_OVER_MS = 5000;
@@ -11,12 +13,6 @@ const LOOKUP_INTERVAL_MS = 10_000;
 
 /** One for TCP, up to two for TLS, and one for the request. */
 const TLS_ROUND_TRIPS = 4;
-
-/** One result of resolving a host name. */
-export interface IpAddress {
-  address: string;
-  family: number;
-}
 
 /** Where a URL points. */
 export interface Server {

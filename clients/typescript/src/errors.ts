@@ -173,3 +173,15 @@ export function withUnknownOutcome(error: WaggleError): WaggleError {
   const message = `${error.message}; the request may have been applied`;
   return new ErrorClass(message, { ...error, cause: error.cause, outcomeUnknown: true });
 }
+
+/** Returns the error for a response that only a broker before 0.6.0 gives. `problem` says what that broker did. */
+export function brokerTooOld(problem: string, details: ErrorDetails = {}): UnsupportedError {
+  const remedy = "upgrade all brokers to 0.6.0 or later, then run `waggle migrate finalize`";
+  return new UnsupportedError(`a broker is too old: ${problem}; ${remedy}`, details);
+}
+
+/** Returns the error for a delayed message that a broker accepted without naming its timer. */
+export function delayIgnoredError(): UnsupportedError {
+  const problem = "it ignored the delay and stored the message, so do not send it again";
+  return brokerTooOld(problem, { code: "delay_ignored" });
+}

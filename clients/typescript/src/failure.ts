@@ -3,7 +3,7 @@ import { type Broker, ESCAPING } from "./brokers.js";
 import { endsPrerendering } from "./cache.js";
 import { TooLargeError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { printable } from "./refusal.js";
-import type { TransportRequest } from "./transport.js";
+import type { TransportRequest } from "./request.js";
 
 /** The codes of failures in the TLS handshake or in connecting, before any of the request is written. */
 const NOT_CONNECTED_CODE =

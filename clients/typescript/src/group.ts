@@ -1,8 +1,9 @@
 // The settings of a consumer group on one queue.
 import { checkOptions, checkText, type OptionNames } from "./check.js";
-import { UnsupportedError, WaggleError } from "./errors.js";
+import { brokerTooOld, WaggleError } from "./errors.js";
 import { stringifyJson } from "./json.js";
-import { type CallOptions, pathSegment, readJson, type Transport, type TransportResponse } from "./transport.js";
+import type { TransportResponse } from "./request.js";
+import { type CallOptions, pathSegment, readJson, type Transport } from "./transport.js";
 import { type Delivery, QUEUE_MODE } from "./worker/options.js";
 
 const SETTINGS: OptionNames<GroupSettings> = {
@@ -79,18 +80,14 @@ export async function configureGroup(
   try {
     response = await transport.request({ method: "PUT", path, body, affinity: queue, signal, repeatable: true });
   } catch (error) {
-    throw error instanceof WaggleError && error.status === 405 ? tooOld("group settings") : error;
+    throw error instanceof WaggleError && error.status === 405 ? brokerTooOld("it has no group settings") : error;
   }
 
   const stored = readJson<GroupSettings>(response, ({ delivery }) => typeof delivery === "string");
   const names = Object.keys(SETTINGS) as (keyof GroupSettings)[];
   const ignored = names.filter((name) => changes[name] && stored[name] === undefined);
   if (ignored.length > 0) {
-    throw tooOld(`${ignored.join(", ")}, and applied only the other settings`);
+    throw brokerTooOld(`it ignored ${ignored.join(", ")}, and applied only the other settings`);
   }
   return stored;
-}
-
-function tooOld(what: string): UnsupportedError {
-  return new UnsupportedError(`a broker is too old for ${what}; upgrade all brokers`);
 }

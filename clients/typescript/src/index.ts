@@ -1,4 +1,3 @@
-export { Batch, type BatchEnd, type BatchStartOptions } from "./batch.js";
 export { Client, type ClientOptions } from "./client.js";
 export {
   ClosedError,

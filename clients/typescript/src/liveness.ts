@@ -1,7 +1,7 @@
 // Notices within ten seconds that long polls wait at a frozen broker.
 //
 // All polls of a process that wait at one URL share one probe every five seconds. Behind a load balancer, the probe may
-// reach another broker. That one misses its frozen peer too, and stops allowing long polls. An old broker or a proxy
+// reach another broker. That one misses its frozen peer too, and stops allowing long polls. A proxy
 // looks the same, so in doubt, a poll is asked to end, and is given up only if it stays silent.
 import { ResponseTimeout } from "./timeout.js";
 

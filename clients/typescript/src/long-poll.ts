@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { WaggleError } from "./errors.js";
 import type { WaitingPoll } from "./liveness.js";
-import type { TransportRequest, TransportResponse } from "./transport.js";
+import type { TransportRequest, TransportResponse } from "./request.js";
 import { abortable, sleep } from "./wait.js";
 
 /** The longest wait. It is below the 29 or 30 s that many proxies allow. */

@@ -2,13 +2,30 @@
 import { randomUUID } from "node:crypto";
 import { InvalidRequestError, TooLargeError } from "./errors.js";
 import { stringifyJson } from "./json.js";
-import type { OutboxMessage } from "./outbox.js";
 
 const MAX_KEY_BYTES = 1024;
 const MAX_HEADERS = 64;
 const MAX_HEADER_BYTES = 16 << 10;
 const MAX_SCHEMA_VERSION = 2 ** 32 - 1;
 const MAX_PAYLOAD_BYTES = 16 << 20;
+
+/** The options of one message. */
+export interface OutboxSendOptions {
+  /** Messages with the same key stay in order. Up to 1,024 bytes; none by default. */
+  key?: string | undefined;
+  /** Up to 64 headers with 16 KiB of names and values; none by default. */
+  headers?: Readonly<Record<string, string>> | undefined;
+  /** The version of the payload's format, from 1 to 4,294,967,295; none by default. */
+  schemaVersion?: number | undefined;
+  /** A UUID by which the queue drops duplicates. The default is a random one. */
+  transactionId?: string | undefined;
+}
+
+/** A message for {@link Outbox.sendMany}. */
+export interface OutboxMessage<T> extends OutboxSendOptions {
+  /** The payload: up to 16 MiB of JSON. */
+  data: T;
+}
 
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const SCHEMA = /^(?!pg_|public$|information_schema$)[a-z][a-z0-9_]{0,29}$/;

@@ -2,9 +2,10 @@
 import { checkNoMore, checkOptions, type OptionNames } from "./check.js";
 import { InvalidRequestError, TooLargeError } from "./errors.js";
 import { execute, type OutboxTarget } from "./outbox-drivers.js";
-import { builtInTable, type Row, rowOf, textBytes } from "./outbox-row.js";
+import { builtInTable, type OutboxMessage, type OutboxSendOptions, type Row, rowOf, textBytes } from "./outbox-row.js";
 
 export type { OrmTransaction, OutboxQuery, OutboxTarget, OutboxTransaction } from "./outbox-drivers.js";
+export type { OutboxMessage, OutboxSendOptions } from "./outbox-row.js";
 
 const MAX_NAME_BYTES = 1024;
 const MAX_CALL_BYTES = 64 << 20;
@@ -20,24 +21,6 @@ const MESSAGE_FIELDS: OptionNames<OutboxMessage<unknown>> = { ...SEND_OPTIONS, d
 export interface OutboxOptions {
   /** The brokers' `--schema`. The default is "waggle". */
   schema?: string | undefined;
-}
-
-/** The options of one message. */
-export interface OutboxSendOptions {
-  /** Messages with the same key stay in order. Up to 1,024 bytes; none by default. */
-  key?: string | undefined;
-  /** Up to 64 headers with 16 KiB of names and values; none by default. */
-  headers?: Readonly<Record<string, string>> | undefined;
-  /** The version of the payload's format, from 1 to 4,294,967,295; none by default. */
-  schemaVersion?: number | undefined;
-  /** A UUID by which the queue drops duplicates. The default is a random one. */
-  transactionId?: string | undefined;
-}
-
-/** A message for {@link Outbox.sendMany}. */
-export interface OutboxMessage<T> extends OutboxSendOptions {
-  /** The payload: up to 16 MiB of JSON. */
-  data: T;
 }
 
 /**

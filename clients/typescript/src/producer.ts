@@ -1,11 +1,10 @@
 // Batching, ordering and retries of sends.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { OrderLostError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
+import { delayIgnoredError, OrderLostError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { abortedInFlight } from "./failure.js";
 import { type Message, type SendResult, SPREAD_PARTITIONS } from "./message.js";
 import { BATCH_BYTES, errorOfItem, type ItemResult, nextRequest, Pusher } from "./push.js";
-import { delayIgnoredError } from "./support.js";
 import { ResponseTimeout } from "./timeout.js";
 import type { Transport } from "./transport.js";
 import { backoffMs, onAbort, sleep } from "./wait.js";

@@ -1,8 +1,14 @@
 // Push requests that stay in order with messages in a broker's spool.
-import { OrderLostError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
+import {
+  InvalidRequestError,
+  OrderLostError,
+  UnavailableError,
+  UnsupportedError,
+  WaggleError,
+  withUnknownOutcome,
+} from "./errors.js";
 import { itemsJson, type Message, type SendResult } from "./message.js";
 import { errorOfReason, isRetryableReason } from "./refusal.js";
-import { explainOldBroker, requireFinalized } from "./support.js";
 import { readJson, type Transport } from "./transport.js";
 
 /** A request ends after the message that reaches this size. */
@@ -34,7 +40,7 @@ export interface Pushed {
   origin: Origin;
 }
 
-/** A broker process and the URL through which it responded. Brokers up to 0.3.0 do not name their process. */
+/** A broker process and the URL through which it responded. The process is null if a proxy hides its name. */
 interface Origin {
   url: string;
   process: string | null;
@@ -168,16 +174,12 @@ export class Pusher {
     messages: Message[],
     noteFailure: (error: WaggleError) => void,
   ): Promise<Pushed | undefined> {
-    if (messages.some((message) => message.isDelayed)) {
-      await requireFinalized(this.#transport, { affinity: this.#queue, signal: this.#signal, rounds: 1 });
-    }
-
     for (let tries = 0; tries < BROKER_TRIES; tries++) {
       try {
         return await this.#request(origin, messages);
       } catch (error) {
         if (origin === undefined || !(error instanceof WaggleError) || !isOriginGone(origin, error)) {
-          throw messages.some((message) => message.isBinary) ? explainOldBroker(error) : error;
+          throw await this.#explain(error, messages);
         }
 
         noteFailure(error);
@@ -187,6 +189,16 @@ export class Pusher {
       }
     }
     return undefined;
+  }
+
+  /** Returns the error to throw. A broker before 0.4.0 refuses a binary push as invalid, without the remedy. */
+  async #explain(error: unknown, messages: Message[]): Promise<unknown> {
+    if (!(error instanceof InvalidRequestError) || !messages.some((message) => message.isBinary)) {
+      return error;
+    }
+
+    const refusal = await this.#transport.requireBinarySupport(this.#signal).catch((thrown: unknown) => thrown);
+    return refusal instanceof UnsupportedError && !error.outcomeUnknown ? refusal : error;
   }
 
   async #request(origin: Origin | undefined, messages: Message[]): Promise<Pushed> {

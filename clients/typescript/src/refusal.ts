@@ -220,9 +220,7 @@ function isFromBroker(status: number, refusal: Refusal, method: string | undefin
 }
 
 function isUnsupported(refusal: Refusal): boolean {
-  // The text is how release 0.2.0 refuses key-value and timer operations in a transaction.
-  const isOldTransaction = refusal.text.includes(" is not supported by this ");
-  return refusal.code === "no_such_route" || refusal.code === "migration_required" || isOldTransaction;
+  return refusal.code === "no_such_route" || refusal.code === "migration_required";
 }
 
 /** After any other server error, the broker may have lost the result of its commit, or a proxy the response. */

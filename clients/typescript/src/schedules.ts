@@ -3,7 +3,6 @@ import { checkName, checkOptions, type OptionNames } from "./check.js";
 import { NotFoundError } from "./errors.js";
 import { stringifyJson } from "./json.js";
 import { decodePayload, encodeMetadata, encodePayload, METADATA_OPTIONS, type Metadata } from "./message.js";
-import { requireFinalized } from "./support.js";
 import { type ScheduledTimer, scheduledTimerOf, type WireTimerResult } from "./timers.js";
 import { type CallOptions, pathSegment, readJson, signalOf, type Transport } from "./transport.js";
 
@@ -89,7 +88,7 @@ export class Schedules {
     const body = stringifyJson({ cron, timezone, catchUp, paused, ...message });
 
     if (data instanceof Uint8Array) {
-      await requireFinalized(this.#transport, { signal });
+      await this.#transport.requireBinarySupport(signal);
     }
     const response = await this.#transport.request({ method: "PUT", path, body, signal, repeatable: true });
     return scheduleOf(readJson(response, isSchedule));

@@ -1,6 +1,5 @@
 /** Runs named functions as jobs, alone or in flows. Start with `App`. */
 export { App } from "./tasks/app.js";
-export type { ArgsSchema } from "./tasks/args.js";
 export type { AppOptions } from "./tasks/core.js";
 export type { DeliveredTaskJob, RemoteTaskOptions, TaskHandler, TaskJob, TaskOptions } from "./tasks/definition.js";
 export type { Flow, FlowJob, FlowOptions } from "./tasks/flow.js";
@@ -12,6 +11,7 @@ export type { Limit } from "./tasks/limit.js";
 export type { Middleware, OutgoingJob } from "./tasks/middleware.js";
 export type { Priority } from "./tasks/names.js";
 export { JobFailedError, type JobOutcome, type Outcomes } from "./tasks/outcomes.js";
+export type { ArgsSchema } from "./tasks/schema.js";
 export {
   type ChildOptions,
   type ErrorClass,

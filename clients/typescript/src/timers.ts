@@ -13,7 +13,6 @@ import {
   type Metadata,
   transactionIdOf,
 } from "./message.js";
-import { requireFinalized } from "./support.js";
 import { type CallOptions, pathSegment, readJson, signalOf, type Transport } from "./transport.js";
 
 /** The options of a timer's message. It needs either `delayMs` or `deliverAt`. */
@@ -92,7 +91,7 @@ export class Timers<T = unknown> {
     const operation = scheduleOperation(this.queue, timerKey, data, rest);
 
     if (data instanceof Uint8Array) {
-      await requireFinalized(this.#transport, { signal });
+      await this.#transport.requireBinarySupport(signal);
     }
     return scheduledTimerOf(await this.#run(operation, signal));
   }

@@ -1,7 +1,7 @@
 // Sends, acks, key-value operations and timers that commit together or not at all.
 
 import { checkName, checkOptions } from "./check.js";
-import { DuplicateError, InvalidRequestError, LeaseLostError, type WaggleError } from "./errors.js";
+import { DuplicateError, delayIgnoredError, InvalidRequestError, LeaseLostError, type WaggleError } from "./errors.js";
 import { stringifyJson } from "./json.js";
 import * as kv from "./kv.js";
 import {
@@ -14,7 +14,6 @@ import {
 } from "./message.js";
 import { errorOfReason, printable } from "./refusal.js";
 import { begin, isSettled, type Settlement, settle } from "./settlement.js";
-import { delayIgnoredError, requireFinalized } from "./support.js";
 import * as timers from "./timers.js";
 import { type CallOptions, readJson, signalOf, type Transport } from "./transport.js";
 import { describe } from "./worker/outcomes.js";
@@ -78,7 +77,7 @@ export class Transaction {
   readonly #kv: string[] = [];
   readonly #timers: string[] = [];
   #affinity: string | undefined;
-  #needsFinalized = false;
+  #hasBinary = false;
   #state: "open" | "committing" | "failed" | "committed" = "open";
 
   constructor(transport: Transport) {
@@ -92,7 +91,7 @@ export class Transaction {
 
     const message = encodeMessage(checkName("the queue name", queue), data, options);
     this.#messages.push(message);
-    this.#needsFinalized ||= message.isBinary || message.isDelayed;
+    this.#hasBinary ||= message.isBinary;
     this.#affinity ??= queue;
     return this;
   }
@@ -138,7 +137,7 @@ export class Transaction {
   /** Stores a timer, or replaces the queue's timer with this key. */
   scheduleTimer(queue: string, timerKey: string, data: unknown, options: timers.TimerOptions): this {
     this.#add(this.#timers, timers.scheduleOperation(queue, timerKey, data, options));
-    this.#needsFinalized ||= data instanceof Uint8Array;
+    this.#hasBinary ||= data instanceof Uint8Array;
     return this;
   }
 
@@ -213,8 +212,8 @@ export class Transaction {
   }
 
   async #request(signal: AbortSignal | undefined): Promise<WireResult[]> {
-    if (this.#needsFinalized) {
-      await requireFinalized(this.#transport, { signal });
+    if (this.#hasBinary) {
+      await this.#transport.requireBinarySupport(signal);
     }
 
     const acks = [...this.#acks].map(([job, ack]) => stringifyJson({ ...ack, result: jobResults.get(job)?.json }));
@@ -257,7 +256,6 @@ function errorOfRollback(body: WireTransaction, firstKvIndex: number): WaggleErr
     case "kv_precondition":
       return kv.preconditionError(body, firstKvIndex);
     default:
-      // Release 0.2.0 gives no cause.
       return errorOfReason(`the transaction failed: ${text}`, body.cause ?? "outcome_unknown");
   }
 }

@@ -1,10 +1,11 @@
 // Sends requests to the brokers, with failover, timeouts and token refresh.
 
 import { hostname } from "node:os";
-import { type Broker, brokersOf, type IpAddress, rankBrokers, type Server } from "./brokers.js";
+import { type Broker, brokersOf, rankBrokers, type Server } from "./brokers.js";
 import { noStore } from "./cache.js";
 import { checkOptions, checkPositive, MAX_TIMER_MS } from "./check.js";
 import {
+  brokerTooOld,
   ClosedError,
   InvalidRequestError,
   TooLargeError,
@@ -17,6 +18,7 @@ import { parseJson } from "./json.js";
 import { watchLiveness } from "./liveness.js";
 import { LongPoll, type Send } from "./long-poll.js";
 import { errorOfResponse, isUnreadableReason } from "./refusal.js";
+import type { Target, TransportRequest, TransportResponse } from "./request.js";
 import { ResponseTimeout } from "./timeout.js";
 import { type Token, TokenSource } from "./token.js";
 import { backoffMs, onAbort, sleep } from "./wait.js";
@@ -69,66 +71,6 @@ export interface TransportOptions {
   fetch?: typeof fetch | undefined;
 }
 
-/** One request, however often it is tried. */
-export interface TransportRequest {
-  method: string;
-  /** Begins with a slash. Escape names with pathSegment. */
-  path: string;
-  /** Undefined values are left out, and a list repeats its name. */
-  query?: Record<string, string | readonly string[] | number | bigint | boolean | undefined> | undefined;
-  /** JSON text. */
-  body?: string | undefined;
-  headers?: Record<string, string> | undefined;
-  /** Ends the request with the signal's reason, or with a WaggleError if it leaves a write's outcome unknown. */
-  signal?: AbortSignal | undefined;
-  /** Once this is aborted, the running attempt is the last. */
-  lastAttempt?: AbortSignal | undefined;
-  /**
-   * Makes a waiting pop a long poll, which `lastAttempt` and `close` end. It is called for each attempt, with where
-   * another thread can end it. The function that it returns is called when the attempt waits no longer.
-   */
-  onLongPoll?: ((end: Target) => () => void) | undefined;
-  /** Called when a response with the status 200 begins, before its body is read. */
-  onContent?: (() => void) | undefined;
-  /** The time limit of one attempt. The default is the client's. */
-  timeoutMs?: number | undefined;
-  /** Requests with the same affinity, usually a queue name, prefer the same broker. */
-  affinity?: string | undefined;
-  /** The `url` of an earlier response. That broker is tried first unless it is down. */
-  preferUrl?: string | undefined;
-  /** Tries no other broker than that of preferUrl. */
-  onlyPreferred?: boolean | undefined;
-  /** How often the request goes through the brokers before it fails. The default is 3. */
-  rounds?: number | undefined;
-  /** Whether the request may be sent again after an unknown outcome. */
-  repeatable: boolean;
-  /** Set for a push, pop, ack or lease extension, whose refusals can be told from a proxy's. */
-  messageRoute?: boolean | undefined;
-  /** How often a silent broker must pass a liveness check, if there are others. The default is 3,000; 0 is never. */
-  livenessIntervalMs?: number | undefined;
-}
-
-/** A 2xx response. */
-export interface TransportResponse {
-  status: number;
-  headers: Headers;
-  body: Uint8Array;
-  /** The base URL of the broker that responded, without credentials. */
-  url: string;
-  /** Whether an earlier attempt may have been applied. */
-  repeated: boolean;
-  /** For a long poll, the earliest time of the monotonic clock at which its lease can have begun. */
-  leasedAt?: number;
-}
-
-/** What another thread needs to send a request to one broker. */
-export interface Target {
-  url: string;
-  headers: Record<string, string>;
-  /** Empty if the host name has not been resolved. */
-  addresses: IpAddress[];
-}
-
 /** Responds to requests in place of the brokers. */
 export type Responder = (request: TransportRequest) => TransportResponse | Promise<TransportResponse>;
 
@@ -147,6 +89,7 @@ export class Transport {
   #respond: Responder | undefined;
   /** Only the last one applies. */
   #interceptors: Interceptor[] = [];
+  #hasBinarySupport = false;
 
   constructor(options: TransportOptions) {
     const { urls = DEFAULT_URL, timeoutMs = DEFAULT_TIMEOUT_MS, tenant } = options;
@@ -235,6 +178,37 @@ export class Transport {
     // A check that has outlived its request would keep the process from exiting.
     this.#livenessChecks.abort();
     this.#livenessChecks = new AbortController();
+  }
+
+  /**
+   * Throws unless every broker can store a binary payload, because one before 0.4.0 would store `{}` in a transaction.
+   * It asks with an empty push, until a broker has confirmed it once.
+   */
+  async requireBinarySupport(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#hasBinarySupport) {
+      return;
+    }
+
+    let response: TransportResponse;
+    try {
+      const emptyPush = { method: "POST", path: "/api/v1/push", body: '{"items":[]}' };
+      response = await this.request({ ...emptyPush, signal, repeatable: true, messageRoute: true });
+      readJson(response, Array.isArray);
+    } catch (error) {
+      if (error instanceof WaggleError && error.outcomeUnknown) {
+        throw new UnavailableError(`nothing was sent: ${error.message}`, { ...error, outcomeUnknown: false });
+      }
+      throw error;
+    }
+
+    if (response.headers.get("waggle-delayed-push") === "true") {
+      this.#hasBinarySupport = true;
+      return;
+    }
+    if (response.headers.has("waggle-compact-push")) {
+      throw new UnavailableError("nothing was sent: the broker has no database, or needs `waggle migrate finalize`");
+    }
+    throw brokerTooOld("it cannot store binary payloads, so nothing was stored");
   }
 
   /** Makes requests prefer other brokers than the one with this base URL for a while. */

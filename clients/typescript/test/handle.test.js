@@ -105,12 +105,11 @@ test("only a spooled job is looked for again, for 30 s", async (t) => {
 });
 
 test("an old broker ends a wait, a cancellation and a change of settings", async (t) => {
-  const noGroup = refusal(404, "group_not_found", "the queue does not exist or has no such consumer group");
-  const client = scripted(t, noGroup, refusal(405), Response.json({ delivery: "key" }));
+  const client = scripted(t, Response.json({}), refusal(405), Response.json({ delivery: "key" }));
 
   await assert.rejects(client.job(BY_ID).wait(), UnsupportedError);
   await assert.rejects(client.job(BY_ID).cancel(), UnsupportedError);
-  await assert.rejects(client.queue("q").configureGroup({ fair: true }), /too old for fair/);
+  await assert.rejects(client.queue("q").configureGroup({ fair: true }), /too old: it ignored fair/);
 });
 
 test("a wait's timeout names a missing group", async () => {

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Batch, DeadLetter, InvalidRequestError, JobCancelledError, PreconditionError, WorkerPool } from "waggle";
-import { uniqueName } from "./cluster.js";
-import { pop } from "./core-support.js";
+import { DeadLetter, InvalidRequestError, JobCancelledError, WorkerPool } from "waggle";
 import { aborted, Fixture, gate, leaseWholeKeys, until } from "./worker-support.js";
 
 const SOON = { timeoutMs: 20_000 };
@@ -146,88 +144,5 @@ describe("job control", { concurrency: 6 }, () => {
       ["completed", "cancelled", "completed"],
     );
     assert.deepEqual(started, [0, "cancelling", "cancelling", 2]);
-  });
-});
-
-describe("a batch", { concurrency: 6 }, () => {
-  function setUp(t) {
-    const f = new Fixture(t);
-    const batch = new Batch(f.client, uniqueName(), uniqueName());
-    const read = (key) => f.client.kv("batch").get(`${batch.name}/${key}`);
-    const timer = () => f.client.timers(batch.followUpQueue).get(`batch:${batch.name}`);
-    return { f, batch, read, timer };
-  }
-
-  async function assertFollowUp(batch) {
-    const messages = await pop(batch.followUpQueue, 1);
-    assert.deepEqual(
-      messages.map(({ data }) => data),
-      [{ batch: batch.name, timedOut: false }],
-    );
-  }
-
-  for (const delivery of ["key", "partition"]) {
-    test(`counts finished and failed jobs once with ${delivery} delivery`, async (t) => {
-      const { f, batch, read, timer } = setUp(t);
-      for (const isFirst of [true, false]) {
-        const transaction = f.client.transaction();
-        for (let n = 0; n < 8; n++) {
-          transaction.send(f.queue, n, { key: `k${n % 2}`, transactionId: `t${n}` });
-        }
-        assert.equal(await batch.start(7, { transaction }), isFirst);
-      }
-
-      // Job 0 is not counted, so the worker's own ack precedes the failure.
-      const started = [];
-      const handler = async (job) => {
-        started.push(job.data);
-        if (job.data > 0) {
-          await (job.data === 2 ? batch.fail(job, new Error("broken")) : batch.finish(job));
-        }
-      };
-      f.intercept = leaseWholeKeys;
-      f.start(handler, { delivery });
-
-      await assertFollowUp(batch);
-      assert.deepEqual(started.sort(), [0, 1, 2, 3, 4, 5, 6, 7]);
-      assert.deepEqual([(await read("left")).value, (await read("failed")).value, await timer()], [0, 1, undefined]);
-      assert.deepEqual(
-        (await f.deadLetters()).map(({ data }) => data),
-        [2],
-      );
-      assert.deepEqual(f.logs, []);
-    });
-  }
-
-  test("only acks a repeated job, and a job after the timeout", async (t) => {
-    const { f, batch, read, timer } = setUp(t);
-    await batch.start(2, { timeoutMs: 30 * 86_400_000 });
-    await f.pushNumbers(3, (n) => ({ partition: `p${n}`, transactionId: n < 2 ? "same" : "late" }));
-    const jobs = (await pop(f.queue, 3, "delivery=key")).sort((a, b) => a.data - b.data);
-
-    await batch.finish(jobs[0]);
-    await batch.finish(jobs[1]);
-    const { value, expiresAt } = await read("left");
-    assert.equal(value, 1);
-    assert.ok((await read("job/same")).expiresAt > expiresAt);
-
-    await f.client.kv("batch").delete(`${batch.name}/left`);
-    await batch.finish(jobs[2]);
-    const { data, deliverAt } = await timer();
-    assert.deepEqual(data, { batch: batch.name, timedOut: true });
-    assert.ok(deliverAt - expiresAt > 10_000);
-    for (const job of jobs) {
-      assert.throws(() => f.client.transaction().ack(job), /has acknowledged this job/);
-    }
-  });
-
-  test("without jobs ends at once, and does not hide the caller's errors", async (t) => {
-    const { f, batch } = setUp(t);
-    const transaction = f.client.transaction().kvDelete(f.queue, "absent", { required: true, ifVersion: 1 });
-    await assert.rejects(batch.start(0, { transaction }), PreconditionError);
-    await assert.rejects(batch.start(-1), InvalidRequestError);
-
-    assert.deepEqual([await batch.start(0), await batch.start(0)], [true, false]);
-    await assertFollowUp(batch);
   });
 });

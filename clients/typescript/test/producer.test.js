@@ -332,38 +332,23 @@ test("failing delayed messages do not hold up the others", { timeout: 20_000 }, 
 
 /** Responds as release 0.3.0 does. */
 function oldReply(request) {
-  if (request.path === "/health") {
-    return { body: {} };
-  }
   if (request.items.some((item) => !("payload" in item))) {
     return { status: 400, body: { error: 'bad body: items[0]: missing field "payload"' } };
   }
   return pushReply(request, {}, {});
 }
 
-test("an old broker stores no binary or delayed message", async (t) => {
+test("an old broker stores no binary message", async (t) => {
   const server = await serve(t, oldReply);
   const queue = mockQueue(server);
-  const sends = [queue.send(Uint8Array.of(1)), queue.send("plain"), queue.send(1, { delayMs: 5 })];
+  const sends = [queue.send(Uint8Array.of(1)), queue.send("plain")];
 
   const outcomes = await Promise.allSettled(sends);
   assert.deepEqual(
     outcomes.map((outcome) => outcome.reason?.name),
-    ["UnsupportedError", undefined, "UnsupportedError"],
+    ["UnsupportedError", undefined],
   );
   assert.deepEqual(payloads(server), [[undefined, "plain"], [undefined], ["plain"]]);
-});
-
-test("a rollback to old brokers is noticed", async (t) => {
-  let now = 1;
-  t.mock.method(performance, "now", () => now);
-  const queue = mockQueue(
-    await serve(t, (request) => (now === 1 ? pushReply(request, { timerKey: "t" }) : oldReply(request))),
-  );
-
-  await queue.send(1, { delayMs: 5 });
-  now += 1000;
-  await assert.rejects(queue.send(1, { delayMs: 5 }), /nothing was sent/);
 });
 
 test("an ignored delay is reported", async (t) => {
@@ -495,14 +480,8 @@ test("configure reports the options that an old broker ignored", async (t) => {
 });
 
 test("without the database, binary messages are spooled and delayed ones wait", async (t) => {
-  let isDown = true;
-  const server = await serve(t, (request) => {
-    if (request.path === "/health") {
-      isDown = false;
-      return { status: 503, body: { reason: "database_unreachable" } };
-    }
-    return isDown ? pushReply(request, { status: "buffered" }, {}) : pushReply(request, { timerKey: "t" });
-  });
+  const results = [{ status: "buffered" }, { status: "failed", cause: "database_unreachable" }, { timerKey: "t" }];
+  const server = await serve(t, (request) => pushReply(request, results.shift(), {}));
   const queue = mockQueue(server);
 
   assert.equal((await queue.send(Uint8Array.of(1))).status, "buffered");

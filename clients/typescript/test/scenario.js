@@ -2,17 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  Batch,
-  Client,
-  DeadLetter,
-  JobCancelledError,
-  LeaseLostError,
-  RetryAfter,
-  Snooze,
-  Worker,
-  WorkerPool,
-} from "waggle";
+import { Client, DeadLetter, JobCancelledError, LeaseLostError, RetryAfter, Snooze, Worker, WorkerPool } from "waggle";
 import { features } from "./scenario-features.js";
 
 const REASON = "planned failure";
@@ -94,15 +84,6 @@ function waitForJob(handle) {
   return handle.wait({ timeoutMs: 120_000, onProgress: (progress) => report("progressed", { handle, progress }) });
 }
 
-async function startBatch({ name, followUp, total }) {
-  try {
-    const isNew = await new Batch(client, name, followUp).start(total);
-    report("batchStarted", { id: name, n: Number(isNew) });
-  } catch (error) {
-    reportFailure(error, { id: name });
-  }
-}
-
 async function sendNumbers(key, { from, to, padding }) {
   const queue = client.queue(options.queue);
   try {
@@ -152,8 +133,6 @@ function obey(line) {
     void ask(command.cancel, async (handle) => ({ state: await handle.cancel() }));
   } else if (command.wait) {
     void ask(command.wait, waitForJob);
-  } else if (command.startBatch) {
-    void startBatch(command.startBatch);
   }
 }
 
@@ -194,10 +173,6 @@ async function perform(run, job) {
   }
   if (run.transactTo) {
     await transact(job, () => client.transaction().send(run.transactTo, job.transactionId).ack(job).commit());
-  }
-  if (run.batch) {
-    const batch = new Batch(client, run.batch.name, run.batch.followUp);
-    await transact(job, () => (run.batch.fail ? batch.fail(job, REASON) : batch.finish(job)));
   }
   if (run.sleepMs && !(await waitFor(sleep(run.sleepMs), job))) {
     throw job.signal.reason;

@@ -159,13 +159,12 @@ test("an unclear response settles no job, and a second commit has the same IDs",
   assert.equal(server.requests[0].body.operations[1].offset, 0);
 });
 
-test("an old broker gets no binary or delayed write", async (t) => {
-  const server = await serve(t, (request) => (request.items ? pushReply(request, {}, {}) : { body: {} }));
+test("an old broker gets no binary write", async (t) => {
+  const server = await serve(t, (request) => pushReply(request, {}, {}));
   const client = new Client({ urls: server.url });
   const data = Uint8Array.of(1);
   const calls = [
     () => client.transaction().send("q", data).commit(),
-    () => client.transaction().send("q", 1, { delayMs: 1 }).commit(),
     () => client.transaction().scheduleTimer("q", "t", data, { delayMs: 1 }).commit(),
     () => client.timers("q").schedule("t", data, { delayMs: 1 }),
     () => client.schedules.put("s", { cron: "@daily", queue: "q", data }),
@@ -174,5 +173,27 @@ test("an old broker gets no binary or delayed write", async (t) => {
   for (const call of calls) {
     await assert.rejects(call(), UnsupportedError);
   }
-  assert.ok(server.requests.every(({ path, items }) => path === "/health" || items?.length === 0));
+  assert.ok(server.requests.every(({ items }) => items?.length === 0));
+});
+
+test("a transaction reports an ignored delay", async (t) => {
+  const body = { success: true, results: [{ type: "push", transactionId: "t", messageId: "m" }] };
+  const client = new Client({ urls: (await serve(t, () => ({ body }))).url });
+  await assert.rejects(client.transaction().send("q", 1, { delayMs: 1 }).commit(), { code: "delay_ignored" });
+});
+
+test("binary support is checked until a broker confirms it", async (t) => {
+  const checks = [{ "waggle-compact-push": "1" }, { "waggle-delayed-push": "true" }];
+  const committed = { body: { success: true, results: [{ type: "push", transactionId: "t", messageId: "m" }] } };
+  const server = await serve(t, (request) => (request.items ? pushReply(request, {}, checks.shift()) : committed));
+  const client = new Client({ urls: server.url });
+  const commit = () => client.transaction().send("q", Uint8Array.of(1)).commit();
+
+  await assert.rejects(commit(), { name: "UnavailableError", outcomeUnknown: false });
+  await commit();
+  await commit();
+  assert.deepEqual(
+    server.requests.map(({ path }) => path),
+    ["/api/v1/push", "/api/v1/push", "/api/v1/transaction", "/api/v1/transaction"],
+  );
 });

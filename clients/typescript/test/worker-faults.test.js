@@ -412,13 +412,12 @@ describe("worker", { concurrency: true }, () => {
 
   test("an old broker is refused before the first pop, even after an outage", async (t) => {
     const f = new Fixture(t);
-    f.intercept = (request) => {
-      const hasPopped = f.requests.some((earlier) => earlier.pop && earlier !== request);
-      return request.isSettings && hasPopped ? Response.json({}) : new Response("", { status: 429 });
-    };
+    const responses = [new Response("", { status: 429 }), Response.json({ code: "no_such_route" }, { status: 404 })];
+    f.join = () => responses.shift();
 
-    await assert.rejects(f.worker(() => {}).run({ signal: AbortSignal.timeout(20_000) }), UnsupportedError);
-    assert.equal(f.requests.filter((request) => request.pop).length, 1);
+    const running = f.worker(() => {}).run({ signal: AbortSignal.timeout(20_000) });
+    await assert.rejects(running, { name: "UnsupportedError", message: /upgrade all brokers to 0.6.0/ });
+    assert.deepEqual(f.requests, []);
   });
 
   for (const [name, accept] of [
@@ -434,7 +433,7 @@ describe("worker", { concurrency: true }, () => {
       };
 
       const worker = f.worker(() => void worker.stop());
-      await assert.rejects(worker.run(), { name: "UnsupportedError", message: /too old for key delivery/ });
+      await assert.rejects(worker.run(), { name: "UnsupportedError", message: /ignored the request for key delivery/ });
       assert.equal((await f.pop("partition")).length, 3);
     });
   }

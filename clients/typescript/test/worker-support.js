@@ -72,6 +72,8 @@ export class Fixture {
   logs = [];
   /** Returns a Response for a request, or undefined to let it through. */
   intercept = () => undefined;
+  /** Responds to a join. As with release 0.7.0, the worker goes on to the requests that the test is about. */
+  join = () => Response.json({ error: "no such group" }, { status: 404 });
 
   constructor(t) {
     this.t = t;
@@ -80,8 +82,7 @@ export class Fixture {
       fetch: async (url, init) => {
         const request = describeRequest(url, init);
         if (request.isJoin) {
-          // As with an older broker, the worker goes on to the requests that the test is about.
-          return Response.json({ error: "no such group" }, { status: 404 });
+          return this.join();
         }
         this.requests.push(request);
         return (await this.intercept(request)) ?? request.forward();

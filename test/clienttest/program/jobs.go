@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 
 	"waggle/client"
-	"waggle/client/worker"
 	"waggle/test/clienttest"
 )
 
@@ -77,23 +76,4 @@ func setReports(j job, run clienttest.Run) error {
 		return j.SetResult(run.SetResult)
 	}
 	return nil
-}
-
-func (p *program) startBatch(ctx context.Context, b clienttest.Batch) {
-	event := clienttest.Event{Kind: clienttest.BatchStarted, ID: b.Name}
-	started, err := worker.NewBatch(p.client, b.Name, b.FollowUp).Start(ctx, b.Total, 0)
-	if started {
-		event.N = 1
-	}
-	reportOrFail(event, err)
-}
-
-func (p *program) countInBatch(ctx context.Context, j job, b clienttest.Batch) {
-	batch := worker.NewBatch(p.client, b.Name, b.FollowUp)
-	event := clienttest.Event{Kind: clienttest.Committed, ID: j.TransactionID}
-	if b.Fail {
-		reportOrFail(event, batch.Fail(ctx, j, errPlanned))
-		return
-	}
-	reportOrFail(event, batch.Finish(ctx, j))
 }

@@ -100,8 +100,6 @@ func (p *program) obey(ctx context.Context) {
 			go p.submit(ctx, *command.Submit)
 		case command.Status != "", command.Cancel != "", command.Wait != "":
 			go func() { reportOrFail(p.ask(ctx, command)) }()
-		case command.StartBatch != nil:
-			go p.startBatch(ctx, *command.StartBatch)
 		case command.EndLoad:
 			p.loadEnded.Store(true)
 		}

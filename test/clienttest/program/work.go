@@ -80,9 +80,6 @@ func (p *program) follow(ctx context.Context, j job) error {
 	if run.TransactTo != "" {
 		p.transact(context.WithoutCancel(ctx), j, run.TransactTo)
 	}
-	if run.Batch != nil {
-		p.countInBatch(ctx, j, *run.Batch)
-	}
 	if run.SleepMs > 0 {
 		if err := wait(ctx, id, time.After(milliseconds(run.SleepMs))); err != nil {
 			return err

@@ -1,6 +1,5 @@
 """Producers and workers for waggle, a message broker on PostgreSQL."""
 
-from ._batch import AsyncBatch, Batch
 from ._client import AsyncClient, Client
 from ._duration import Duration
 from ._group import GroupSettings
@@ -39,7 +38,6 @@ from .errors import (
 
 __all__ = [
     "KV",
-    "AsyncBatch",
     "AsyncClient",
     "AsyncJobHandle",
     "AsyncKV",
@@ -49,7 +47,6 @@ __all__ = [
     "AsyncTransaction",
     "AsyncWorker",
     "AsyncWorkerPool",
-    "Batch",
     "CancelState",
     "Client",
     "ClosedError",

@@ -6,12 +6,11 @@ from typing import Literal, TypedDict, cast
 from ._json import camel_case, dumps
 from ._known import check_known
 from ._message import check_name
+from ._refusal import broker_too_old
 from ._transport import Transport, path_segment
-from .errors import UnsupportedError, WaggleError
+from .errors import WaggleError
 
 QUEUE_MODE = "__QUEUE_MODE__"
-
-_UPGRADE = "upgrade all brokers, then run `waggle migrate finalize`"
 
 
 class GroupSettings(TypedDict, total=False):
@@ -70,15 +69,13 @@ class GroupChange:
             )
         except WaggleError as error:
             if error.status == 405:
-                raise UnsupportedError(f"the broker does not support group settings; {_UPGRADE}", status=405) from None
+                raise broker_too_old("it has no group settings") from None
             raise
 
         stored = response.read(_read_settings)
         ignored = self._enabled - stored.keys()
         if ignored:
-            raise UnsupportedError(
-                f"the broker does not know the settings {sorted(ignored)}, and applied only the others; {_UPGRADE}"
-            )
+            raise broker_too_old(f"it ignored the settings {sorted(ignored)}, and applied only the others")
         return stored
 
 

@@ -2,7 +2,7 @@
 
 All polls of a process that wait at one URL share one probe every five seconds. It runs on the event loop of the first
 poll that finds it due. Behind a load balancer, it may reach another broker. That one misses its frozen peer too, and
-stops allowing long polls. An old broker or a proxy looks the same, so in doubt, a poll is asked to end, and is given up
+stops allowing long polls. A proxy looks the same, so in doubt, a poll is asked to end, and is given up
 only if it stays silent.
 """
 

@@ -4,7 +4,7 @@ A worker cannot just close the connection: messages may be on their way, and wou
 attempt, and to stop, it asks for that attempt's end until the pop has returned. Any broker of the cluster can take that
 request. The repetition covers lost requests, and a pop that has yet to arrive.
 
-The pop's timeout parameter stays short, and the long one is in a header. Older brokers ignore it.
+The pop's timeout parameter stays short, and the long one is in a header.
 """
 
 import asyncio

@@ -10,6 +10,7 @@ from typing import Any, Literal, TypedDict
 from ._duration import Duration, format_time, milliseconds
 from ._json import dumps, utf8
 from ._known import check_known
+from ._refusal import broker_too_old
 from .errors import InvalidRequestError, UnsupportedError
 
 SPREAD_PARTITIONS = 16
@@ -189,11 +190,7 @@ def shown_payload(value: Any, wire: Mapping[str, Any] | None) -> Any:
 
 def delay_ignored() -> UnsupportedError:
     """Return the error for a delayed message whose result names no timer."""
-    return UnsupportedError(
-        "an old broker ignored a delay and stored the message for immediate delivery; do not send it again; "
-        "upgrade all brokers, then run `waggle migrate finalize`",
-        code="delay_ignored",
-    )
+    return broker_too_old("it ignored the delay and stored the message, so do not send it again", "delay_ignored")
 
 
 def partition_of(transaction_id: str) -> int:

@@ -52,7 +52,7 @@ class _Spooled:
 
     url: str
     instance: str | None
-    """The broker process. Releases before 0.4.0 do not name it."""
+    """The broker process. It is None if a proxy hides its name."""
     copies: list[Item] = field(default_factory=list)
     size: int = 0
     complete: bool = True
@@ -75,7 +75,6 @@ class Pusher:
     async def push(self, queue: str, items: list[Item]) -> list[Outcome]:
         """Return the outcome of each item, or raise the failure of the whole request."""
         if items[0].delayed:  # These are never spooled, so any broker will do.
-            await self._transport.require_finalized("delayed messages")
             _, outcomes = await self._request(queue, items, None)
             return outcomes
 
@@ -152,10 +151,8 @@ class Pusher:
         try:
             response, unknown = await self._post(queue, body, to)
         except InvalidRequestError as refusal:
-            # Releases before 0.4.0 do not know payloadBase64. A check beforehand would prevent spooling.
-            if 'missing field "payload"' in str(refusal) and any(item.binary for item in items):
-                message = "the broker is too old for binary payloads; upgrade all brokers to 0.4.0 or later"
-                raise UnsupportedError(message, status=400, outcome_unknown=refusal.outcome_unknown) from None
+            if any(item.binary for item in items) and not refusal.outcome_unknown:
+                await self._refuse_old_broker()
             raise
 
         outcomes = response.read(
@@ -166,6 +163,15 @@ class Pusher:
         if to is None and any(isinstance(outcome, WaggleError) and outcome.retryable for outcome in outcomes):
             self._transport.pass_over(response.url)
         return response, outcomes
+
+    async def _refuse_old_broker(self) -> None:
+        """Raise UnsupportedError for a broker before 0.4.0, which refuses a binary push without naming the remedy."""
+        try:
+            await self._transport.require_binary_support()
+        except UnsupportedError:
+            raise
+        except WaggleError:
+            return  # The push's own refusal says more.
 
     async def _post(self, queue: str, body: bytes, to: _Spooled | None) -> tuple[Response, bool]:
         """Return the response, and whether an earlier attempt may have been applied."""

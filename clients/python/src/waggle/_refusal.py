@@ -76,13 +76,19 @@ _FORBIDDEN_CODES = (
 
 
 def is_retryable_reason(reason: str | None) -> bool:
-    """Report whether a failure reason is temporary. Release 0.2.0 gives no reason."""
+    """Report whether a failure reason is temporary. A failure without one counts as temporary."""
     return not reason or reason in _RETRYABLE_REASONS
 
 
 def is_unreadable_reason(reason: str | None) -> bool:
     """Report whether a broker could not read tiered messages. It has applied nothing, and is healthy."""
     return reason in ("object_store_unavailable", "object_damaged")
+
+
+def broker_too_old(problem: str, code: str | None = None) -> errors.UnsupportedError:
+    """Return the error for a response that only a broker before 0.6.0 gives. `problem` says what that broker did."""
+    remedy = "upgrade all brokers to 0.6.0 or later, then run `waggle migrate finalize`"
+    return errors.UnsupportedError(f"a broker is too old: {problem}; {remedy}", code=code)
 
 
 def error_of_reason(reason: str | None, message: str) -> errors.WaggleError:
@@ -100,8 +106,6 @@ def error_of_response(status: int, body: bytes | str) -> errors.WaggleError:
 
     if code in _CODE_ERRORS:
         kind = _CODE_ERRORS[code]
-    elif text and " is not supported by this " in text:  # Release 0.2.0 refuses KV and timer operations this way.
-        kind = errors.UnsupportedError
     elif status in _STATUS_ERRORS:
         kind = _STATUS_ERRORS[status]
     elif 400 <= status < 500:

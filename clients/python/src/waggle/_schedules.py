@@ -82,7 +82,7 @@ class AsyncSchedules:
 
     async def _put(self, name: str, body: str, binary: bool) -> Schedule:
         if binary:
-            await self._transport.require_finalized("binary payloads")
+            await self._transport.require_binary_support()
         response = await self._transport.request("PUT", _path(name), body=body, repeatable=True, limited=True)
         return response.read(_read_schedule)
 

@@ -16,10 +16,8 @@ class Settlement:
     """The number of commits in flight."""
     settled: bool = False
     """Whether a commit has acked the job."""
-    rejected: bool = False
-    """Whether that ack was negative, and so has returned the later messages of the job's key or partition."""
     ends_run: bool = False
-    """Whether the lease may or may not hold those later messages, so that the worker must hand them back."""
+    """Whether the lease may or may not hold the later messages of its run, so that the worker must hand them back."""
     on_change: Callable[[], None] | None = None
     """Tells a worker in another process."""
 
@@ -29,10 +27,9 @@ def begin(job: object) -> None:
     _add_pending(_of(job), 1)
 
 
-def settle(job: object, rejected: bool, *, ends_run: bool = False) -> None:
+def settle(job: object, *, ends_run: bool = False) -> None:
     """Record that the commit has acked the job."""
     settlement = _of(job)
-    settlement.rejected = rejected
     settlement.ends_run = ends_run
     settlement.settled = True
     _add_pending(settlement, -1)

@@ -124,7 +124,7 @@ class AsyncTimers:
 
     async def _schedule(self, operation: str, binary: bool) -> TimerResult:
         if binary:
-            await self._transport.require_finalized("binary payloads")
+            await self._transport.require_binary_support()
         return await self._write(operation)
 
     async def cancel(self, timer_key: str) -> bool:

@@ -58,14 +58,13 @@ class TransactionResult:
 class _Ack:
     job: Ackable
     json: str
-    is_negative: bool
 
     def encode(self) -> str:
         """Add the result only now, so that the handler can set it at any time before the commit."""
         return with_member(self.json, "result", reports_of(self.job).result)
 
     def confirm(self, response: Response) -> None:
-        _settlement.settle(self.job, rejected=self.is_negative)
+        _settlement.settle(self.job)
 
         listener = reports_of(self.job).listener
         if listener is not None:
@@ -84,7 +83,7 @@ class _Builder:
         self._kv: list[str] = []
         self._timers: list[str] = []
         self._affinity: str | None = None
-        self._needs_finalized = False
+        self._has_binary = False
         self._spent = False
 
     def send(self, queue: str, data: Any, **options: Unpack[SendOptions]) -> Self:
@@ -95,12 +94,34 @@ class _Builder:
 
         self._items.append(item)
         self._affinity = self._affinity or queue
-        self._needs_finalized |= item.binary or item.delayed
+        self._has_binary |= item.binary
         return self
 
     def ack(self, job: Ackable) -> Self:
         """Complete a job, with its result. If its lease has ended, the transaction rolls back with LeaseLostError."""
-        return self._add_ack(job, None)
+        self._check_open()
+        if not getattr(job, "lease_id", None):  # The broker would accept the ack without checking a lease.
+            raise InvalidRequestError("ack takes the Job that a worker gave to its handler")
+        if _settlement.is_settled(job):  # The broker could accept the ack, and apply the other operations twice.
+            raise InvalidRequestError("an earlier transaction has acknowledged this job; ack it only once")
+        if any(job is ack.job for ack in self._acks):
+            return self
+
+        fields: dict[str, object] = {
+            "type": "ack",
+            "status": "completed",
+            "transactionId": job.transaction_id,
+            "partitionId": job.partition_id,
+            "leaseId": job.lease_id,
+            "consumerGroup": job.group,
+        }
+        if job.offset is not None:
+            fields["offset"] = job.offset
+        else:  # With partition delivery, this keeps the job's earlier failures from counting against the next job.
+            fields["sequential"] = True
+
+        self._acks.append(_Ack(job, dumps(fields)))
+        return self
 
     def kv_get(self, namespace: str, key: str) -> Self:
         """Read a key, after the transaction's earlier writes."""
@@ -153,41 +174,13 @@ class _Builder:
         """Create or replace a timer; see AsyncTimers.schedule."""
         self._check_open()
         self._timers.append(_timers.encode_schedule(queue, timer_key, message_of(data, options)))
-        self._needs_finalized |= is_binary(data)
+        self._has_binary |= is_binary(data)
         return self
 
     def cancel_timer(self, queue: str, timer_key: str) -> Self:
         """Remove a timer if it has not fired."""
         self._check_open()
         self._timers.append(_timers.encode_cancel(queue, timer_key))
-        return self
-
-    def _add_ack(self, job: Ackable, error: str | None) -> Self:
-        """Complete a job, or dead-letter it if there is an error."""
-        self._check_open()
-        if not getattr(job, "lease_id", None):  # The broker would accept the ack without checking a lease.
-            raise InvalidRequestError("ack takes the Job that a worker gave to its handler")
-        if _settlement.is_settled(job):  # The broker could accept the ack, and apply the other operations twice.
-            raise InvalidRequestError("an earlier transaction has acknowledged this job; ack it only once")
-        if any(job is ack.job for ack in self._acks):
-            return self
-
-        fields: dict[str, object] = {
-            "type": "ack",
-            "status": "completed" if error is None else "dlq",
-            "transactionId": job.transaction_id,
-            "partitionId": job.partition_id,
-            "leaseId": job.lease_id,
-            "consumerGroup": job.group,
-        }
-        if error:
-            fields["error"] = error
-        if job.offset is not None:
-            fields["offset"] = job.offset
-        else:  # With partition delivery, this keeps the job's earlier failures from counting against the next job.
-            fields["sequential"] = True
-
-        self._acks.append(_Ack(job, dumps(fields), is_negative=error is not None))
         return self
 
     def _add_kv(self, op: str, namespace: str, key: str, **fields: object) -> Self:
@@ -203,8 +196,8 @@ class _Builder:
         self._check_open()
         self._spent = True
         try:
-            if self._needs_finalized:
-                await transport.require_finalized("binary payloads and delayed messages")
+            if self._has_binary:
+                await transport.require_binary_support()
             result = await self._apply(transport)
         except WaggleError as error:
             self._spent = error.outcome_unknown
@@ -288,22 +281,6 @@ class AsyncTransaction(_Builder):
         other failure, `commit` may be called again.
         """
         return await self._commit(self._client._transport)
-
-    async def _commit_with(self, other: _Builder) -> TransactionResult:
-        """Append another transaction's operations and commit. After a rollback, that one can be used again."""
-        other._check_open()
-        self._items += other._items
-        self._acks += other._acks
-        self._kv += other._kv
-        self._timers += other._timers
-        self._affinity = self._affinity or other._affinity
-        self._needs_finalized |= other._needs_finalized
-
-        other._spent = True
-        try:
-            return await self.commit()
-        finally:
-            other._spent = self._spent
 
 
 class Transaction(_Builder):

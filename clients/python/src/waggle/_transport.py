@@ -18,9 +18,16 @@ from ._handle.slots import WaitSlots
 from ._json import utf8
 from ._long_poll import LongPolls
 from ._loop import Loop
-from ._refusal import error_of_response, is_early_token, is_from_broker, is_retryable_reason, is_unreadable_reason
+from ._refusal import (
+    broker_too_old,
+    error_of_response,
+    is_early_token,
+    is_from_broker,
+    is_retryable_reason,
+    is_unreadable_reason,
+)
 from ._token import TokenSource, header_text
-from .errors import ClosedError, InvalidRequestError, UnavailableError, UnsupportedError, WaggleError
+from .errors import ClosedError, InvalidRequestError, UnavailableError, WaggleError
 
 __all__ = ["Response", "Transport", "error_of_response", "is_retryable_reason", "path_segment"]
 
@@ -31,8 +38,6 @@ FIRST_PAUSE = 0.2
 
 _MAX_PAUSE = 2.0
 _MAX_RETRY_AFTER = 60.0
-# A rollback to an older release takes longer than this many seconds.
-_FINALIZED_FOR = 1.0
 
 
 def path_segment(name: str) -> str:
@@ -79,7 +84,7 @@ class Transport:
 
         self._loop: asyncio.AbstractEventLoop | None = None
         self._wait_slots = WaitSlots()
-        self._finalized_until = 0.0
+        self._has_binary_support = False
         self._closed = False
 
         # See `move_to_thread`.
@@ -155,9 +160,12 @@ class Transport:
             task.cancel()
         return task.client_result()
 
-    async def require_finalized(self, feature: str) -> None:
-        """Raise UnsupportedError unless the database is finalized, which rules out brokers that ignore new fields."""
-        if time.monotonic() < self._finalized_until:
+    async def require_binary_support(self) -> None:
+        """Raise unless every broker can store a binary payload. One before 0.4.0 would store `{}` in a transaction.
+
+        It asks with an empty push, until a broker has confirmed it once.
+        """
+        if self._has_binary_support:
             return
 
         try:
@@ -166,21 +174,16 @@ class Transport:
             )
             if not isinstance(response.json(), list):
                 raise response.malformed()
-
-            # A broker without its database also omits the header, but that failure is temporary.
-            finalized = response.headers.get("waggle-delayed-push") == "true"
-            if not finalized:
-                await self._check_health(response.url)
         except WaggleError as failure:
             failure.outcome_unknown = False  # An empty push stores nothing.
             raise
 
-        if not finalized:
-            raise UnsupportedError(
-                f"the cluster does not support {feature} yet, and nothing was stored; "
-                "upgrade all brokers to 0.4.0 or later, then run `waggle migrate finalize`"
-            )
-        self._finalized_until = time.monotonic() + _FINALIZED_FOR
+        if response.headers.get("waggle-delayed-push") == "true":
+            self._has_binary_support = True
+        elif "waggle-compact-push" in response.headers:
+            raise UnavailableError("nothing was sent: the broker has no database, or needs `waggle migrate finalize`")
+        else:
+            raise broker_too_old("it cannot store binary payloads, so nothing was stored")
 
     def wait_slots(self) -> WaitSlots:
         """Return the slots that waits for jobs share on the running event loop."""
@@ -265,13 +268,6 @@ class Transport:
                     raise _summarize(failures, unknown)
 
         raise _summarize(failures, unknown)
-
-    async def _check_health(self, url: str) -> None:
-        try:
-            await self.request("GET", "/health", prefer=url, pinned=True, repeatable=True, rounds=1)
-        except WaggleError as failure:
-            if failure.retryable:
-                raise
 
     def _prepare(
         self, method: str, target: str, body: str | bytes | None, headers: Mapping[str, str], limited: bool

@@ -1,16 +1,14 @@
 // The requests about one job.
-import { UnsupportedError, WaggleError } from "../errors.js";
+import { brokerTooOld, WaggleError } from "../errors.js";
 import { groupPath } from "../group.js";
-import { readJson, type Transport, type TransportRequest, type TransportResponse } from "../transport.js";
-import type { AwaitedJob } from "../worker/waits.js";
+import type { TransportRequest, TransportResponse } from "../request.js";
+import { readJson, type Transport } from "../transport.js";
+import type { AwaitedJob } from "../worker/loans.js";
 import type { JobName } from "./name.js";
 import { type CancelState, isFinal, type JobStatus, statusOf, type WireStatus } from "./status.js";
 
 /** The time that a broker allows itself beyond a wait. */
 export const RESPONSE_MS = 15_000;
-
-/** A 0.4.0 broker takes the path of a status for a queue's name. Only this text tells that from a missing group. */
-const OLD_BROKER_TEXT = "the queue does not exist or has no such consumer group";
 
 /** Makes the requests of a job handle, and checks their responses. */
 export class JobApi<Result, Progress> {
@@ -45,7 +43,7 @@ export class JobApi<Result, Progress> {
     const isValid = (body: WireStatus): boolean => body.state === undefined || Array.isArray(body.attempts);
     const body = readJson(response, isValid);
     if (body.state === undefined) {
-      throw tooOld(); // brokers up to 0.3.0 describe a group that does not exist
+      throw brokerTooOld("it does not know the status of jobs");
     }
     return statusOf(body);
   }
@@ -58,7 +56,7 @@ export class JobApi<Result, Progress> {
   /** Cancels the job. */
   async cancel(signal: AbortSignal | undefined): Promise<CancelState> {
     const body = JSON.stringify(this.#selector);
-    const query = { messageId: this.name.messageId }; // a 0.5.0 broker would refuse it in the body
+    const query = { messageId: this.name.messageId };
     const response = await this.#request({ method: "POST", path: `${this.#path}/cancel`, query, body, signal });
     return readJson<{ state: CancelState }>(response, ({ state }) => typeof state === "string").state;
   }
@@ -72,12 +70,7 @@ export class JobApi<Result, Progress> {
     try {
       return await this.transport.request({ ...request, affinity: this.name.queue, repeatable: true });
     } catch (error) {
-      const isOld = error instanceof WaggleError && (error.status === 405 || error.message.includes(OLD_BROKER_TEXT));
-      throw isOld ? tooOld() : error;
+      throw error instanceof WaggleError && error.status === 405 ? brokerTooOld("it cannot cancel jobs") : error;
     }
   }
-}
-
-function tooOld(): UnsupportedError {
-  return new UnsupportedError("a broker is too old for the status and cancellation of jobs; upgrade all brokers");
 }

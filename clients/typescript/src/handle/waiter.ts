@@ -4,7 +4,8 @@ import { InvalidRequestError, NotFoundError, WaggleError, WaitTimeoutError } fro
 import { ResponseTimeout } from "../timeout.js";
 import type { CallOptions, Transport } from "../transport.js";
 import { abortable, onAbort, sleep } from "../wait.js";
-import { type AwaitedJob, isBlockedByCaller, lendSlot } from "../worker/waits.js";
+import type { AwaitedJob } from "../worker/loans.js";
+import { isBlockedByCaller, lendSlot } from "../worker/waits.js";
 import { pollsOf } from "./polls.js";
 
 /** The least time from one request about a job to the next. */

@@ -2,7 +2,6 @@ import { checkOptions, likelyName, unknownOption } from "../check.js";
 import { InvalidRequestError } from "../errors.js";
 import type { CallOptions } from "../transport.js";
 import { checkHandler } from "../worker/options.js";
-import type { ArgsSchema } from "./args.js";
 import { AppCore, type AppOptions, cores } from "./core.js";
 import {
   type DeliveredTaskHandler,
@@ -16,6 +15,7 @@ import { FlowApi } from "./flow-api.js";
 import { FlowHandle } from "./flow-handle.js";
 import { type JobFilter, type ListedJob, listJobs, queryOf } from "./job-list.js";
 import type { Middleware } from "./middleware.js";
+import type { ArgsSchema } from "./schema.js";
 import { sendSignal } from "./steps/api.js";
 import { Task } from "./task.js";
 import type { ArgumentName, NoArgs, ResultOf, Unchanged } from "./types.js";

@@ -1,34 +1,17 @@
 // Encodes and validates arguments. The sender and the worker both validate the decoded JSON, so they agree.
+
 import { InvalidRequestError, WaggleError } from "../errors.js";
 import { parseJson, RawJson, stringifyJson } from "../json.js";
 import { printable } from "../refusal.js";
 import { DeadLetter, requestedOutcome } from "../worker/outcomes.js";
 import { type Conversion, conversionsOf, describeConversion, requireRestored } from "./conversions.js";
 import { describeIssues, isUnknownField, pathOf } from "./issues.js";
+import type { ArgsSchema, Issue } from "./schema.js";
 import { unknownName, whenValidated } from "./schema-probe.js";
 import { unknownArgs } from "./unknown-args.js";
 
 const NOT_AN_OBJECT = 'they must be a JSON object, such as {"id":7}';
 const MAX_NAMES_SHOWN = 5;
-
-/** A validator that implements Standard Schema, as those of Zod, Valibot and ArkType do. */
-export interface ArgsSchema<Input = unknown, Output = Input> {
-  /** The members that the standard defines. */
-  readonly "~standard": {
-    readonly validate: (value: unknown) => Validated<Output> | Promise<Validated<Output>>;
-    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
-  };
-}
-
-/** What a validator returns. */
-export type Validated<Output> =
-  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
-
-/** One reason why a value does not fit a schema. */
-export interface Issue {
-  readonly message: string;
-  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
-}
 
 /** The arguments of one job. Later changes to the original do not affect them. */
 export interface EncodedArgs {

@@ -1,7 +1,7 @@
 // The values that JSON can hold, but returns as another type. Those that it cannot hold are refused in json.ts.
 import { isDeepStrictEqual, types } from "node:util";
 import { parseJson, type RawJson } from "../json.js";
-import type { ArgsSchema, Validated } from "./args.js";
+import type { ArgsSchema, Validated } from "./schema.js";
 import { isContainer, type Path, unknownName, valueAt } from "./schema-probe.js";
 
 const MAX_LEVELS_SHOWN = 8;

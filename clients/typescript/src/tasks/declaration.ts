@@ -1,7 +1,8 @@
 import { printable } from "../refusal.js";
+import type { TransportRequest } from "../request.js";
 import { submitsOf } from "../submits.js";
 import { ResponseTimeout } from "../timeout.js";
-import type { Transport, TransportRequest } from "../transport.js";
+import type { Transport } from "../transport.js";
 import { backoffMs, sleep } from "../wait.js";
 import { isPermanent } from "../worker/api.js";
 import type { Logger } from "../worker/log.js";

@@ -3,8 +3,9 @@ import { randomUUID } from "node:crypto";
 
 import { RESPONSE_MS } from "../handle/api.js";
 import { stringifyJson } from "../json.js";
-import type { Transport, TransportRequest } from "../transport.js";
-import type { AwaitedJob } from "../worker/waits.js";
+import type { TransportRequest } from "../request.js";
+import type { Transport } from "../transport.js";
+import type { AwaitedJob } from "../worker/loans.js";
 import type { EncodedJob } from "./connection.js";
 import { checkFlowId, type FlowOrigin } from "./flow-id.js";
 import {

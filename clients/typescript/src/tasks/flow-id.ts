@@ -2,7 +2,6 @@
 // same work. Jobs outlive releases, so this derivation must not change; see docs/reference/task-routes.md.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
-import { originalId } from "../batch.js";
 import { InvalidRequestError } from "../errors.js";
 import type { Job } from "../worker/job.js";
 
@@ -143,4 +142,17 @@ function sortedJson(value: unknown): string {
 
 function digest(text: string): string {
   return createHash("sha256").update(text).digest("hex");
+}
+
+/**
+ * Returns the transaction ID that a job shares with its replayed copies. The header counts only on a copy, because a
+ * handler may pass its headers on to other jobs.
+ */
+function originalId(job: Pick<Job, "transactionId" | "headers">): string {
+  if (!job.transactionId.startsWith("dlq:")) {
+    return job.transactionId;
+  }
+
+  const suffix = /:replay-of:(.*)/s.exec(job.transactionId)?.[1]; // the broker uses this if the headers have no room
+  return suffix || job.headers["waggle-replay-of"] || job.transactionId;
 }

@@ -1,5 +1,5 @@
 // Describes a validator's issues without their messages. Those may quote the payload, and errors are stored in clear.
-import type { ArgsSchema, Issue } from "./args.js";
+import type { ArgsSchema, Issue } from "./schema.js";
 import { type Path, PathNames } from "./schema-probe.js";
 
 const MAX_ISSUES = 5;

@@ -1,7 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { UnsupportedError, WaggleError } from "../errors.js";
 import { printable } from "../refusal.js";
-import type { Transport, TransportRequest } from "../transport.js";
+import type { TransportRequest } from "../request.js";
+import type { Transport } from "../transport.js";
 import { backoffMs, sleep } from "../wait.js";
 import { isPermanent } from "../worker/api.js";
 import type { Logger } from "../worker/log.js";

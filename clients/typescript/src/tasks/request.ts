@@ -1,6 +1,7 @@
 import { UnsupportedError, WaggleError } from "../errors.js";
 import { POLL_INTERVAL_MS } from "../handle/waiter.js";
-import { readJson, type Transport, type TransportRequest } from "../transport.js";
+import type { TransportRequest } from "../request.js";
+import { readJson, type Transport } from "../transport.js";
 import { sleep } from "../wait.js";
 
 /** Calls a route of tasks or flows, all of which are safe to retry, and returns the checked body of its response. */

@@ -1,5 +1,5 @@
 // Standard Schema cannot list a schema's fields. They show in what a validator reads of its input.
-import type { ArgsSchema, Validated } from "./args.js";
+import type { ArgsSchema, Validated } from "./schema.js";
 
 /** The keys from the arguments to one of their values. */
 export type Path = readonly string[];

@@ -1,5 +1,5 @@
 // Finds the arguments that a task's schema leaves out, as after a field was renamed while jobs were queued.
-import type { ArgsSchema } from "./args.js";
+import type { ArgsSchema } from "./schema.js";
 import {
   isContainer,
   type Path,

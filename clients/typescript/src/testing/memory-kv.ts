@@ -1,7 +1,7 @@
 import { InvalidRequestError, TooLargeError } from "../errors.js";
 import { parseJson, stringifyJson } from "../json.js";
 import type { KvWriteResult } from "../kv.js";
-import type { TransportRequest, TransportResponse } from "../transport.js";
+import type { TransportRequest, TransportResponse } from "../request.js";
 import type { Clock } from "./memory-job.js";
 import { responseOf } from "./recording-client.js";
 

@@ -4,8 +4,9 @@ import { ClosedError, UnsupportedError } from "../errors.js";
 import { parseJson, stringifyJson } from "../json.js";
 import type { SendResult } from "../message.js";
 import { Queue } from "../queue.js";
+import type { TransportRequest, TransportResponse } from "../request.js";
 import { submitsOf } from "../submits.js";
-import { type TransportRequest, type TransportResponse, transportOf } from "../transport.js";
+import { transportOf } from "../transport.js";
 import { type SentMessage, sentMessageOf, type WireItem, wireItemOf } from "./sent-message.js";
 
 interface WireTransaction {
@@ -73,7 +74,7 @@ export class RecordingClient extends Client {
   }
 
   #respond({ method, path, body = "" }: TransportRequest): TransportResponse {
-    // Only the check for an old broker pushes, and it has no items.
+    // Only the check for binary support pushes, and it has no items.
     if (path === "/api/v1/push") {
       return responseOf([]);
     }

@@ -1,6 +1,7 @@
 // The requests of one consumer group on one queue.
 
 import {
+  brokerTooOld,
   ClosedError,
   DeliveryMismatchError,
   ForbiddenError,
@@ -14,15 +15,8 @@ import {
 import { groupPath } from "../group.js";
 import { stringifyJson } from "../json.js";
 import { isUnreadableReason } from "../refusal.js";
-import {
-  errorOfResponse,
-  pathSegment,
-  readJson,
-  type Target,
-  type Transport,
-  type TransportRequest,
-  type TransportResponse,
-} from "../transport.js";
+import type { Target, TransportRequest, TransportResponse } from "../request.js";
+import { errorOfResponse, pathSegment, readJson, type Transport } from "../transport.js";
 import type { MessageName } from "./compact.js";
 import { FilterHint } from "./filter-hint.js";
 import type { Settings } from "./options.js";
@@ -226,7 +220,7 @@ export class GroupApi {
 
     await this.#handBack(leased, signal);
     if (!isEchoed) {
-      return this.#modeUnsupported();
+      return brokerTooOld(`it ignored the request for ${this.#settings.delivery} delivery`);
     }
 
     const problem = `${url} ignored the request for the compact encoding`;
@@ -289,11 +283,6 @@ export class GroupApi {
     };
   }
 
-  /** Throws an UnsupportedError if the broker has no delivery modes. A pop there would give the group the wrong one. */
-  async probe(signal: AbortSignal): Promise<void> {
-    await this.#groupSettings(undefined, signal, () => this.#modeUnsupported());
-  }
-
   /** Joins the group with the worker's filter. Returns false if the broker or the database is too old for that. */
   async join(signal: AbortSignal): Promise<boolean> {
     const { queue, group, topics, filter, replaceFilter, skipExisting, delivery } = this.#settings;
@@ -311,6 +300,9 @@ export class GroupApi {
       });
       return readJson(response, (body: { joined?: boolean }) => Boolean(body)).joined === true;
     } catch (error) {
+      if (error instanceof WaggleError && error.code === "no_such_route") {
+        throw brokerTooOld("it cannot serve this worker");
+      }
       // Brokers up to 0.7.0 take the request for an announcement, which needs an existing group.
       if (error instanceof NotFoundError || error instanceof UnsupportedError) {
         return false;
@@ -323,62 +315,48 @@ export class GroupApi {
   async storeFilter(signal: AbortSignal): Promise<void> {
     const { topics, filter, skipExisting } = this.#settings;
     const body = JSON.stringify({ subscriptionMode: skipExisting ? "new" : "all", topics, filter });
-    const stored = await this.#groupSettings(body, signal, filtersUnsupported);
+    const stored = await this.#groupSettings(body, signal);
 
     if ((topics.length > 0 && !stored.topics?.length) || (filter !== "" && !stored.filter)) {
-      throw filtersUnsupported();
+      throw brokerTooOld("it ignored the topics and the filter");
     }
   }
 
   /** Returns the group's topics and filter. */
   storedFilter(signal: AbortSignal): Promise<Filter> {
-    return this.#groupSettings(undefined, signal, filtersUnsupported);
+    return this.#groupSettings(undefined, signal);
   }
 
   /** Records the worker's filter, without changing the group. */
   async announceFilter(signal: AbortSignal): Promise<WorkerFilters> {
     const { queue, group, topics, filter } = this.#settings;
-    try {
-      const response = await this.#transport.request({
-        method: "POST",
-        path: "/api/v1/resources/worker-filters",
-        query: { queue, group },
-        body: JSON.stringify({ topics, filter }),
-        affinity: queue,
-        timeoutMs: SETTINGS_TIMEOUT_MS,
-        repeatable: true,
-        signal,
-      });
-      return readJson(response, (body: WorkerFilters) => Boolean(body.stored) && Array.isArray(body.workers));
-    } catch {
-      // Brokers up to 0.5.0 know only the group's filter.
-      return { stored: await this.storedFilter(signal), workers: [] };
-    }
+    const response = await this.#transport.request({
+      method: "POST",
+      path: "/api/v1/resources/worker-filters",
+      query: { queue, group },
+      body: JSON.stringify({ topics, filter }),
+      affinity: queue,
+      timeoutMs: SETTINGS_TIMEOUT_MS,
+      repeatable: true,
+      signal,
+    });
+    return readJson(response, (body: WorkerFilters) => Boolean(body.stored) && Array.isArray(body.workers));
   }
 
-  /** Older brokers refuse the PUT with 405, and take the GET for the description of a group that does not exist. */
-  async #groupSettings(body: string | undefined, signal: AbortSignal, tooOld: () => Error): Promise<GroupSettings> {
-    let response: TransportResponse;
-    try {
-      response = await this.#transport.request({
-        method: body === undefined ? "GET" : "PUT",
-        path: this.#groupPath,
-        body,
-        affinity: this.#settings.queue,
-        timeoutMs: SETTINGS_TIMEOUT_MS,
-        repeatable: true,
-        signal,
-      });
-    } catch (error) {
-      throw body !== undefined && error instanceof WaggleError && error.status === 405 ? tooOld() : error;
-    }
+  /** Stores the settings in `body`, if there is one, and returns all of them. */
+  async #groupSettings(body: string | undefined, signal: AbortSignal): Promise<GroupSettings> {
+    const response = await this.#transport.request({
+      method: body === undefined ? "GET" : "PUT",
+      path: this.#groupPath,
+      body,
+      affinity: this.#settings.queue,
+      timeoutMs: SETTINGS_TIMEOUT_MS,
+      repeatable: true,
+      signal,
+    });
 
     const isValid = (stored: GroupSettings): boolean => typeof stored === "object" && stored !== null;
-    const stored = this.#read(response, () => readJson(response, isValid));
-    if (!stored.delivery) {
-      throw tooOld();
-    }
-    return stored;
+    return this.#read(response, () => readJson(response, isValid));
   }
 
   /** Decodes a response. If that fails, the next request prefers another URL. */
@@ -390,12 +368,4 @@ export class GroupApi {
       throw error;
     }
   }
-
-  #modeUnsupported(): UnsupportedError {
-    return new UnsupportedError(`a broker is too old for ${this.#settings.delivery} delivery; upgrade all brokers`);
-  }
-}
-
-function filtersUnsupported(): UnsupportedError {
-  return new UnsupportedError("a broker is too old for topics and filter; upgrade all brokers");
 }

@@ -1,5 +1,5 @@
 // Keeps a worker's topics and filter stored in its group, and logs conflicts with other workers.
-import { ConflictError, FilterConflictError, UnavailableError } from "../errors.js";
+import { ConflictError, FilterConflictError, UnavailableError, UnsupportedError } from "../errors.js";
 import { sleep } from "../wait.js";
 import { type Filter, type GroupApi, isPermanent } from "./api.js";
 import { exponentialDelayMs, type Settings } from "./options.js";
@@ -48,7 +48,8 @@ async function join(api: GroupApi, settings: Settings, signal: AbortSignal): Pro
       await replaceFilter(api, settings, signal);
     }
   } catch (error) {
-    if (mustStore || error instanceof FilterConflictError || error instanceof UnavailableError) {
+    const isRefusal = error instanceof FilterConflictError || error instanceof UnsupportedError;
+    if (mustStore || isRefusal || error instanceof UnavailableError) {
       throw error;
     }
   }

@@ -1,14 +1,28 @@
 import { abortable } from "../wait.js";
 import type { Job } from "./job.js";
 import type { Settings } from "./options.js";
-import type { Slots } from "./slots.js";
-import type { AwaitedJob } from "./waits.js";
 
 /** How many handlers of one queue may wait without a slot, unless its concurrency is higher. */
 const MAX_LOANS = 1000;
 
 /** The share of `maxBytes` that their jobs may hold. The rest is for the jobs that they wait for. */
 const MAX_BYTES_SHARE = 0.75;
+
+/** A job that a wait needs, as far as its handle knows. */
+export interface AwaitedJob {
+  readonly queue: string;
+  readonly group: string;
+  readonly id?: string | undefined;
+  readonly key?: string | undefined;
+}
+
+/** The handler slots of a worker, as far as loans need them. */
+interface Slots {
+  /** Reports whether the worker consumes the queue in this group. */
+  serves(queue: string, group: string): boolean;
+  /** Puts the free slots to use. */
+  advance(): void;
+}
 
 /** The slots that the waiting handlers of one queue have lent to their worker. */
 export class Loans {

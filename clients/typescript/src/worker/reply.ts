@@ -1,6 +1,6 @@
 // Reads the responses to acks and pops, in all their forms.
 import { UnavailableError } from "../errors.js";
-import type { TransportResponse } from "../transport.js";
+import type { TransportResponse } from "../request.js";
 import { decodePop, type Message, type MessageName, type Version } from "./compact.js";
 
 const VERSIONS = new Map<string, Version>([
@@ -86,7 +86,7 @@ function decode(response: TransportResponse, acks: number): Reply {
   if (acks === 0) {
     return { results: [], deliveredAsJson: namesOf(body as JsonPop) };
   }
-  // This is also how a broker up to 0.3.0 responds to acks with a pop. It has not popped.
+  // Acks without a pop get an array.
   if (Array.isArray(body)) {
     return { results: body };
   }

@@ -1,4 +1,4 @@
-import { UnavailableError, UnsupportedError, WaggleError } from "../errors.js";
+import { WaggleError } from "../errors.js";
 import { ResponseTimeout } from "../timeout.js";
 import { onAbort } from "../wait.js";
 import { AckQueue, type PendingAck } from "./acks.js";
@@ -79,7 +79,6 @@ export class Scheduler implements Source {
   /** Set if the messages of the running pop have begun to arrive. */
   #isReceiving = false;
   #grace: ResponseTimeout | undefined;
-  #needsProbe: boolean;
   #averageSize = MESSAGE_OVERHEAD;
   #popFailures = 0;
   #ackFailures = 0;
@@ -106,7 +105,6 @@ export class Scheduler implements Source {
     this.#stop = stop;
     this.#acks = new AckQueue(settings);
     this.#budget = new Budget(settings.maxBytes, settings.concurrency);
-    this.#needsProbe = settings.delivery !== "partition";
     this.loans = new Loans(settings, slots);
 
     this.#runner = new Runner(handler, {
@@ -305,12 +303,6 @@ export class Scheduler implements Source {
       this.granted = Math.max(this.granted - pop.batch, 0);
     }
 
-    if (this.#needsProbe && !(await this.#probe())) {
-      this.#isPopping = false;
-      this.#slots.advance();
-      return;
-    }
-
     const acks = pending.map(({ ack }) => ack);
     const cancellation: Cancellation = hasAcks ? { signal: this.#ackRequests.signal } : this.#cancellationOfPop(pop);
     const sentAt = performance.now();
@@ -320,7 +312,6 @@ export class Scheduler implements Source {
     try {
       exchange = await this.#api.exchange(acks, pop, cancellation);
       error = exchange.popError;
-      this.#needsProbe = false;
     } catch (thrown) {
       error = thrown;
     }
@@ -363,20 +354,6 @@ export class Scheduler implements Source {
       return cancellation;
     }
     return { ...cancellation, onLongPoll: (end) => this.#standby.watchPoll(end) };
-  }
-
-  /** Checks for an old broker until one responds, and reports whether to pop. The pops report other failures. */
-  async #probe(): Promise<boolean> {
-    try {
-      await this.#api.probe(this.#stop.signal);
-      this.#needsProbe = false;
-    } catch (error) {
-      if (error instanceof UnsupportedError && isPermanent(error)) {
-        this.#failPop(error);
-      }
-      this.#needsProbe = error instanceof UnavailableError;
-    }
-    return !this.#stop.signal.aborted;
   }
 
   #failPop(error: unknown): void {

@@ -8,7 +8,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker as Thread } from "node:worker_threads";
 import { STANDBY_PROGRAM } from "../embedded.js";
 import { END_TIMEOUT_MS, LONG_POLL_MS } from "../long-poll.js";
-import type { Target } from "../transport.js";
+import type { Target } from "../request.js";
 import type { GroupApi } from "./api.js";
 import { ABANDON_AFTER_MS } from "./call.js";
 import type { Settings } from "./options.js";

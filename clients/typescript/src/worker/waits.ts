@@ -3,21 +3,14 @@
 // An AsyncLocalStorage slows down every promise of the process, and most plain workers never wait. Their handlers are
 // therefore watched only after the process's first wait. A wait of unknown origin may belong to a handler that started
 // before that, so it lends such a handler's slot, but only if the worker could run the job and a second has passed.
+
 import { AsyncLocalStorage } from "node:async_hooks";
 import { InvalidRequestError } from "../errors.js";
 import { isSettled } from "../settlement.js";
 import type { Job } from "./job.js";
-import type { Loans } from "./loans.js";
+import type { AwaitedJob, Loans } from "./loans.js";
 
 const UNWATCHED_DELAY_MS = 1000;
-
-/** A job that a wait needs, as far as its handle knows. */
-export interface AwaitedJob {
-  readonly queue: string;
-  readonly group: string;
-  readonly id?: string | undefined;
-  readonly key?: string | undefined;
-}
 
 /** Ends a wait's loan, and resolves when the handler has a slot again. After the signal, it takes one at once. */
 export type EndLoan = (signal: AbortSignal) => Promise<void>;

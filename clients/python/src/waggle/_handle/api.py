@@ -8,8 +8,9 @@ from typing import Any
 from .._duration import milliseconds
 from .._group import group_path
 from .._json import dumps
+from .._refusal import broker_too_old
 from .._transport import Response, Transport
-from ..errors import UnsupportedError, WaggleError
+from ..errors import WaggleError
 from .ref import JobRef
 from .status import CancelState, JobStatus, read_status
 
@@ -17,13 +18,6 @@ POLL_INTERVAL = 0.5
 """The shortest time between two requests of one call, in seconds."""
 SPOOL_WAIT = 30.0
 """The seconds for which `status` and `cancel` wait for the replay of a spooled job."""
-
-# Release 0.4.0 takes the rest of the path for the name of a queue, and refuses it with this text.
-_OLD_BROKER_TEXT = "the queue does not exist or has no such consumer group"
-_UNSUPPORTED = (
-    "the broker does not support the status and cancellation of jobs; "
-    "upgrade all brokers to 0.5.0 or later, then run `waggle migrate finalize`"
-)
 
 
 async def status(transport: Transport, ref: JobRef, *, with_steps: bool = False) -> JobStatus:
@@ -36,7 +30,7 @@ async def status(transport: Transport, ref: JobRef, *, with_steps: bool = False)
 async def cancel(transport: Transport, ref: JobRef) -> CancelState:
     """Cancel the job."""
     body = ref.request_fields()
-    query = {"messageId": body.pop("messageId")} if ref.message_id else None  # A 0.5.0 broker refuses it in the body.
+    query = {"messageId": body.pop("messageId")} if ref.message_id else None
     response = await _request_after_replay(transport, ref, "POST", "cancel", query=query, body=dumps(body))
     state: CancelState = response.read(lambda fields: fields["state"])
     return state
@@ -78,12 +72,12 @@ async def _request(transport: Transport, ref: JobRef, method: str, route: str, *
     try:
         return await transport.request(method, path, affinity=ref.queue, repeatable=True, **options)
     except WaggleError as error:
-        if error.status == 405 or _OLD_BROKER_TEXT in str(error):
-            raise UnsupportedError(_UNSUPPORTED, status=error.status) from None
+        if error.status == 405:
+            raise broker_too_old("it cannot cancel jobs") from None
         raise
 
 
 def _read_status(fields: dict[str, Any]) -> JobStatus:
-    if not fields.get("state"):  # Releases before 0.4.0 describe a group instead.
-        raise UnsupportedError(_UNSUPPORTED)
+    if not fields.get("state"):
+        raise broker_too_old("it does not know the status of jobs")
     return read_status(fields)

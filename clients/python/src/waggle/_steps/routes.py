@@ -107,7 +107,7 @@ class Routes:
         except BaseException:
             _settlement.abort(self._job)
             raise
-        _settlement.settle(self._job, rejected=False, ends_run=not is_held)
+        _settlement.settle(self._job, ends_run=not is_held)
 
     async def _suspend(self, client: AsyncClient, name: str) -> bool:
         """Report whether the lease certainly holds the key's later jobs. A lost response also causes `lease_lost`."""

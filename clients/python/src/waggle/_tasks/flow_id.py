@@ -12,9 +12,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from .._batch import original_id
 from .._json import dumps
-from .._worker.job import Job
+from .._worker.job import Job, original_id
 
 # Not the nil UUID, which brokers up to 0.7.0 give to every job of a flow.
 _UUID = re.compile(r"(?![0-]+$)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)

@@ -48,7 +48,7 @@ class _Recorder(Transport):
         body = dumps({"success": True, "results": results + acks})
         return Response(200, httpx.Headers(), body.encode(), "the recording client")
 
-    async def require_finalized(self, feature: str) -> None:
+    async def require_binary_support(self) -> None:
         self.check_usable()
 
     def move_to_thread(self) -> NoReturn:

@@ -56,14 +56,11 @@ class Acks:
         else:
             self._add(run, ack, 1)
 
-    def skip(self, run: Run, rejected: bool) -> None:
-        """Drop the run's first message, which a transaction has acknowledged. A negative ack ends the run."""
+    def skip(self, run: Run) -> None:
+        """Drop the run's first message, which a transaction has acknowledged."""
         run.messages.popleft()
         covered = 1 if run.withheld is None else 2
         run.withheld = None
-        if rejected:
-            covered += len(run.messages)
-            run.messages.clear()
 
         if self._options.delivery == "partition":
             run.transactions += 1

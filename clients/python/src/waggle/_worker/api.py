@@ -11,7 +11,7 @@ from typing import Any, TypedDict
 from .._broker import Progress
 from .._group import group_path
 from .._json import dumps, loads, with_member
-from .._refusal import is_unreadable_reason, printable
+from .._refusal import broker_too_old, is_unreadable_reason, printable
 from .._transport import Response, Transport, error_of_response, is_retryable_reason, path_segment
 from ..errors import (
     ClosedError,
@@ -37,7 +37,6 @@ _SHORT_POLL = 0.5
 _LONGEST_REQUEST = 15.0
 # Exceeds the time that a broker takes to look for live consumers.
 _JOIN_TIMEOUT = 20.0
-_UPGRADE = "upgrade all brokers to 0.4.0 or later, then run `waggle migrate finalize`"
 
 
 class Ack(TypedDict, total=False):
@@ -185,23 +184,21 @@ class Api:
             self._options.log(logging.WARNING, "a job's %s was not stored; see configure_group: %s", name, cause)
 
     async def stored_filter(self) -> Filter:
-        """Return the group's topics and filter. Raise UnsupportedError if the broker is too old."""
-        return Filter.read(_settings(await self._request("GET", self._group_path, message_route=False)))
+        """Return the group's topics and filter."""
+        response = await self._request("GET", self._group_path, message_route=False)
+        return response.read(Filter.read)
 
     async def announce_filter(self) -> tuple[Filter, set[Filter]]:
         """Record the worker's filter. Return that of the group, and those of its workers."""
         options = self._options
-        try:
-            response = await self._request(
-                "POST",
-                "/api/v1/resources/worker-filters",
-                dumps({"topics": options.topics, "filter": options.filter}),
-                query={"queue": options.queue, "group": options.group},
-                message_route=False,
-            )
-            return response.read(lambda body: (Filter.read(body["stored"]), set(map(Filter.read, body["workers"]))))
-        except WaggleError:  # brokers up to 0.5.0 know only the group's filter
-            return await self.stored_filter(), set()
+        response = await self._request(
+            "POST",
+            "/api/v1/resources/worker-filters",
+            dumps({"topics": options.topics, "filter": options.filter}),
+            query={"queue": options.queue, "group": options.group},
+            message_route=False,
+        )
+        return response.read(lambda body: (Filter.read(body["stored"]), set(map(Filter.read, body["workers"]))))
 
     async def join(self) -> bool:
         """Join the group with the worker's filter. Return False if the broker or the database is too old for that."""
@@ -220,7 +217,9 @@ class Api:
                 timeout=_JOIN_TIMEOUT,
                 message_route=False,
             )
-        except NotFoundError, UnsupportedError:  # brokers up to 0.7.0 take it for an announcement
+        except (NotFoundError, UnsupportedError) as error:  # brokers up to 0.7.0 take it for an announcement
+            if error.code == "no_such_route":
+                raise broker_too_old("it cannot serve this worker") from None
             return False
         return response.read(lambda body: "joined" in body)
 
@@ -231,16 +230,14 @@ class Api:
         try:
             response = await self._request("PUT", self._group_path, dumps(body))
         except UnavailableError as error:
-            if error.status == 405:
-                raise UnsupportedError(f"the broker does not support filters; {_UPGRADE}", status=405) from None
             if error.status != 409:
                 raise
             # This route has more conflicts than the message routes, whose rules tell a proxy's refusals apart.
             response = await self._request("PUT", self._group_path, dumps(body), message_route=False)
 
-        settings = _settings(response)
-        if (options.topics and not settings.get("topics")) or (options.filter and not settings.get("filter")):
-            raise UnsupportedError(f"the broker has ignored the filter; {_UPGRADE}")
+        stored = response.read(Filter.read)
+        if (options.topics and not stored.topics) or (options.filter and not stored.expression):
+            raise broker_too_old("it ignored the topics and the filter")
 
     async def _ack(self, acks: list[Ack]) -> list[AckFailure | None]:
         body = _with_acks({"consumerGroup": self._options.group}, acks)
@@ -298,8 +295,9 @@ class Api:
             return await self._accept(self._ack_failures(response, loads(decoded.ack_results), acks), decoded)
 
         content = response.json()
-        if not isinstance(content, dict):  # a broker up to 0.3.0, which has not popped
-            return Exchange(self._ack_failures(response, content, acks))
+        if not isinstance(content, dict):
+            failures = self._ack_failures(response, content, acks)
+            return Exchange(failures, pop_error=broker_too_old("it applied the acks, and ignored their pop"))
 
         failures = self._ack_failures(response, content.get("results"), acks)
         if pop_error := content.get("popError"):
@@ -319,11 +317,11 @@ class Api:
 
         leased = [(message.partition_id, message.transaction_id, message.offset) for message in pop.messages]
         await self._hand_back(pop.lease_id, leased)
-        problem = f"the broker does not support {self._options.delivery} delivery; {_UPGRADE}"
-        return Exchange(failures, pop_error=UnsupportedError(problem))
+        problem = f"it ignored the request for {self._options.delivery} delivery"
+        return Exchange(failures, pop_error=broker_too_old(problem))
 
     async def _refuse_json(self, response: Response, failures: list[AckFailure | None], pop: Any) -> Exchange:
-        """Hand back the messages of a pop in JSON, which only release 0.2.0 sends to this client."""
+        """Hand back the messages of a pop in JSON, which a broker sends if a proxy has removed the Accept header."""
         if not isinstance(pop, dict) or not isinstance(pop.get("messages"), list):
             raise response.malformed()
         if not pop["messages"]:
@@ -334,7 +332,7 @@ class Api:
             for message in pop["messages"]
         ]
         await self._hand_back(pop["leaseId"], leased)
-        problem = f"the broker ignores the compact encoding; {_UPGRADE}, or let the proxy pass the Accept header"
+        problem = "the broker ignores the compact encoding; upgrade it, or let the proxy pass the Accept header"
         return Exchange(failures, pop_error=UnsupportedError(problem))
 
     async def _hand_back(self, lease_id: str, leased: list[tuple[str, str, int | None]]) -> None:
@@ -455,11 +453,3 @@ def _decode_compact(response: Response) -> compact.Pop | None:
     if media_type not in _VERSIONS:
         return None
     return compact.decode_pop(response.body, _VERSIONS[media_type])
-
-
-def _settings(response: Response) -> dict[str, Any]:
-    # Older brokers take the request for one about a group that does not exist.
-    settings = response.json()
-    if not isinstance(settings, dict) or not settings.get("delivery"):
-        raise UnsupportedError(f"the broker does not support delivery modes and filters; {_UPGRADE}")
-    return settings

@@ -49,7 +49,6 @@ class Engine:
 
         self.prepared = False
         # Set once a broker has responded to the check of its release, or to a pop.
-        self._broker_checked = False
         self._popping: PopRequest | None = None
         # Set if the last pop failed or returned less than it asked for. The next one is then a long poll.
         self._idle = False
@@ -165,20 +164,15 @@ class Engine:
         return task
 
     async def _maintain_group(self) -> None:
-        await self._prepare()
-        if self.prepared:
-            await group.keep_filter(self._api, self.options)
-
-    async def _prepare(self) -> None:
-        await asyncio.sleep(self._pop_at - time.monotonic())
         try:
-            self._broker_checked = await group.prepare(self._api, self.options)
+            await group.prepare(self._api, self.options)
         except Exception as error:
             self._shared.fail(error)
             return
 
         self.prepared = True
         self._shared.changed()
+        await group.keep_filter(self._api, self.options)
 
     def _finish_after_pop(self) -> None:
         """Wait for the broker to end a long poll, because its response could be on the way."""
@@ -267,16 +261,12 @@ class Engine:
 
         error = exchange.pop_error
         self._pop_failures = 0 if error is None else self._pop_failures + 1
-        self._broker_checked |= error is None
         if error is not None and is_permanent(error):
             self._shared.fail(error)
         elif error is not None:
             self.options.log(logging.WARNING, "pop failed; retrying: %s", describe(error))
             asked = error.retry_after if isinstance(error, WaggleError) else None
             self._pop_at = time.monotonic() + max(retry_delay(self._pop_failures, longest=5), asked or 0)
-            if not self._broker_checked:
-                self.prepared = False
-                self._spawn(self._prepare())
         elif exchange.pop is not None:
             self._hold(request, exchange.leased_at or sent, exchange.pop)
         elif request.wait:

@@ -23,17 +23,10 @@ _REPLACED = (
 )
 
 
-async def prepare(api: Api, options: Options) -> bool:
-    """Do what must precede the first pop. Raise only for a refusal that cannot pass.
-
-    Return False if no broker responded to the check, which must then be repeated if the pop fails too.
-    """
-    joined = False
+async def prepare(api: Api, options: Options) -> None:
+    """Do what must precede the first pop. Raise only for a refusal that cannot pass."""
     if options.task_digests is None:  # tasks are routed by name, and have no filter
-        joined = await _declare_filter(api, options)
-    if not joined and options.delivery != "partition":
-        return await _check_broker(api)
-    return True
+        await _declare_filter(api, options)
 
 
 async def keep_filter(api: Api, options: Options) -> None:
@@ -82,19 +75,19 @@ async def _check_filter(api: Api, options: Options, logged: set[Filter]) -> set[
     return others
 
 
-async def _join(api: Api, options: Options) -> bool:
-    """Return False if a worker without a filter has not joined. Its pops meet most of the causes too."""
+async def _join(api: Api, options: Options) -> None:
+    """Leave most failures of a worker without a filter to its pops, which meet them too."""
     if Filter.of(options) or options.replace_filter:
         if not await api.join():
             await _replace_filter(api, options)
-        return True
+        return
 
     try:
-        return await api.join()
-    except FilterConflictError, UnavailableError:
+        await api.join()
+    except FilterConflictError, UnavailableError, UnsupportedError:
         raise
     except WaggleError:
-        return False
+        return
 
 
 async def _replace_filter(api: Api, options: Options) -> None:
@@ -110,7 +103,7 @@ async def _replace_filter(api: Api, options: Options) -> None:
         options.log(logging.WARNING, _REPLACED, own, previous)
 
 
-async def _declare_filter(api: Api, options: Options) -> bool:
+async def _declare_filter(api: Api, options: Options) -> None:
     failures = 0
     while True:
         try:
@@ -122,15 +115,3 @@ async def _declare_filter(api: Api, options: Options) -> bool:
 
         failures += 1
         await asyncio.sleep(retry_delay(failures, longest=5))
-
-
-async def _check_broker(api: Api) -> bool:
-    """Refuse a broker without delivery modes before a pop there can create the group with partition delivery."""
-    try:
-        await api.stored_filter()
-    except Exception as error:
-        # Other failures are left to the pops, which also check the mode of every response.
-        if isinstance(error, UnsupportedError) and is_permanent(error):
-            raise
-        return not isinstance(error, UnavailableError)
-    return True

@@ -11,7 +11,7 @@ from .._reports import Reports
 from .._settlement import Settlement
 from .._tags import tags_of
 from ..errors import WaggleError
-from .options import delay_seconds
+from .delay import delay_seconds
 
 _FIRST_ID = re.compile(r":first-id:([0-9a-fA-F-]{36})")
 
@@ -136,3 +136,15 @@ class JobCancelledError(WaggleError):
 
 class HandlerTimeoutError(WaggleError):
     """The `cancel_reason` of a job whose handler has exceeded `handler_timeout`."""
+
+
+def original_id(job: Job[Any]) -> str:
+    """Return the transaction ID that a job shares with its replayed copies.
+
+    The header counts only on a copy, because a handler may pass its headers on to other jobs.
+    """
+    if not job.transaction_id.startswith("dlq:"):
+        return job.transaction_id
+
+    suffix = job.transaction_id.partition(":replay-of:")[2]  # The broker uses this if the headers have no room.
+    return suffix or job.headers.get("waggle-replay-of") or job.transaction_id

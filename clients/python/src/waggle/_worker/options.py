@@ -1,7 +1,6 @@
 """The options of a worker, and their validation."""
 
 import logging
-import math
 import random
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -11,12 +10,12 @@ from typing import Any, Literal
 from .._duration import seconds
 from .._group import QUEUE_MODE
 from ..errors import InvalidRequestError
-lazy from .job import Job
+from .delay import MAX_DELAY
+from .job import Job
 
 Delivery = Literal["key", "message", "partition"]
 Backoff = Callable[[int], float | timedelta]
 
-MAX_DELAY = 24 * 60 * 60.0
 _MAX_WEIGHT = 1_000_000
 
 
@@ -128,16 +127,6 @@ def retry_delay(failures: int, longest: float) -> float:
     """Return the wait after consecutive failures of a request. It doubles from 100 ms, with jitter."""
     delay = min(0.1 * 2.0 ** min(failures - 1, 10), longest)
     return delay * random.uniform(0.7, 1)
-
-
-def delay_seconds(delay: float | timedelta) -> float:
-    """Return a retry delay in seconds, within the range that brokers accept."""
-    if isinstance(delay, timedelta):
-        delay = delay.total_seconds()
-
-    is_number = isinstance(delay, int | float) and not math.isnan(delay)
-    _require(is_number, "the delay must be a number of seconds or a timedelta")
-    return min(max(delay, 0), MAX_DELAY)
 
 
 def _require(condition: bool, message: str) -> None:

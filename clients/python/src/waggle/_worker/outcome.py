@@ -7,8 +7,9 @@ from typing import Any, Literal
 
 from .._json import loads
 from .compact import Encoding, Message
+from .delay import delay_seconds
 from .job import DeadLetter, HandlerTimeoutError, Job, JobCancelledError, RetryAfter, Snooze
-from .options import JobRules, Options, default_backoff, delay_seconds
+from .options import JobRules, Options, default_backoff
 
 _MAX_ERROR_BYTES = 4096
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)

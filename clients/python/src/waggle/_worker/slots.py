@@ -289,7 +289,7 @@ class Slots:
         shut_down = self.stopping and isinstance(error, asyncio.CancelledError) and job.cancel_reason is None
 
         if job._settlement.settled:
-            self._acks.skip(run, job._settlement.rejected)
+            self._acks.skip(run)
             run.refused = run.refused or job._settlement.ends_run
             if error is not None:
                 self._options.log(logging.WARNING, "job %r failed after its commit", job.transaction_id, error=error)

@@ -13,7 +13,6 @@ from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 from django.utils.json import normalize_json
 
-from .._batch import original_id
 from .._client import AsyncClient
 from .._handle import api as job_api
 from .._handle.ref import JobRef
@@ -24,7 +23,7 @@ from .._tasks.connection import Connection
 from .._tasks.ending import failure_of, is_abandoned
 from .._tasks.execution import complete_handler
 from .._tasks.stack import describe, type_name
-from .._worker.job import DeadLetter, Job, JobCancelledError
+from .._worker.job import DeadLetter, Job, JobCancelledError, original_id
 from ..errors import InvalidRequestError, TooLargeError, WaggleError
 from ._results import UNSTORABLE, WORKER_ID, apply_history, begin_attempt, error_of, new_result, update
 from ._stored import ResultId

@@ -1,8 +1,8 @@
 // The public types of steps and waits.
 import { WaggleError } from "../../errors.js";
 import { Snooze } from "../../worker/outcomes.js";
-import type { ArgsSchema } from "../args.js";
 import type { Flow, FlowJob, FlowOptions } from "../flow.js";
+import type { ArgsSchema } from "../schema.js";
 import type { ResultOf } from "../types.js";
 
 /** The options of `job.step`. */

@@ -6,11 +6,11 @@ import type { RawJson } from "../../json.js";
 import { begin } from "../../settlement.js";
 import type { DeliveredJob } from "../../worker/job.js";
 import { DeadLetter } from "../../worker/outcomes.js";
-import type { ArgsSchema } from "../args.js";
 import type { AppCore } from "../core.js";
 import type { LocalTask } from "../definition.js";
 import { Flow, FlowJob } from "../flow.js";
 import { currentStep, inStep } from "../flow-id.js";
+import type { ArgsSchema } from "../schema.js";
 import { checkStepName, checkWaitMs, type StepRequest } from "./api.js";
 import { StepErrors, type Thrown } from "./errors.js";
 import {

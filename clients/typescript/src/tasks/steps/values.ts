@@ -3,12 +3,12 @@ import { InvalidRequestError, TooLargeError, WaggleError, WaitTimeoutError } fro
 import type { WireStep } from "../../handle/step.js";
 import { parseJson, type RawJson } from "../../json.js";
 import { printable } from "../../refusal.js";
-import type { ArgsSchema, Validated } from "../args.js";
 import { type Conversion, requireRestored } from "../conversions.js";
 import { outcomeOf, type WireFlowJob } from "../flow-status.js";
 import { describeIssues } from "../issues.js";
 import { JobFailedError, Outcomes } from "../outcomes.js";
 import { encodeResult, refuseConversion, resultConversionsOf } from "../results.js";
+import type { ArgsSchema, Validated } from "../schema.js";
 import { quote } from "./names.js";
 
 /** The value of a completed `run`. */
