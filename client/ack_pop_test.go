@@ -59,17 +59,17 @@ func TestAckAndPopReportsTheAcksOfABrokerThatIgnoresThePop(t *testing.T) {
 
 func TestASeparatePopDoesNotDelayTheReportOfAFailedAck(t *testing.T) {
 	t.Parallel()
-	old := newFakeFunc(t, func(w http.ResponseWriter, r *http.Request) {
+	b := newFakeFunc(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}
-		_, _ = io.WriteString(w, `[{"success":false,"reason":"contention"}]`)
+		_, _ = io.WriteString(w, `{"results":[{"success":false,"reason":"contention"}],"popError":{"status":500}}`)
 	})
 
-	_, _, err := ackAndPopAt(t, PopRequest{Queue: "q", Wait: true}, old)
+	_, _, err := ackAndPopAt(t, PopRequest{Queue: "q", Wait: true}, b)
 	require.NoError(t, err)
-	require.Equal(t, "/api/v1/pop/queue/q", old.last(t).URI)
+	require.Equal(t, "/api/v1/pop/queue/q", b.last(t).URI)
 }
 
 func TestAPopThatFailsAfterTheAcksFailsOverAlone(t *testing.T) {

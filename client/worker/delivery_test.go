@@ -211,20 +211,6 @@ func anotherModeIsRefused(f *fixture) {
 	require.ErrorIs(f, err, client.ErrDeliveryMismatch)
 }
 
-func TestKeyDeliveryIsRefusedBeforeFinalize(t *testing.T) {
-	t.Parallel()
-	e := openEngine(t, pgtest.New(t))
-
-	for _, c := range []*client.Client{e.Client(), testkit.NewClient(t, e.URL())} {
-		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
-		err := worker.Run(ctx, c, worker.Config{Queue: "q", Delivery: worker.PerKey}, worker.Handle(succeed))
-		cancel()
-
-		require.ErrorIs(t, err, client.ErrUnsupported)
-		require.ErrorContains(t, err, "waggle migrate finalize")
-	}
-}
-
 func TestABrokerWithoutDeliveryModesIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

@@ -25,7 +25,7 @@ func TestOnlyAMissingFilterIsRestored(t *testing.T) {
 			if r.Method == http.MethodPut {
 				puts.Add(1)
 			}
-			_, _ = io.WriteString(w, settings)
+			_, _ = io.WriteString(w, `{"workers":[],"stored":`+settings+`}`)
 		}))
 		t.Cleanup(server.Close)
 
