@@ -139,11 +139,6 @@ var table = []Kind{
 		"Run `waggle flow cancel ID`, and submit the flow again under a new ID.",
 	},
 	{
-		"feature-unprotected", Warning,
-		"A broker of an older release may still start, and would get a feature wrong that is in use.",
-		"Replace all such brokers, and start one of release 0.7.0 or later, which locks them out.",
-	},
-	{
 		"sequences-behind", Problem, "Rows were copied without their sequences, so new rows would get IDs in use.",
 		"Run the printed statement, or start a broker whose role may update the sequences.",
 	},

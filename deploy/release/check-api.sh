@@ -5,7 +5,7 @@
 set -eu
 
 # The packages that the manual shows, and the types that are reached through them.
-promised='(client|engine)[./:]|(node\.Config|pg/schema\.(Status|Result|Finalized|GateError)|fault\.Cause)[^A-Za-z]'
+promised='(client|engine|fault)[./:]|(node\.Config|pg/schema\.(Status|Result|Finalized|GateError))[^A-Za-z]'
 promised=${1:-"^(\(\*?)?waggle/($promised)"}
 
 work=$(mktemp -d)
