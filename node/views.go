@@ -10,7 +10,6 @@ import (
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/feature/admin"
-	"waggle/internal/domain/brief"
 	"waggle/mesh"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -65,11 +64,8 @@ func (c *cluster) Leader() *api.Leader {
 }
 
 // Schema implements api.Cluster.
-func (c *cluster) Schema(ctx context.Context, isBrief bool) (*admin.SchemaStatus, error) {
-	if isBrief {
-		ctx = brief.With(ctx)
-	}
-	status, err := schema.ReadStatus(ctx, c.db.General(), c.build)
+func (c *cluster) Schema(ctx context.Context, brief bool) (*admin.SchemaStatus, error) {
+	status, err := schema.ReadStatus(ctx, c.db.General(), c.build, brief)
 	return status, unavailable(err)
 }
 

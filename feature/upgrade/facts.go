@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"waggle/feature/upgrade/store"
-	"waggle/internal/domain/brief"
 	"waggle/internal/storage/compat"
 	"waggle/internal/storage/namespace"
 	"waggle/internal/storage/pgconnect"
@@ -90,7 +89,7 @@ func (f *Facts) readSchema(ctx context.Context, url, build string, target Target
 	}
 	defer m.Close(ctx)
 
-	f.Status, err = m.Status(brief.With(ctx), schema.ThisBuild(build))
+	f.Status, err = m.BriefStatus(ctx, schema.ThisBuild(build))
 	if err != nil || f.Status.Build.Verdict != schema.Admitted {
 		return err
 	}

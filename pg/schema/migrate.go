@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
-	"waggle/internal/domain/brief"
 	"waggle/pg/internal/sequences"
 )
 
@@ -171,16 +170,22 @@ func (m *Migration) Close(ctx context.Context) {
 
 // Status looks at the database with the eyes of build.
 func (m *Migration) Status(ctx context.Context, build Build) (*Status, error) {
-	return m.status(ctx, m.conn, build)
+	return m.status(ctx, m.conn, build, false)
 }
 
-// ReadStatus is the same for whoever has a connection already, or a pool. It reads only, so a pooler may stand in between.
-func ReadStatus(ctx context.Context, q rowsQuerier, build Build) (*Status, error) {
+// BriefStatus is Status without the queues, whose number makes it slow.
+func (m *Migration) BriefStatus(ctx context.Context, build Build) (*Status, error) {
+	return m.status(ctx, m.conn, build, true)
+}
+
+// ReadStatus is Status or BriefStatus for whoever has a connection already, or a pool. It reads only, so a pooler may
+// stand in between.
+func ReadStatus(ctx context.Context, q rowsQuerier, build Build, brief bool) (*Status, error) {
 	m := &Migration{options: Options{Steps: Steps()}}
-	return m.status(ctx, q, build)
+	return m.status(ctx, q, build, brief)
 }
 
-func (m *Migration) status(ctx context.Context, q rowsQuerier, build Build) (*Status, error) {
+func (m *Migration) status(ctx context.Context, q rowsQuerier, build Build, brief bool) (*Status, error) {
 	status := &Status{
 		Build: BuildStatus{
 			Version: build.Version, Needs: build.Needs, Knows: build.Knows, RecordKnows: build.RecordKnows,
@@ -216,7 +221,7 @@ func (m *Migration) status(ctx context.Context, q rowsQuerier, build Build) (*St
 	for i := range status.Brokers {
 		status.Brokers[i].Blocks = status.Brokers[i].Knows < aim
 	}
-	if brief.Wanted(ctx) {
+	if brief {
 		return status, nil
 	}
 
