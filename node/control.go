@@ -20,10 +20,10 @@ import (
 // forwardTimeout bounds a call from this broker to the one that leads.
 const forwardTimeout = 5 * time.Second
 
-// The leader may be of an earlier release: these are the paths that every release knows.
+// The paths at which a broker passes a request on to the leader.
 const (
-	stepDownPath = "/api/v1/cluster/leader/step-down"
-	jobPath      = "/api/v1/cluster/leader/jobs/"
+	stepDownPath = "/api/v1/system/cluster/leader/step-down"
+	jobPath      = "/api/v1/system/cluster/leader/jobs/"
 )
 
 // Jobs implements api.LeaderControl.
