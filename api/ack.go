@@ -6,34 +6,35 @@ import (
 	"net/http"
 	"strconv"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 )
 
 // ack is POST /api/v1/ack: one acknowledgement, which also names the group.
-func (s *Server) ack(x *exchange) {
-	b := x.readBody()
+func (s *consumerHandlers) ack(x *web.Exchange) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	defer b.release()
+	defer b.Release()
 
 	d := ackDecoder{x: x}
-	d.scanner.Reset(b.data)
+	d.scanner.Reset(b.Data)
 	item, group := d.ack(&broker.AckItem{})
-	if d.irregular && !x.checkBody(b.data) {
+	if d.irregular && !x.CheckBody(b.Data) {
 		return
 	}
 	if err := d.scanner.End(); err != nil {
-		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
+		x.Fail(http.StatusBadRequest, badBody(err).Error(), "")
 		return
 	}
 	s.acknowledge(x, group, []broker.AckItem{item})
 }
 
 // ackBatch is POST /api/v1/ack/batch: the group stands at the top level only.
-func (s *Server) ackBatch(x *exchange) {
-	batch, ok := x.readAckBatch()
+func (s *consumerHandlers) ackBatch(x *web.Exchange) {
+	batch, ok := readAckBatch(x)
 	switch {
 	case !ok:
 	case batch.pop != nil:
@@ -53,20 +54,20 @@ type ackBatch struct {
 
 // readAckBatch responds and returns false if the body is invalid. It releases the body, which a long poll must not
 // hold.
-func (x *exchange) readAckBatch() (ackBatch, bool) {
-	b := x.readBody()
+func readAckBatch(x *web.Exchange) (ackBatch, bool) {
+	b := x.ReadBody()
 	if b == nil {
 		return ackBatch{}, false
 	}
-	defer b.release()
+	defer b.Release()
 
 	d := ackDecoder{x: x}
-	batch, err := d.batch(b.data)
-	if d.irregular && !x.checkBody(b.data) {
+	batch, err := d.batch(b.Data)
+	if d.irregular && !x.CheckBody(b.Data) {
 		return batch, false
 	}
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	}
 	return batch, err == nil
 }
@@ -119,26 +120,26 @@ func scanText(scanner *jsonwire.Scanner) string {
 	return string(text)
 }
 
-func (s *Server) acknowledge(x *exchange, group string, items []broker.AckItem) {
+func (s *consumerHandlers) acknowledge(x *web.Exchange, group string, items []broker.AckItem) {
 	results := s.applyAcks(x, group, items)
-	if x.acksLackGrant(results) {
+	if acksLackGrant(x, results) {
 		return
 	}
-	x.warnOfDroppedResults(items, results)
-	x.answer(http.StatusOK, func(dst []byte) []byte { return s.appendAckResults(dst, items, results) })
+	warnOfDroppedResults(x, items, results)
+	x.Answer(http.StatusOK, func(dst []byte) []byte { return s.appendAckResults(dst, items, results) })
 }
 
-func (s *Server) applyAcks(x *exchange, group string, items []broker.AckItem) []broker.AckResult {
+func (s *consumerHandlers) applyAcks(x *web.Exchange, group string, items []broker.AckItem) []broker.AckResult {
 	if len(items) == 0 {
 		return nil
 	}
 
 	// An empty group is queue mode, on pops too: the contract leaves the choice open, and no client sends one.
 	group = cmp.Or(group, broker.QueueMode)
-	return s.parts.Broker.Ack(x.r.Context(), x.tenant, groupName(group), items)
+	return s.plane.Ack(x.Context(), x.Tenant, groupName(group), items)
 }
 
-func (s *Server) appendAckResults(dst []byte, items []broker.AckItem, results []broker.AckResult) []byte {
+func (s *consumerHandlers) appendAckResults(dst []byte, items []broker.AckItem, results []broker.AckResult) []byte {
 	dst = append(dst, '[')
 	for i := range results {
 		dst = appendSeparator(dst, i)
@@ -147,7 +148,9 @@ func (s *Server) appendAckResults(dst []byte, items []broker.AckItem, results []
 	return append(dst, ']')
 }
 
-func (s *Server) appendAckResult(dst []byte, index int, transactionID string, result *broker.AckResult) []byte {
+func (s *consumerHandlers) appendAckResult(
+	dst []byte, index int, transactionID string, result *broker.AckResult,
+) []byte {
 	dst = appendCount(dst, `{"index":`, int64(index))
 	dst = appendField(dst, `,"transactionId":`, transactionID)
 	dst = appendFlag(dst, `,"success":`, result.Success)
@@ -155,10 +158,10 @@ func (s *Server) appendAckResult(dst []byte, index int, transactionID string, re
 	dst = appendFlag(dst, `,"leaseReleased":`, result.LeaseReleased)
 	dst = appendFlag(dst, `,"dlq":`, result.DLQ)
 	dst = appendFlag(dst, `,"noop":`, result.Noop)
-	if result.Conflated && s.settings.StrictQueen {
+	if result.Conflated && s.strictQueen {
 		dst = appendCount(dst, `,"conflated":`, result.Skipped)
 	} else if result.Conflated {
 		dst = append(dst, `,"conflated":true`...)
 	}
-	return append(appendCause(dst, result.Cause), '}')
+	return append(web.AppendCause(dst, result.Cause), '}')
 }

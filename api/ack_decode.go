@@ -6,22 +6,23 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 )
 
 // ackDecoder reads the body of an ack or of a batch of acks.
 type ackDecoder struct {
-	x       *exchange
+	x       *web.Exchange
 	scanner jsonwire.Scanner
 	// irregular is set if the body has an unknown key, or may have a repeated one.
 	irregular bool
 }
 
 // refuse leaves the refusal, if there is one, in the scanner.
-func (d *ackDecoder) refuse(ignored *ignoredError) {
+func (d *ackDecoder) refuse(ignored *web.IgnoredError) {
 	if ignored != nil && d.scanner.Err() == nil {
-		d.scanner.Fail(d.x.refusal(ignored))
+		d.scanner.Fail(d.x.Refusal(ignored))
 	}
 }
 
@@ -36,11 +37,11 @@ func (d *ackDecoder) batch(data []byte) (batch ackBatch, err error) {
 	scanner := &d.scanner
 	scanner.Reset(data)
 	var itemGroups []string // the first two different ones
-	var seen seenKeys
+	var seen web.SeenKeys
 	found := false
 	scanner.BeginObject()
 	for key, ok := scanner.NextKey(); ok; key, ok = scanner.NextKey() {
-		if seen.repeats(key) {
+		if seen.Repeats(key) {
 			d.irregular = true
 		}
 		switch string(key) {
@@ -72,7 +73,7 @@ func (d *ackDecoder) batch(data []byte) (batch ackBatch, err error) {
 
 	for _, named := range itemGroups {
 		if named != cmp.Or(batch.group, broker.QueueMode) {
-			d.refuse(withoutEffect("consumerGroup", "in an acknowledgment", "set it at the top level"))
+			d.refuse(web.WithoutEffect("consumerGroup", "in an acknowledgment", "set it at the top level"))
 		}
 	}
 	if err := scanner.End(); err != nil {
@@ -91,11 +92,11 @@ const typicalAckBytes = 160
 // scanner.
 func (d *ackDecoder) ack(previous *broker.AckItem) (item broker.AckItem, group string) {
 	scanner := &d.scanner
-	var seen seenKeys
+	var seen web.SeenKeys
 	hasStatus := false
 	scanner.BeginObject()
 	for key, ok := scanner.NextKey(); ok; key, ok = scanner.NextKey() {
-		if seen.repeats(key) {
+		if seen.Repeats(key) {
 			d.irregular = true
 		}
 		switch string(key) {
@@ -137,7 +138,7 @@ func (d *ackDecoder) ack(previous *broker.AckItem) (item broker.AckItem, group s
 			item.Status = broker.AckCompleted
 			if !scanner.Null() {
 				if text, ok := scanner.String(); ok {
-					var ignored *ignoredError
+					var ignored *web.IgnoredError
 					item.Status, ignored = ackStatus(string(text))
 					hasStatus = true
 					d.refuse(ignored)
@@ -153,7 +154,7 @@ func (d *ackDecoder) ack(previous *broker.AckItem) (item broker.AckItem, group s
 }
 
 // ackStatus takes what it does not know for a failure, as Queen does.
-func ackStatus(text string) (broker.AckStatus, *ignoredError) {
+func ackStatus(text string) (broker.AckStatus, *web.IgnoredError) {
 	switch keyword(text) {
 	case "completed", "success", "acked", "ok":
 		return broker.AckCompleted, nil
@@ -164,26 +165,27 @@ func ackStatus(text string) (broker.AckStatus, *ignoredError) {
 	case "failed":
 		return broker.AckFailed, nil
 	}
-	return broker.AckFailed, invalidValue("status", strings.Clone(text), "completed, failed, retry or dlq")
+	return broker.AckFailed, web.InvalidValue("status", strings.Clone(text), "completed, failed, retry or dlq")
 }
 
 // ackFlag takes what is no boolean for false.
-func ackFlag(name string, raw []byte) (bool, *ignoredError) {
+func ackFlag(name string, raw []byte) (bool, *web.IgnoredError) {
 	if isAbsent(raw) || string(raw) == "true" || string(raw) == "false" {
 		return string(raw) == "true", nil
 	}
-	return false, invalidValue(name, string(raw), "true or false")
+	return false, web.InvalidValue(name, string(raw), "true or false")
 }
 
 // ignoredInAck describes a field which shows that the client does not mean to complete the message, or returns nil.
-func ignoredInAck(item *broker.AckItem, hasStatus bool) *ignoredError {
+func ignoredInAck(item *broker.AckItem, hasStatus bool) *web.IgnoredError {
 	switch {
 	case hasStatus:
 		return nil
 	case item.Delay != nil && *item.Delay > 0:
-		return withoutEffect("delayMs", "without a status, which completes the message", "set it to failed or retry")
+		return web.WithoutEffect("delayMs", "without a status, which completes the message",
+			"set it to failed or retry")
 	case item.Error != "":
-		return withoutEffect("error", "without a status, which completes the message", "set status")
+		return web.WithoutEffect("error", "without a status, which completes the message", "set status")
 	}
 	return nil
 }

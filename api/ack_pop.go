@@ -2,111 +2,97 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/internal/domain/grant"
 )
 
 // ackAndPop serves a batch of acks that carries a pop. Once an ack may have been applied, the response has status 200
 // and the results, whatever becomes of the pop.
-func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
+func (s *consumerHandlers) ackAndPop(x *web.Exchange, batch *ackBatch) {
 	request, err := s.readBatchPop(x, batch)
 	if err != nil {
-		x.fail(http.StatusBadRequest, "pop: "+err.Error(), "")
+		x.Fail(http.StatusBadRequest, "pop: "+err.Error(), "")
 		return
 	}
-	if !x.mayPop(&request) {
+	if !mayPop(x, &request) {
 		return
 	}
 
-	release := x.cancelWithKey()
+	release := x.CancelWithKey()
 	defer release()
 	results, answer, err := s.applyAcksAndPop(x, batch, request)
-	x.setFilterVersion(&request)
+	s.setFilterVersion(x, &request)
 	if answer != nil {
 		defer answer.Release()
 	}
 	consumed := mayHaveConsumed(&request, answer, err)
-	if x.clientGone() && !x.keyHasEnded() && !consumed {
-		x.abandonPop(answer)
+	if x.ClientGone() && !x.KeyHasEnded() && !consumed {
+		s.abandonPop(x, answer)
 		return
 	}
-	if x.acksLackGrant(results) {
+	if acksLackGrant(x, results) {
 		return
 	}
 
-	x.warnOfDroppedResults(batch.items, results)
-	encoded := takeBuffer()
-	defer encoded.release()
-	encoded.data = s.appendAckResults(encoded.data, batch.items, results)
+	warnOfDroppedResults(x, batch.items, results)
+	encoded := web.TakeBuffer()
+	defer encoded.Release()
+	encoded.Data = s.appendAckResults(encoded.Data, batch.items, results)
 
 	switch {
-	case x.keyHasEnded() && !consumed:
+	case x.KeyHasEnded() && !consumed:
 		if answer != nil {
-			s.parts.Broker.GiveBack(answer)
+			s.plane.GiveBack(answer)
 		}
-		failure := popFailure{status: keyEnded.Status, text: keyRefusalText, code: keyEnded.Reason}
-		x.writeAcksAndPopFailure(encoded.data, failure)
+		failure := web.Failure{Status: web.KeyEnded.Status, Text: web.KeyRefusalText, Code: web.KeyEnded.Reason}
+		writeAcksAndPopFailure(x, encoded.Data, failure)
 	case err != nil:
-		x.writeAcksAndPopFailure(encoded.data, x.popFailure(err))
+		writeAcksAndPopFailure(x, encoded.Data, popFailureOf(x, err))
 	case isEmptyPop(answer):
-		x.writeAcksAnd(encoded.data, "null")
+		writeAcksAnd(x, encoded.Data, "null")
 	case answer.Paused:
-		x.writeAcksAnd(encoded.data, pausedPop)
-	case x.acceptsCompactPop(answer, encoded.data) && !request.AutoAck:
-		x.writeCompactPop(answer, encoded.data)
+		writeAcksAnd(x, encoded.Data, pausedPop)
+	case acceptsCompactPop(x, answer, encoded.Data) && !request.AutoAck:
+		writeCompactPop(x, answer, encoded.Data)
 	default:
-		x.writePop(&request, answer, encoded.data)
+		writePop(x, &request, answer, encoded.Data)
 	}
 }
 
-// AckPopper lets acks and the pop that they carry share a transaction. *broker.Broker implements it.
-type AckPopper interface {
-	// AckAndPop returns valid results whatever becomes of the pop.
-	AckAndPop(ctx context.Context, group string, items []broker.AckItem, request broker.PopRequest,
-	) ([]broker.AckResult, *broker.PopAnswer, error)
-}
-
-func (s *Server) applyAcksAndPop(x *exchange, batch *ackBatch, request broker.PopRequest,
+func (s *consumerHandlers) applyAcksAndPop(x *web.Exchange, batch *ackBatch, request broker.PopRequest,
 ) ([]broker.AckResult, *broker.PopAnswer, error) {
-	if s.parts.AckPopper != nil && len(batch.items) > 0 {
+	if len(batch.items) > 0 {
 		group := groupName(cmp.Or(batch.group, broker.QueueMode))
-		return s.parts.AckPopper.AckAndPop(x.r.Context(), group, batch.items, request)
+		return s.plane.AckAndPop(x.Context(), group, batch.items, request)
 	}
 
-	results := s.applyAcks(x, batch.group, batch.items)
-	if x.clientGone() || len(results) > 0 && results[0].Cause.Reason == grant.Reason {
-		return results, nil, nil
+	if x.ClientGone() {
+		return nil, nil, nil
 	}
-	if slices.ContainsFunc(results, func(r broker.AckResult) bool { return r.Cause.Reason != "" }) {
-		request.Wait = false // the client must learn of the failure in time to retry the ack within its lease
-	}
-
-	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
-	return results, answer, err
+	answer, err := s.plane.Pop(x.Context(), request)
+	return nil, answer, err
 }
 
 // writeAcksAnd responds with the ack results and the JSON text of a pop without messages.
-func (x *exchange) writeAcksAnd(ackResults []byte, pop string) {
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+func writeAcksAnd(x *web.Exchange, ackResults []byte, pop string) {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendAckPopHead(dst, ackResults)
 		dst = append(dst, pop...)
 		return append(dst, '}')
 	})
 }
 
-func (x *exchange) writeAcksAndPopFailure(ackResults []byte, failure popFailure) {
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+func writeAcksAndPopFailure(x *web.Exchange, ackResults []byte, failure web.Failure) {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendAckPopHead(dst, ackResults)
-		dst = appendCount(dst, `null,"popError":{"status":`, int64(failure.status))
-		dst = failure.appendFields(append(dst, ','))
+		dst = appendCount(dst, `null,"popError":{"status":`, int64(failure.Status))
+		dst = failure.AppendFields(append(dst, ','))
 		return append(dst, "}}"...)
 	})
 }
@@ -119,14 +105,14 @@ func appendAckPopHead(dst, ackResults []byte) []byte {
 }
 
 // readBatchPop applies the rules of the pop routes. Its errors are texts for the client.
-func (s *Server) readBatchPop(x *exchange, batch *ackBatch) (broker.PopRequest, error) {
+func (s *consumerHandlers) readBatchPop(x *web.Exchange, batch *ackBatch) (broker.PopRequest, error) {
 	parameters := typed{query: batch.pop}
 	if parameters.absent("consumerGroup") {
 		batch.pop["consumerGroup"] = []string{batch.group}
 	}
 
 	request := broker.PopRequest{
-		Tenant: x.tenant, Consumer: x.consumer(),
+		Tenant: x.Tenant, Consumer: consumerOf(x),
 		Queue: parameters.text("queue"), Partition: parameters.text("partition"),
 	}
 	request.Pinned = request.Partition != ""

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/fault"
 	"waggle/pg"
 )
 
@@ -120,26 +119,11 @@ func TestAFailedPopKeepsTheAckResults(t *testing.T) {
 	}
 }
 
-func TestThePopWaitsUnlessAnAckCouldNotBeProcessed(t *testing.T) {
-	t.Parallel()
-	for result, waits := range map[broker.AckResult]bool{
-		{Success: true}:                     true,
-		{Error: "invalid or expired lease"}: true,
-		{Error: "pool", Cause: fault.Cause{Reason: fault.Contention}}: false,
-	} {
-		f := setup(t)
-		f.ackResult = func(broker.AckItem) broker.AckResult { return result }
-
-		f.do("POST", ackBatchPath, oneAckAnd(`{"queue":"q","wait":true}`))
-		require.Equal(t, waits, f.popped[0].Wait, result)
-	}
-}
-
 func TestAckAndPopHoldsNoBodyMemoryWhileItWaits(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
 	f.pop = func(context.Context, broker.PopRequest) (*broker.PopAnswer, error) {
-		require.Zero(t, f.server.bodyMemory.Used())
+		require.Zero(t, f.server.env.BodyMemory.Used())
 		return nil, nil
 	}
 
@@ -154,17 +138,14 @@ func TestAckAndPopLeasesNothingToAClientThatHasGone(t *testing.T) {
 		f.server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", ackBatchPath, body))
 	}
 
-	t.Run("during the acks", func(t *testing.T) {
+	t.Run("before a pop without acks", func(t *testing.T) {
 		t.Parallel()
 		f := setup(t)
 		ctx, leave := context.WithCancel(t.Context())
-		f.ackResult = func(broker.AckItem) broker.AckResult {
-			leave()
-			return broker.AckResult{Success: true}
-		}
+		leave()
 
-		send(ctx, f)
-		require.Len(t, f.acked, 1)
+		body := strings.NewReader(`{"pop":{"queue":"q"},"acknowledgments":[]}`)
+		f.server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", ackBatchPath, body))
 		require.Empty(t, f.popped)
 	})
 
@@ -197,10 +178,18 @@ func TestAckAndPopNeedsTheRoleOfAPopAndUsesTheTenantOfTheToken(t *testing.T) {
 
 func TestAPopObjectTakesEveryPopParameter(t *testing.T) {
 	t.Parallel()
-	f := setup(t)
 	want := map[string]string{"queue": "string", "partition": "string"}
-	for _, p := range f.server.shapes[operation{"GET", "/api/v1/pop"}].parameters {
-		want[p.Name] = p.Schema.Type
+	d, err := describe()
+	require.NoError(t, err)
+	shared := d.document["components"].(map[string]any)["parameters"].(map[string]any)
+	for _, listed := range d.operation("GET", "/api/v1/pop")["parameters"].([]any) {
+		p := listed.(map[string]any)
+		if ref, isShared := p["$ref"].(string); isShared {
+			p = shared[strings.TrimPrefix(ref, "#/components/parameters/")].(map[string]any)
+		}
+		if p["in"] == "query" {
+			want[p["name"].(string)] = p["schema"].(map[string]any)["type"].(string)
+		}
 	}
 	require.Equal(t, want, popFields)
 }

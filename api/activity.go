@@ -2,42 +2,38 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
 
-	"github.com/google/uuid"
-
+	"waggle/api/internal/web"
 	"waggle/feature/admin"
 )
 
-// ActivityReader reads traffic over time. *admin.Reader implements it.
-type ActivityReader interface {
-	Activity(ctx context.Context, w admin.Window, f admin.SeriesFilter, queues []string) ([]admin.ActivityPoint, error)
-	Totals(ctx context.Context, tenant uuid.UUID) (admin.Totals, error)
-}
-
-func (s *Server) activityRoutes() []*route {
-	read := func(h handler) map[string]handler {
-		return map[string]handler{http.MethodGet: s.inTurn(h), http.MethodHead: s.inTurn(h)}
+func (s *statisticsHandlers) activityRoutes() []*web.Route {
+	read := func(h web.Handler) map[string]web.Handler {
+		return map[string]web.Handler{http.MethodGet: s.turns.Limit(h), http.MethodHead: s.turns.Limit(h)}
 	}
-	return []*route{
-		{pattern: "/api/v1/analytics/activity", scoped: true, methods: read(s.showActivity)},
-		{pattern: "/api/v1/status/pending", scoped: true, methods: read(s.showPending)},
-		{pattern: "/api/v1/resources/totals", scoped: true, methods: read(func(x *exchange) { x.marshal(s.parts.Activity.Totals(x.r.Context(), x.tenant)) })},
+	return []*web.Route{
+		{Pattern: "/api/v1/analytics/activity", Scoped: true, Methods: read(s.showActivity)},
+		{Pattern: "/api/v1/status/pending", Scoped: true, Methods: read(s.showPending)},
+		{
+			Pattern: "/api/v1/resources/totals", Scoped: true, Methods: read(func(x *web.Exchange) {
+				x.Marshal(s.reader.Totals(x.Context(), x.Tenant))
+			}),
+		},
 	}
 }
 
 // showActivity is GET /api/v1/analytics/activity.
-func (s *Server) showActivity(x *exchange) {
-	x.read(lastHour, func(w admin.Window, f admin.SeriesFilter, q query) {
+func (s *statisticsHandlers) showActivity(x *web.Exchange) {
+	readStatistics(x, lastHour, func(w admin.Window, f admin.SeriesFilter, q query) {
 		var queues []string
 		err := json.Unmarshal([]byte(cmp.Or(q.loose("queues"), "null")), &queues)
 		if err != nil || len(queues) > 100 || slices.ContainsFunc(queues, func(name string) bool { return checkName("queue", name) != nil }) {
-			x.fail(http.StatusBadRequest, "queues must be a JSON array of up to 100 queue names", "")
+			x.Fail(http.StatusBadRequest, "queues must be a JSON array of up to 100 queue names", "")
 			return
 		}
-		x.marshal(s.parts.Activity.Activity(x.r.Context(), w, f, queues))
+		x.Marshal(s.reader.Activity(x.Context(), w, f, queues))
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/client"
 	"waggle/feature"
 	"waggle/feature/apikey"
@@ -23,10 +24,17 @@ const (
 var errAPIKeysOff = feature.Refuse(http.StatusConflict, "api_keys_disabled",
 	"this broker runs without --api-keys; to create the first key, give the api-key command --database-url")
 
-type apiKeyHandler func(x *exchange, keys *apikey.Admin, body []byte) (response any, err error)
+type apiKeyHandler func(x *web.Exchange, keys *apikey.Admin, body []byte) (response any, err error)
 
-func (s *Server) apiKeyRoutes() []*route {
-	return []*route{
+// apiKeyHandlers manages API keys.
+type apiKeyHandlers struct {
+	auth    *auth.Verifier
+	apiKeys *apikey.Service
+	tenancy bool
+}
+
+func (s *apiKeyHandlers) apiKeyRoutes() []*web.Route {
+	return []*web.Route{
 		apiKeyFamily.route("/api/v1/api-keys", featureMethods{
 			http.MethodGet: s.asKeyAdmin(listAPIKeys), http.MethodPost: s.asKeyAdmin(createAPIKey),
 		}),
@@ -37,39 +45,39 @@ func (s *Server) apiKeyRoutes() []*route {
 	}
 }
 
-func (s *Server) asKeyAdmin(handle apiKeyHandler) featureHandler {
-	return func(x *exchange, body []byte) error {
-		if !s.parts.Auth.AcceptsKeys() {
+func (s *apiKeyHandlers) asKeyAdmin(handle apiKeyHandler) featureHandler {
+	return func(x *web.Exchange, body []byte) error {
+		if !s.auth.AcceptsKeys() {
 			return errAPIKeysOff
 		}
-		scope, err := x.keyScope()
+		scope, err := s.keyScope(x)
 		if err != nil {
 			return err
 		}
 
-		response, err := handle(x, s.parts.APIKeys.Admin(scope), body)
+		response, err := handle(x, s.apiKeys.Admin(scope), body)
 		if err != nil {
 			return err
 		}
-		x.show(http.StatusOK, response, nil)
+		x.Show(http.StatusOK, response, nil)
 		return nil
 	}
 }
 
 // keyScope returns whose keys the caller manages. It reads the tenant header even where other routes ignore it: a key
 // that was meant for one tenant must not become an operator key.
-func (x *exchange) keyScope() (apikey.Scope, error) {
-	if x.identity == nil || !x.identity.Roles.May(auth.Admin) {
+func (s *apiKeyHandlers) keyScope(x *web.Exchange) (apikey.Scope, error) {
+	if x.Identity == nil || !x.Identity.Roles.May(auth.Admin) {
 		return apikey.Scope{}, feature.Refuse(http.StatusForbidden, "no_permission",
 			"managing API keys needs a credential with the admin role")
 	}
 
 	// Behind a proxy that sets the tenant, a JWT's admin role is that tenant's.
-	_, reach := x.server.parts.Auth.TenantOf(x.identity)
-	isOperator := reach == auth.AnyTenant || reach == auth.Unbound && !x.server.settings.Tenancy
-	scope := apikey.Scope{Tenant: x.tenant, Cluster: isOperator}
+	_, reach := s.auth.TenantOf(x.Identity)
+	isOperator := reach == auth.AnyTenant || reach == auth.Unbound && !s.tenancy
+	scope := apikey.Scope{Tenant: x.Tenant, Cluster: isOperator}
 
-	named := slices.Concat(x.r.Header[tenantHeader], parseQuery(x.r.URL.RawQuery)["tenant"])
+	named := slices.Concat(x.R.Header[tenantHeader], parseQuery(x.R.URL.RawQuery)["tenant"])
 	for _, text := range slices.DeleteFunc(named, blank) {
 		tenant, valid := parseTenant(text)
 		if !valid {
@@ -101,27 +109,27 @@ func readAPIKeyBody(body []byte, request any) error {
 	return apiKeyFamily.invalid("bad_body", decoder.Decode(request))
 }
 
-func listAPIKeys(x *exchange, keys *apikey.Admin, _ []byte) (any, error) {
-	list, err := keys.APIKeys(x.r.Context())
+func listAPIKeys(x *web.Exchange, keys *apikey.Admin, _ []byte) (any, error) {
+	list, err := keys.APIKeys(x.Context())
 	return map[string][]client.APIKey{"keys": list}, err
 }
 
-func createAPIKey(x *exchange, keys *apikey.Admin, body []byte) (any, error) {
+func createAPIKey(x *web.Exchange, keys *apikey.Admin, body []byte) (any, error) {
 	var request client.CreateAPIKeyRequest
 	if err := readAPIKeyBody(body, &request); err != nil {
 		return nil, err
 	}
-	return keys.CreateAPIKey(x.r.Context(), request)
+	return keys.CreateAPIKey(x.Context(), request)
 }
 
-func rotateAPIKey(x *exchange, keys *apikey.Admin, body []byte) (any, error) {
+func rotateAPIKey(x *web.Exchange, keys *apikey.Admin, body []byte) (any, error) {
 	request := client.RotateAPIKeyRequest{OverlapSeconds: defaultOverlapSeconds}
 	if err := readAPIKeyBody(body, &request); err != nil {
 		return nil, err
 	}
-	return keys.RotateAPIKey(x.r.Context(), x.names[0], request)
+	return keys.RotateAPIKey(x.Context(), x.Names[0], request)
 }
 
-func revokeAPIKey(x *exchange, keys *apikey.Admin, _ []byte) (any, error) {
-	return map[string]bool{"revoked": true}, keys.RevokeAPIKey(x.r.Context(), x.names[0])
+func revokeAPIKey(x *web.Exchange, keys *apikey.Admin, _ []byte) (any, error) {
+	return map[string]bool{"revoked": true}, keys.RevokeAPIKey(x.Context(), x.Names[0])
 }

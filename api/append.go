@@ -64,3 +64,10 @@ func appendList[T any](dst []byte, before string, list []T, element func([]byte,
 	}
 	return append(dst, ']')
 }
+
+func appendNonEmpty(dst []byte, before, value string) []byte {
+	if value == "" {
+		return dst
+	}
+	return jsonwire.AppendString(append(dst, before...), value)
+}

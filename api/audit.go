@@ -6,35 +6,42 @@ import (
 	"net/http"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/client"
 	"waggle/feature/audittrail"
 )
 
-func (s *Server) auditRoutes() []*route {
-	list := s.inTurn(s.listAudit)
-	methods := map[string]handler{http.MethodGet: list, http.MethodHead: list}
-	return []*route{{pattern: "/api/v1/audit", scoped: true, methods: methods}}
+// auditHandlers lists the audit trail.
+type auditHandlers struct {
+	audit *audittrail.Service
+	turns web.Turns
+}
+
+func (s *auditHandlers) auditRoutes() []*web.Route {
+	list := s.turns.Limit(s.listAudit)
+	methods := map[string]web.Handler{http.MethodGet: list, http.MethodHead: list}
+	return []*web.Route{{Pattern: "/api/v1/audit", Scoped: true, Methods: methods}}
 }
 
 // listAudit is GET /api/v1/audit. Changes to the cluster are listed with those of the default tenant, unless the
 // credential is confined to that tenant.
-func (s *Server) listAudit(x *exchange) {
-	query, err := readAuditQuery(x.r.URL.RawQuery)
+func (s *auditHandlers) listAudit(x *web.Exchange) {
+	query, err := readAuditQuery(x.R.URL.RawQuery)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	scope := audittrail.Scope{Tenant: x.tenant, Cluster: !x.tenantFromToken && x.tenant == broker.DefaultTenant}
-	page, err := s.parts.Audit.List(x.r.Context(), scope, query)
+	scope := audittrail.Scope{Tenant: x.Tenant, Cluster: !x.TenantFromToken && x.Tenant == broker.DefaultTenant}
+	page, err := s.audit.List(x.Context(), scope, query)
 	switch {
 	case err == nil:
-		x.marshal(page, nil)
+		x.Marshal(page, nil)
 	case errors.Is(err, audittrail.ErrBadPosition):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	default:
-		x.failBroker("could not read the audit trail", broker.Unavailable(err))
+		x.FailBroker("could not read the audit trail", broker.Unavailable(err))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"waggle/api/internal/web"
 	"waggle/feature"
 	"waggle/internal/domain/audit"
 )
@@ -20,54 +21,54 @@ var messagePaths = []string{
 }
 
 // auditChanges puts the caller into the context of requests that may make an administrative change.
-func (s *Server) auditChanges(r *route) {
-	if s.parts.Audit == nil || slices.Contains(messagePaths, r.pattern) {
+func auditChanges(r *web.Route, trail audit.Trail) {
+	if slices.Contains(messagePaths, r.Pattern) {
 		return
 	}
 
-	for method, handle := range r.methods {
+	for method, handle := range r.Methods {
 		if method == http.MethodGet || method == http.MethodHead {
 			continue
 		}
-		r.methods[method] = func(x *exchange) {
-			x.r = x.r.WithContext(audit.WithActor(x.r.Context(), s.parts.Audit.Trail(), x.actor()))
+		r.Methods[method] = func(x *web.Exchange) {
+			x.R = x.R.WithContext(audit.WithActor(x.Context(), trail, actorOf(x)))
 			handle(x)
 		}
 	}
 }
 
-func (x *exchange) actor() audit.Actor {
-	if x.embedded {
+func actorOf(x *web.Exchange) audit.Actor {
+	if x.Embedded {
 		return audit.Actor{Via: audit.Embedded}
 	}
 
-	actor := audit.Sender(x.r, audit.HTTP)
-	actor.Subject = x.producerSub
+	actor := audit.Sender(x.R, audit.HTTP)
+	actor.Subject = x.ProducerSub
 	return actor
 }
 
-// record reports a change that is made outside the database's transactions. A forwarded request is marked but still
-// recorded, because any client can send that header.
-func (x *exchange) record(change audit.Change) {
-	if x.caller().Forwarded {
+// recordChange reports a change that is made outside the database's transactions. A forwarded request is marked but
+// still recorded, because any client can send that header.
+func recordChange(x *web.Exchange, change audit.Change) {
+	if callerOf(x).Forwarded {
 		if change.Details == nil {
 			change.Details = audit.Values{}
 		}
 		change.Details["forwarded"] = true
 	}
 
-	change.Tenant = x.tenant
-	audit.Record(x.r.Context(), change)
+	change.Tenant = x.Tenant
+	audit.Record(x.Context(), change)
 }
 
 // recordOutbox reports a change to the rows of an outbox. Their database may be the application's, which cannot be
 // asked what became of a failed statement.
-func (x *exchange) recordOutbox(action string, rows int64, details audit.Values, err error) {
+func recordOutbox(x *web.Exchange, action string, rows int64, details audit.Values, err error) {
 	_, refused := errors.AsType[*feature.Error](err)
 	inDoubt := err != nil && !refused
 
 	details["rows"] = rows
-	change := audit.Change{Cluster: true, Action: action, Target: x.names[0], Details: details}
+	change := audit.Change{Cluster: true, Action: action, Target: x.Names[0], Details: details}
 	switch {
 	case inDoubt:
 		change.Outcome = audit.Unknown
@@ -76,7 +77,7 @@ func (x *exchange) recordOutbox(action string, rows int64, details audit.Values,
 	case err != nil:
 		change.Outcome = audit.Partial
 	}
-	x.record(change)
+	recordChange(x, change)
 }
 
 // recordDrop reports the reset or deletion of an ephemeral queue. err is the result of asking the peers.
@@ -90,5 +91,5 @@ func (e *ephemeralRequest) recordDrop(action string, changed bool, details audit
 	case !changed:
 		return
 	}
-	e.record(change)
+	recordChange(e.Exchange, change)
 }

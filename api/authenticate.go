@@ -1,16 +1,15 @@
 package api
 
 import (
-	"net/http"
+	"errors"
 
 	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/internal/domain/grant"
+	"waggle/internal/lib/browser"
 )
 
-const (
-	authorizationHeader = "Authorization"
-	challengeHeader     = "Www-Authenticate"
-)
+const authorizationHeader = "Authorization"
 
 // Reasons for a 403 besides those of package auth. Each is an error code and a label of waggle_http_refused_total.
 const (
@@ -26,56 +25,57 @@ var forbiddenReasons = []string{
 	reasonHost, reasonOrigin, reasonTenantClaim, reasonTenantMismatch, reasonOperator, reasonRole, grant.Reason,
 }
 
-var bearerChallenge = []string{"Bearer"}
+// accessChecks decides who sends a request, and for which tenant.
+type accessChecks struct {
+	auth        *auth.Verifier
+	origins     browser.Origins
+	hosts       browser.Hosts
+	tenancy     bool
+	tenantClaim string
+}
+
+func newAccessChecks(settings *Settings, parts *Parts) (accessChecks, error) {
+	if settings.TenantClaim != "" && parts.Auth == nil {
+		return accessChecks{}, errors.New("api: Settings.TenantClaim requires Parts.Auth")
+	}
+	origins, err := browser.ParseOrigins(parts.AllowedOrigins)
+	if err != nil {
+		return accessChecks{}, err
+	}
+	hosts, err := browser.ParseHosts(parts.AllowedHosts)
+	if err != nil {
+		return accessChecks{}, err
+	}
+	return accessChecks{
+		auth: parts.Auth, origins: origins, hosts: hosts, tenancy: settings.Tenancy, tenantClaim: settings.TenantClaim,
+	}, nil
+}
 
 // authenticate lets the verifier decide, on the same text of the path that the route is found in, and notes whose
 // request it is; or it answers the refusal.
-func (x *exchange) authenticate(found *route) bool {
-	if x.server.settings.TenantClaim != "" && found.needsTenantClaim() {
-		return x.authenticateTenant(found)
+func (s *accessChecks) authenticate(x *web.Exchange, found *web.Route) bool {
+	if s.tenantClaim != "" && found.NeedsTenantClaim() {
+		return s.authenticateTenant(x, found)
 	}
-	if x.server.parts.Auth.Exempt(x.r.Method, x.path) {
+	if s.auth.Exempt(x.R.Method, x.Path) {
 		return true
 	}
-	if !x.admit(auth.LevelOf(x.r.Method, x.path)) {
+	if !s.admit(x, auth.LevelOf(x.R.Method, x.Path)) {
 		return false
 	}
-	return !found.needsTenantClaim() || x.confine(found)
+	return !found.NeedsTenantClaim() || s.confine(x, found)
 }
 
 // admit records the caller of a request of the level, or responds with the refusal and returns false.
-func (x *exchange) admit(level auth.Level) bool {
-	id, refusal := x.server.parts.Auth.Admit(x.r.Context(), level, x.r.Header[authorizationHeader])
+func (s *accessChecks) admit(x *web.Exchange, level auth.Level) bool {
+	id, refusal := s.auth.Admit(x.Context(), level, x.R.Header[authorizationHeader])
 	if refusal == nil {
-		x.identity = id
-		x.access = id.Access(level)
-		x.producerSub = id.Subject
-		x.writeOnly = id.Roles.May(auth.WriteOnly) && !id.Roles.May(auth.ReadWrite)
+		x.Identity = id
+		x.Access = id.Access(level)
+		x.ProducerSub = id.Subject
+		x.WriteOnly = id.Roles.May(auth.WriteOnly) && !id.Roles.May(auth.ReadWrite)
 		return true
 	}
-	x.refuseCredential(refusal)
-	return false
-}
-
-// refuseCredential counts the refusal and responds with it.
-func (x *exchange) refuseCredential(refusal *auth.Refusal) {
-	x.server.metrics.refused.WithLabelValues(refusal.Reason).Inc()
-	x.suggestRetry(refusal.Status)
-	if refusal.Status == http.StatusUnauthorized {
-		x.w.Header()[challengeHeader] = bearerChallenge
-	}
-
-	if refusal.Reason == auth.ReasonAPIKey {
-		body := map[string]string{"error": keyRefusalText, "code": refusal.Reason, "detail": refusal.Text}
-		x.show(refusal.Status, body, nil)
-		return
-	}
-	x.fail(refusal.Status, refusal.Text, "")
-}
-
-// forbid counts the rejection, responds with 403 and returns false.
-func (x *exchange) forbid(reason, message string) bool {
-	x.server.metrics.refused.WithLabelValues(reason).Inc()
-	x.fail(http.StatusForbidden, message, reason)
+	x.RefuseCredential(refusal)
 	return false
 }

@@ -1,35 +1,25 @@
 package api
 
 import (
-	"net/http"
-
+	"waggle/api/internal/web"
 	"waggle/internal/lib/browser"
 )
 
 // checkBrowser applies the host and origin rules and responds to CORS preflights. It returns false if it has responded.
 // It runs before authentication because a preflight carries no token.
-func (x *exchange) checkBrowser(found *route) bool {
-	if !found.probe && !x.server.hosts.Allows(x.r.Host) {
-		return x.forbid(reasonHost, "the host name in the request is not allowed; add it to the broker's --allowed-hosts (WAGGLE_ALLOWED_HOSTS)")
+func (s *accessChecks) checkBrowser(x *web.Exchange, found *web.Route) bool {
+	if !found.Probe && !s.hosts.Allows(x.R.Host) {
+		return x.Forbid(reasonHost, "the host name in the request is not allowed; "+
+			"add it to the broker's --allowed-hosts (WAGGLE_ALLOWED_HOSTS)")
 	}
-	granted, preflight := x.server.origins.Grant(x.w, x.r), browser.IsPreflight(x.r)
+	granted, preflight := s.origins.Grant(x.W, x.R), browser.IsPreflight(x.R)
 	switch {
 	case granted && preflight:
-		x.noContent()
+		x.NoContent()
 		return false
-	case !granted && browser.IsCrossOrigin(x.r) && (preflight || found.changesState(x.r.Method)):
-		return x.forbid(reasonOrigin, "cross-origin request rejected; add the page's origin to the broker's --allowed-origins (WAGGLE_ALLOWED_ORIGINS)")
-	}
-	return true
-}
-
-// changesState reports whether the method may have side effects. A GET is read-only only on a route that also serves HEAD.
-func (r *route) changesState(method string) bool {
-	switch method {
-	case http.MethodHead, http.MethodOptions:
-		return false
-	case http.MethodGet:
-		return r.methods[http.MethodHead] == nil
+	case !granted && browser.IsCrossOrigin(x.R) && (preflight || found.ChangesState(x.R.Method)):
+		return x.Forbid(reasonOrigin, "cross-origin request rejected; "+
+			"add the page's origin to the broker's --allowed-origins (WAGGLE_ALLOWED_ORIGINS)")
 	}
 	return true
 }

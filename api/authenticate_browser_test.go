@@ -19,7 +19,8 @@ func TestCrossOriginRequestsCannotChangeState(t *testing.T) {
 		e.expect(t, 200, "", "Sec-Fetch-Site", "same-origin", "Origin", "https://proxy.example")
 		e.expect(t, 200, "", "Origin", "http://example.com")
 		status, body := 403, "origin_not_allowed"
-		if (e.method == http.MethodGet || e.method == http.MethodHead) && !strings.Contains(e.path, "/v1/pop") {
+		mayPop := strings.Contains(e.path, "/v1/pop") || strings.HasPrefix(e.path, "/api/v1/ephemeral/")
+		if (e.method == http.MethodGet || e.method == http.MethodHead) && !mayPop {
 			status, body = 200, ""
 		}
 		for _, headers := range [][]string{
@@ -39,7 +40,7 @@ func TestAllowedOriginGetsCORSHeaders(t *testing.T) {
 	const origin = "https://app.example"
 	f := setup(t, guarded)
 	var err error
-	f.server.origins, err = browser.ParseOrigins([]string{origin})
+	f.server.access.origins, err = browser.ParseOrigins([]string{origin})
 	require.NoError(t, err)
 
 	e := endpoint{server: f.server, method: http.MethodOptions, path: "/api/v1/push"}
@@ -61,7 +62,7 @@ func TestUnlistedHostReachesOnlyHealthProbes(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
 	var err error
-	f.server.hosts, err = browser.ParseHosts([]string{"localhost"})
+	f.server.access.hosts, err = browser.ParseHosts([]string{"localhost"})
 	require.NoError(t, err)
 	eachEndpoint(f, func(t *testing.T, e endpoint) {
 		if strings.HasPrefix(e.path, "/health") {

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/broker"
 )
 
@@ -37,19 +38,21 @@ func tenantToken(t *testing.T, role, tenant string) string {
 // endpoint is one method and path of the route table. Its handler responds with the tenant of the request.
 type endpoint struct {
 	server       *Server
-	route        *route
+	route        *web.Route
 	method, path string
 }
 
 // eachEndpoint runs a subtest for every endpoint, including former paths and a new route that declares no access rule.
 func eachEndpoint(f *fixture, test func(*testing.T, endpoint)) {
-	routes := append(f.server.routes(), &route{pattern: "/assets/new", methods: map[string]handler{http.MethodPost: nil}})
-	f.server.router = newRouter(routes)
+	routes := append(f.handlers().routes(), &web.Route{
+		Pattern: "/assets/new", Methods: map[string]web.Handler{http.MethodPost: nil},
+	})
+	f.server.router = web.NewRouter(routes)
 	for _, r := range routes {
-		for method := range r.methods {
-			r.methods[method] = func(x *exchange) { x.text(http.StatusOK, x.tenant.String()) }
-			for _, path := range []string{r.pattern, r.formerly} {
-				if path != "" && !r.stub {
+		for method := range r.Methods {
+			r.Methods[method] = func(x *web.Exchange) { x.Text(http.StatusOK, x.Tenant.String()) }
+			for _, path := range []string{r.Pattern, r.Formerly} {
+				if path != "" && !r.Stub {
 					f.Run(method+path, func(t *testing.T) { test(t, endpoint{f.server, r, method, path}) })
 				}
 			}
@@ -75,7 +78,7 @@ func TestTenantClaimCoversEveryRoute(t *testing.T) {
 	exempt := []string{"/health", "/health/live", "/health/ready", "/status", "/auth/me", "/auth/login", "/auth/logout", "/api/v1/openapi.json"}
 	tenant, operator := tenantToken(t, "admin", ownTenant), tenantToken(t, "admin", "*")
 	eachEndpoint(setup(t, withTenantClaim), func(t *testing.T, e endpoint) {
-		if slices.Contains(exempt, e.path) {
+		if slices.Contains(exempt, e.path) || e.path == "/inbox/:source" { // a source has credentials of its own
 			e.expect(t, 200, "", authorizationHeader, tenant)
 			return
 		}
@@ -84,7 +87,7 @@ func TestTenantClaimCoversEveryRoute(t *testing.T) {
 		for _, token := range []string{tokenOf(t, "admin", "no claim"), tenantToken(t, "admin", ""), tenantToken(t, "admin", "acme")} {
 			e.expect(t, 403, "invalid_tenant_claim", authorizationHeader, token, tenantHeader, ownTenant)
 		}
-		if !e.route.scoped {
+		if !e.route.Scoped {
 			e.expect(t, 403, "operator_required", authorizationHeader, tenant)
 			e.expect(t, 403, "operator_required", authorizationHeader, tenant, ForwardedHeader, "1")
 			e.expect(t, 200, "", authorizationHeader, operator)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/google/uuid"
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
@@ -66,7 +65,7 @@ func TestWithoutAuthenticationTokensAreNotLookedAt(t *testing.T) {
 
 func TestAuthenticationComesBeforeTheRouteAndTheTenant(t *testing.T) {
 	t.Parallel()
-	f := setup(t, guarded, func(f *fixture) { f.settings.Tenancy = true })
+	f := setup(t, guarded, withDatabase, func(f *fixture) { f.settings.Tenancy = true })
 	reader, admin := tokenOf(t, "read-only", ""), tokenOf(t, "admin", "")
 	for _, row := range []struct {
 		method, target, tenant, token string
@@ -104,17 +103,18 @@ func TestABrokerWithoutAKeyFails(t *testing.T) {
 func TestEveryRouteHasAMeantLevel(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
-	for _, r := range f.server.routes() {
-		for method := range r.methods {
-			level := auth.LevelOf(method, r.pattern)
+	for _, r := range f.handlers().coreRoutes() {
+		for method := range r.Methods {
+			level := auth.LevelOf(method, r.Pattern)
 			reads := method == http.MethodGet || method == http.MethodHead
 			switch {
-			case strings.HasPrefix(r.pattern, "/health") || strings.HasPrefix(r.pattern, "/auth/"):
-				require.Equal(t, auth.Public, level, r.pattern)
-			case reads && !strings.HasPrefix(r.pattern, "/api/v1/pop") && !strings.HasPrefix(r.pattern, "/api/v1/system/") && !strings.HasPrefix(r.pattern, "/internal/"):
-				require.Equal(t, auth.ReadOnly, level, "%s %s", method, r.pattern)
+			case strings.HasPrefix(r.Pattern, "/health") || strings.HasPrefix(r.Pattern, "/auth/"):
+				require.Equal(t, auth.Public, level, r.Pattern)
+			case reads && !strings.HasPrefix(r.Pattern, "/api/v1/pop") &&
+				!strings.HasPrefix(r.Pattern, "/api/v1/system/") && !strings.HasPrefix(r.Pattern, "/internal/"):
+				require.Equal(t, auth.ReadOnly, level, "%s %s", method, r.Pattern)
 			default:
-				require.NotEqual(t, auth.Public, level, "%s %s", method, r.pattern)
+				require.NotEqual(t, auth.Public, level, "%s %s", method, r.Pattern)
 			}
 		}
 	}
@@ -131,11 +131,9 @@ func BenchmarkPushWithAndWithoutTokens(b *testing.B) {
 			d := &double{push: func(context.Context, []broker.PushItem) []broker.PushResult {
 				return []broker.PushResult{{MessageID: uuid.Max, Status: broker.Queued}}
 			}}
-			registry := prometheus.NewRegistry()
-			server, err := New(Settings{}, Parts{
-				Broker: silent{d}, Reads: d, Cluster: d, Mesh: d, Health: d, Maintenance: d, Process: d, Auth: verifier, Draining: func() bool { return false },
-				Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
-			})
+			parts := d.parts()
+			parts.DataPlane, parts.Auth = silent{d}, verifier
+			server, err := NewPartial(Settings{}, parts)
 			require.NoError(b, err)
 			r, err := http.NewRequest("POST", "/api/v1/push", nil)
 			require.NoError(b, err)

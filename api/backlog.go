@@ -8,16 +8,13 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature/admin"
+	"waggle/feature/task"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/taskinfo"
 )
-
-// backlogReader is implemented by admin.Reader. It is not part of Reads, which other programs may implement.
-type backlogReader interface {
-	Backlog(ctx context.Context, tenant uuid.UUID, queue, group string) (admin.Backlog, error)
-}
 
 // backlogQuestion names a group in the queues whose backlogs are added up.
 type backlogQuestion struct {
@@ -25,48 +22,56 @@ type backlogQuestion struct {
 	group  string
 }
 
-func (s *Server) backlogRoutes() []*route {
-	show := s.inTurn(s.showBacklog)
-	methods := map[string]handler{http.MethodGet: show, http.MethodHead: show}
-	return []*route{{pattern: "/api/v1/status/backlog", scoped: true, methods: methods}}
+// backlogHandlers serves the backlog that autoscalers read.
+type backlogHandlers struct {
+	reader *admin.Reader
+	tasks  *task.Service
+	turns  web.Turns
+}
+
+func (s *backlogHandlers) backlogRoutes() []*web.Route {
+	show := s.turns.Limit(s.showBacklog)
+	methods := map[string]web.Handler{http.MethodGet: show, http.MethodHead: show}
+	return []*web.Route{{Pattern: "/api/v1/status/backlog", Scoped: true, Methods: methods}}
 }
 
 // showBacklog is GET /api/v1/status/backlog.
-func (s *Server) showBacklog(x *exchange) {
+func (s *backlogHandlers) showBacklog(x *web.Exchange) {
 	asked, err := readBacklogQuestion(x)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
 	var sum admin.Backlog
 	for _, queue := range asked.queues {
-		backlog, err := s.readBacklog(x.r.Context(), x.tenant, queue, asked.group)
+		backlog, err := s.readBacklog(x.Context(), x.Tenant, queue, asked.group)
 		if err != nil {
-			x.failBroker("backlog not read", err)
+			x.FailBroker("backlog not read", err)
 			return
 		}
 		sum.Due += backlog.Due
 		sum.Running += backlog.Running
 		sum.Held += backlog.Held
 	}
-	x.marshal(sum, nil)
+	x.Marshal(sum, nil)
 }
 
 // readBacklog measures one queue. The jobs of a task that no worker knows are not due.
-func (s *Server) readBacklog(ctx context.Context, tenant uuid.UUID, queue, group string) (admin.Backlog, error) {
-	reader, _ := s.parts.Reads.(backlogReader) // the route exists only if it is one
-	backlog, err := reader.Backlog(ctx, tenant, queue, group)
-	if err != nil || backlog.Due == backlog.Running || group != taskinfo.Group || s.parts.Tasks == nil {
+func (s *backlogHandlers) readBacklog(
+	ctx context.Context, tenant uuid.UUID, queue, group string,
+) (admin.Backlog, error) {
+	backlog, err := s.reader.Backlog(ctx, tenant, queue, group)
+	if err != nil || backlog.Due == backlog.Running || group != taskinfo.Group {
 		return backlog, err
 	}
 
-	unserved, err := s.parts.Tasks.Stats.Unserved(ctx, tenant, queue)
+	unserved, err := s.tasks.Stats.Unserved(ctx, tenant, queue)
 	return backlog.Without(unserved), err
 }
 
-func readBacklogQuestion(x *exchange) (asked backlogQuestion, _ error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func readBacklogQuestion(x *web.Exchange) (asked backlogQuestion, _ error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	app := parameters.text("app")
 	queue := parameters.text("queue")
 	group := parameters.text("group")
@@ -89,10 +94,10 @@ func readBacklogQuestion(x *exchange) (asked backlogQuestion, _ error) {
 }
 
 // backlogOfGroup lets a worker's own credential read its backlog. The handler refuses an invalid request.
-func backlogOfGroup(x *exchange) error {
+func backlogOfGroup(x *web.Exchange) error {
 	asked, _ := readBacklogQuestion(x)
 	for _, queue := range asked.queues {
-		if err := x.access.Check(grant.ToInspectGroup(queue, asked.group)); err != nil {
+		if err := x.Access.Check(grant.ToInspectGroup(queue, asked.group)); err != nil {
 			return err
 		}
 	}

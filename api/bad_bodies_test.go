@@ -153,8 +153,8 @@ func badTransactions(_, pattern string) []BadInput {
 		ack(`"transactionId":"t","partitionId":"p","status":1`): "operations[1].status must be a string",
 		`{"operations":[],"requiredLeases":"l"}`:                "requiredLeases must be an array of strings",
 		`{"operations":[],"requiredLeases":[1]}`:                "requiredLeases[0] must be a string",
-		`{"operations":[],"kv":[{}]}`:                           "kv is not supported",
-		`{"operations":[],"timers":7}`:                          "timers is not supported",
+		`{"operations":[],"kv":[{}]}`:                           "kv operation 0",
+		`{"operations":[],"timers":7}`:                          "operations must be an array",
 	})
 	// These are rolled back.
 	return append(rows, odd(pattern, `{"operations":[{"type":"ack","transactionId":"t","partitionId":"nonsense"}]}`,

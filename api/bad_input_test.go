@@ -98,15 +98,15 @@ func BadInputs() map[string][]BadInput {
 func TestBadInputIsRefusedWithTheFieldOnEveryRoute(t *testing.T) {
 	t.Parallel()
 	inputs := BadInputs()
-	f := setup(t, likeQueen)
+	f := setup(t, likeQueen, withDatabase)
 	f.transact = func(broker.Transaction) ([]broker.OperationResult, error) {
 		return nil, &broker.Rollback{Reason: "ack_rejected"}
 	}
 	served := map[string]bool{}
-	for _, r := range f.server.routes() {
-		for method := range r.methods {
-			name := method + " " + r.pattern
-			if method == http.MethodHead || r.stub {
+	for _, r := range f.handlers().coreRoutes() {
+		for method := range r.Methods {
+			name := method + " " + r.Pattern
+			if method == http.MethodHead || r.Stub {
 				continue
 			}
 			served[name] = true
@@ -124,8 +124,8 @@ func TestBadInputIsRefusedWithTheFieldOnEveryRoute(t *testing.T) {
 				continue
 			}
 			path, _, _ := strings.Cut(row.Target, "?")
-			found, _, _ := f.server.router.find(method, path)
-			require.Equal(t, pattern, found.pattern, "%.200s", row.Target)
+			found, _, _ := f.server.router.Find(method, path)
+			require.Equal(t, pattern, found.Pattern, "%.200s", row.Target)
 			w := f.do(method, row.Target, row.Body)
 			row.Check(t, method, w.Code, w.Body.String())
 		}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/api/internal/web"
 )
 
 const plainPush = `{"items":[{"queue":"q","payload":1}]}`
@@ -58,18 +60,18 @@ func TestBodiesMayBeCompressed(t *testing.T) {
 	}
 
 	require.Equal(t, 201, f.do("POST", "/api/v1/push", gzipped(t, full), "Content-Encoding", "gzip").Code)
-	require.Zero(t, f.server.bodyMemory.Used(), "all memory was released")
+	require.Zero(t, f.server.env.BodyMemory.Used(), "all memory was released")
 }
 
 func TestDecompressedBytesCountAsBodyMemory(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
-	others := f.server.bodyMemory.NewHold()
-	require.True(t, others.TryResize(f.server.settings.BodyMemory-firstBodyPiece))
+	others := f.server.env.BodyMemory.NewHold()
+	require.True(t, others.TryResize(f.server.env.BodyMemory.Size()-web.FirstBodyPiece))
 
 	require.Equal(t, 201, pushEncoded(f, "gzip", gzipped(t, plainPush)).Code)
 
 	// A smaller body could fit into a pooled buffer, and need no more memory.
-	response := pushEncoded(f, "gzip", gzipped(t, plainPush+strings.Repeat(" ", maxPooled)))
+	response := pushEncoded(f, "gzip", gzipped(t, plainPush+strings.Repeat(" ", web.MaxPooled)))
 	require.Contains(t, response.Body.String(), `"reason":"overloaded"`)
 }

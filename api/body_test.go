@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 )
 
@@ -92,10 +93,10 @@ func TestBodiesMayHaveAByteOrderMark(t *testing.T) {
 func TestOnlyLargeBodiesWaitForAdmission(t *testing.T) {
 	t.Parallel()
 	f := setup(t, func(f *fixture) { f.settings.BodyTimeout = time.Second })
-	small, all := `{"items":[]}`, f.server.settings.MaxBodyBytes+1
-	large := small + strings.Repeat(" ", largeBody)
+	small, all := `{"items":[]}`, f.server.env.MaxBodyBytes+1
+	large := small + strings.Repeat(" ", web.LargeBody)
 	require.Equal(t, http.StatusCreated, f.do("POST", "/api/v1/push", large).Code)
-	others := f.server.largeBodies.NewHold()
+	others := f.server.env.LargeBodies.NewHold()
 	require.True(t, others.TryResize(all), "the admission was released")
 	require.Equal(t, http.StatusCreated, f.do("POST", "/api/v1/push", small).Code)
 	require.Contains(t, f.do("POST", "/api/v1/push", large).Body.String(), `"reason":"overloaded"`)

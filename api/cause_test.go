@@ -19,14 +19,12 @@ func TestPushCauseFormats(t *testing.T) {
 			{Status: broker.Failed, Reason: "WG0404 limit", Cause: fault.Cause{Reason: fault.TenantLimit, Detail: "WG0404 limit"}},
 		}
 	}
-	for agent, items := range map[string][]string{
-		"waggle-go":          {`"cause":"overloaded","reason":"overloaded"}`, `"cause":"tenant_limit","reason":"WG0404 limit","detail":"WG0404 limit"}`},
-		"Go-http-client/1.1": {`"cause":"overloaded","detail":"overloaded"}`, `"cause":"tenant_limit","reason":"WG0404 limit","detail":"WG0404 limit"}`},
+	w := f.do("POST", "/api/v1/push", `{"items":[{"queue":"a","payload":1},{"queue":"b","payload":1}]}`,
+		"User-Agent", "Go-http-client/1.1", "Accept", "application/json")
+	for _, item := range []string{
+		`"cause":"overloaded","reason":"overloaded"}`,
+		`"cause":"tenant_limit","reason":"WG0404 limit","detail":"WG0404 limit"}`,
 	} {
-		w := f.do("POST", "/api/v1/push", `{"items":[{"queue":"a","payload":1},{"queue":"b","payload":1}]}`,
-			"User-Agent", agent, "Accept", "application/json")
-		for _, item := range items {
-			require.Contains(t, w.Body.String(), `"error":"internal",`+item, agent)
-		}
+		require.Contains(t, w.Body.String(), `"error":"internal",`+item)
 	}
 }

@@ -1,15 +1,26 @@
 package api
 
 import (
+	"encoding/json"
 	"net/http"
 
+	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 )
 
+// clusterHandlers describes the cluster and steers its leader.
+type clusterHandlers struct {
+	cluster     Cluster
+	spool       Spool
+	auth        *auth.Verifier
+	tenantClaim string
+}
+
 // showCluster is GET /api/v1/cluster.
-func (s *Server) showCluster(x *exchange) {
-	view := s.parts.Cluster.View()
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+func (s *clusterHandlers) showCluster(x *web.Exchange) {
+	view := s.cluster.View()
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendField(dst, `{"self":`, view.Self)
 		dst = appendField(dst, `,"clusterId":`, view.ClusterID)
 		dst = appendList(dst, `,"members":`, view.Members, appendMember)
@@ -22,14 +33,14 @@ func (s *Server) showCluster(x *exchange) {
 			dst = append(dst, '}')
 		}
 		dst = appendCount(dst, `,"registered":`, int64(view.Registered))
-		if claims := s.parts.Auth.UncheckedClaims(); len(claims) > 0 {
+		if claims := s.auth.UncheckedClaims(); len(claims) > 0 {
 			dst = appendStrings(dst, `,"uncheckedClaims":`, claims)
 		}
-		if s.parts.Auth.AcceptsKeys() {
+		if s.auth.AcceptsKeys() {
 			dst = append(dst, `,"apiKeys":true`...)
 		}
-		if s.parts.Auth.AcceptsTokens() {
-			dst = appendField(dst, `,"tenantClaim":`, s.settings.TenantClaim)
+		if s.auth.AcceptsTokens() {
+			dst = appendField(dst, `,"tenantClaim":`, s.tenantClaim)
 		}
 		if view.IgnoresAPIKeys {
 			dst = append(dst, `,"ignoresApiKeys":true`...)
@@ -62,44 +73,23 @@ func appendMember(dst []byte, m *Member) []byte {
 }
 
 // showSchema is GET /api/v1/cluster/schema. The JSON names are those of `waggle migrate status --output json`.
-func (s *Server) showSchema(x *exchange) {
-	query := parseQuery(x.r.URL.RawQuery)
-	status, err := s.parts.Cluster.Schema(x.r.Context(), query.looseFlag("brief"))
+func (s *clusterHandlers) showSchema(x *web.Exchange) {
+	query := parseQuery(x.R.URL.RawQuery)
+	status, err := s.cluster.Schema(x.Context(), query.looseFlag("brief"))
 	if err != nil {
-		x.failBroker("schema not read", err)
+		x.FailBroker("schema not read", err)
 		return
 	}
-	x.show(http.StatusOK, status, nil)
+	x.Show(http.StatusOK, status, nil)
 }
 
-// showExchange is GET /internal/api/shared-state/stats and /internal/api/inter-instance/stats. sequence_rejections is 0:
-// sequence numbers detect lost frames, and never cause a rejection.
-func (s *Server) showExchange(x *exchange) {
-	stats := s.parts.Cluster.Exchange()
-	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = appendField(dst, `{"server_id":`, s.settings.ServerID)
-		if stats == nil {
-			dst = append(dst, `,"enabled":false,"running":false,"reason":"no_peers","peer_count":0,"peers":[]`...)
-			return s.appendSwitches(dst)
-		}
-		dst = appendCount(dst, `,"transport":"tcp-mesh","port":`, int64(stats.Port))
-		dst = appendCount(dst, `,"peer_count":`, int64(len(stats.Peers)))
-		dst = appendStrings(dst, `,"peers":`, stats.Peers)
-		dst = appendCount(dst, `,"servers_alive":`, int64(stats.Alive))
-		dst = appendCount(dst, `,"servers_dead":`, int64(stats.Dead))
-		dst = appendCount(dst, `,"eph_members":`, s.ephemeralMembers())
-		dst = appendCount(dst, `,"messages_sent":`, stats.Sent)
-		dst = appendCount(dst, `,"messages_received":`, stats.Received)
-		dst = appendCount(dst, `,"messages_dropped":`, stats.Dropped)
-		dst = appendCount(dst, `,"signature_failures":`, stats.BadSignatures)
-		dst = appendCount(dst, `,"handshake_failures":`, stats.BadHandshakes)
-		dst = append(dst, `,"sequence_rejections":0,"enabled":true,"running":true`...)
-		return s.appendSwitches(dst)
-	})
-}
-
-// appendSwitches ends an answer with the switches of the cluster.
-func (s *Server) appendSwitches(dst []byte) []byte {
-	dst = appendFlag(dst, `,"maintenance_mode":`, s.spoolStatus().Maintenance)
-	return append(appendFlag(dst, `,"pop_maintenance_mode":`, s.parts.Broker.PopsPaused()), '}')
+// appendSpool adds the "spool" field to an open object, if there is a spool. File names and reasons are left to showSpool.
+func (s *clusterHandlers) appendSpool(dst []byte) []byte {
+	if s.spool == nil {
+		return dst
+	}
+	status := s.spool.Status()
+	status.Kept = nil
+	encoded, _ := json.Marshal(status) // only numbers and booleans
+	return append(append(dst, `,"spool":`...), encoded...)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature/pushitem"
 	"waggle/internal/domain/compact"
@@ -20,26 +21,26 @@ var (
 	contentCompactV3 = []string{compact.MediaTypeV3}
 )
 
-func (x *exchange) acceptsCompact() bool {
-	return strings.HasPrefix(x.r.Header.Get("Accept"), compact.MediaType)
+func acceptsCompact(x *web.Exchange) bool {
+	return strings.HasPrefix(x.R.Header.Get("Accept"), compact.MediaType)
 }
 
 // acceptsCompactPop reports whether the client reads a version of the encoding that can express the response.
-func (x *exchange) acceptsCompactPop(answer *broker.PopAnswer, ackResults []byte) bool {
-	if !x.acceptsCompact() {
+func acceptsCompactPop(x *web.Exchange, answer *broker.PopAnswer, ackResults []byte) bool {
+	if !acceptsCompact(x) {
 		return false
 	}
-	return !needsCompactV2(answer, ackResults) || x.acceptsCompactV2()
+	return !needsCompactV2(answer, ackResults) || acceptsCompactV2(x)
 }
 
-func (x *exchange) acceptsCompactV2() bool {
-	return strings.Contains(x.r.Header.Get("Accept"), compact.MediaTypeV2)
+func acceptsCompactV2(x *web.Exchange) bool {
+	return strings.Contains(x.R.Header.Get("Accept"), compact.MediaTypeV2)
 }
 
 // usesCompactV3 reports whether the response has uncounted attempts, and the client can read them.
-func (x *exchange) usesCompactV3(answer *broker.PopAnswer) bool {
+func usesCompactV3(x *web.Exchange, answer *broker.PopAnswer) bool {
 	hasUncounted := slices.ContainsFunc(answer.Parts, func(part broker.PopPart) bool { return len(part.Uncounted) > 0 })
-	return hasUncounted && strings.Contains(x.r.Header.Get("Accept"), compact.MediaTypeV3)
+	return hasUncounted && strings.Contains(x.R.Header.Get("Accept"), compact.MediaTypeV3)
 }
 
 func hasWire(answer *broker.PopAnswer) bool {
@@ -59,46 +60,48 @@ func needsCompactV2(answer *broker.PopAnswer, ackResults []byte) bool {
 }
 
 // checkBroker lets a producer stay with the process that has spooled its messages, even behind a load balancer.
-func (x *exchange) checkBroker() bool {
-	if wanted := x.r.Header.Get(compact.IfBrokerHeader); wanted != "" && wanted != x.server.instance[0] {
-		x.fail(http.StatusMisdirectedRequest, "this is not the broker named in "+compact.IfBrokerHeader+"; nothing was stored", "other_broker")
+func (s *pushHandlers) checkBroker(x *web.Exchange) bool {
+	if wanted := x.R.Header.Get(compact.IfBrokerHeader); wanted != "" && wanted != s.instance[0] {
+		x.Fail(http.StatusMisdirectedRequest, "this is not the broker named in "+compact.IfBrokerHeader+
+			"; nothing was stored", "other_broker")
 		return false
 	}
-	x.w.Header()[compact.BrokerHeader] = x.server.instance
+	x.W.Header()[compact.BrokerHeader] = s.instance
 	return true
 }
 
 // writeCompactPush returns false if the response has to be JSON.
-func (x *exchange) writeCompactPush(results []broker.PushResult) bool {
-	if !x.acceptsCompact() || slices.ContainsFunc(results, func(r broker.PushResult) bool { return r.Status == broker.Failed }) {
+func writeCompactPush(x *web.Exchange, results []broker.PushResult) bool {
+	if !acceptsCompact(x) ||
+		slices.ContainsFunc(results, func(r broker.PushResult) bool { return r.Status == broker.Failed }) {
 		return false
 	}
-	b := takeBuffer()
-	defer b.release()
+	b := web.TakeBuffer()
+	defer b.Release()
 	for i := range results {
-		b.data = append(compact.AppendField(b.data, string(results[i].Status)), results[i].MessageID[:]...)
+		b.Data = append(compact.AppendField(b.Data, string(results[i].Status)), results[i].MessageID[:]...)
 	}
-	x.begin(http.StatusCreated, contentCompact, len(b.data))
-	_ = x.write(b.data)
+	x.Begin(http.StatusCreated, contentCompact, len(b.Data))
+	_ = x.Write(b.Data)
 	return true
 }
 
 // writeCompactPop sends large responses in pieces, like writePop.
-func (x *exchange) writeCompactPop(answer *broker.PopAnswer, ackResults []byte) {
-	b, count := takeBuffer(), 0
-	defer b.release()
+func writeCompactPop(x *web.Exchange, answer *broker.PopAnswer, ackResults []byte) {
+	b, count := web.TakeBuffer(), 0
+	defer b.Release()
 	for i := range answer.Parts {
 		count += len(answer.Parts[i].Messages)
 	}
 
-	dst, content := b.data, contentCompact
-	isV2 := needsCompactV2(answer, ackResults) || x.acceptsCompactV2() && hasWire(answer)
+	dst, content := b.Data, contentCompact
+	isV2 := needsCompactV2(answer, ackResults) || acceptsCompactV2(x) && hasWire(answer)
 	if isV2 {
 		content = contentCompactV2
 		dst = compact.AppendField(dst, ackResults)
 		dst = compact.AppendField(dst, string(answer.Delivery))
 	}
-	isV3 := isV2 && x.usesCompactV3(answer)
+	isV3 := isV2 && usesCompactV3(x, answer)
 	if isV3 {
 		content = contentCompactV3
 	}
@@ -107,11 +110,11 @@ func (x *exchange) writeCompactPop(answer *broker.PopAnswer, ackResults []byte) 
 	dst = compact.AppendNumber(dst, count)
 
 	flush := func(length int) error {
-		if x.status == 0 {
-			x.begin(http.StatusOK, content, length)
+		if x.Status == 0 {
+			x.Begin(http.StatusOK, content, length)
 		}
-		b.data, dst = dst, dst[:0]
-		return x.write(b.data)
+		b.Data, dst = dst, dst[:0]
+		return x.Write(b.Data)
 	}
 	for i := range answer.Parts {
 		part := &answer.Parts[i]

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/internal/domain/grant"
@@ -17,26 +18,26 @@ import (
 )
 
 // configure is POST /api/v1/configure.
-func (s *Server) configure(x *exchange) {
-	request, ok := parseBody(x, x.readConfigure)
-	if !ok || !x.may(grant.ToConfigure(request.Queue)) {
+func (s *queueHandlers) configure(x *web.Exchange) {
+	request, ok := parseRequest(x, readConfigure)
+	if !ok || !x.May(grant.ToConfigure(request.Queue)) {
 		return
 	}
-	request.Tenant = x.tenant
-	request.RefuseUnused = !s.settings.StrictQueen
-	request.RequireKey = !s.settings.StrictQueen
-	answer, err := s.parts.Broker.Configure(x.r.Context(), request)
+	request.Tenant = x.Tenant
+	request.RefuseUnused = !x.StrictQueen()
+	request.RequireKey = !x.StrictQueen()
+	answer, err := s.broker.Configure(x.Context(), request)
 	if err != nil {
-		s.failConfigure(x, err)
+		failConfigure(x, err)
 		return
 	}
 	options, err := json.Marshal(answer.Options)
 	if err != nil {
-		s.failConfigure(x, fmt.Errorf("encode options: %w", err))
+		failConfigure(x, fmt.Errorf("encode options: %w", err))
 		return
 	}
-	x.warnOfOptions(answer.Warnings)
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.WarnOfOptions(answer.Warnings)
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendID(dst, `{"configured":true,"queueId":`, answer.QueueID)
 		dst = appendField(dst, `,"partitionId":null,"queue":`, request.Queue)
 		dst = appendField(dst, `,"namespace":`, answer.Namespace)
@@ -52,12 +53,12 @@ func (s *Server) configure(x *exchange) {
 	})
 }
 
-func (s *Server) failConfigure(x *exchange, err error) {
+func failConfigure(x *web.Exchange, err error) {
 	var invalid *broker.InvalidOptionError
 	var conflict *broker.StorageConflictError
 	switch {
 	case errors.As(err, &conflict):
-		x.answer(http.StatusConflict, func(dst []byte) []byte {
+		x.Answer(http.StatusConflict, func(dst []byte) []byte {
 			dst = appendField(dst, `{"error":`, conflict.Error())
 			dst = appendField(dst, `,"code":`, conflict.Code)
 			if len(conflict.Brokers) > 0 {
@@ -66,20 +67,21 @@ func (s *Server) failConfigure(x *exchange, err error) {
 			return append(dst, '}')
 		})
 	case errors.As(err, &invalid):
-		x.answer(http.StatusBadRequest, func(dst []byte) []byte {
+		x.Answer(http.StatusBadRequest, func(dst []byte) []byte {
 			dst = appendField(dst, `{"error":`, invalid.Error())
 			dst = appendStrings(dst, `,"invalid":`, invalid.Invalid)
 			return append(dst, '}')
 		})
 	case errors.Is(err, broker.ErrKeyedMessages):
-		x.fail(http.StatusConflict, err.Error(), "keyed_messages")
+		x.Fail(http.StatusConflict, err.Error(), "keyed_messages")
 	case errors.Is(err, broker.ErrQueueExists):
-		x.fail(http.StatusConflict, err.Error(), "queue_exists")
+		x.Fail(http.StatusConflict, err.Error(), "queue_exists")
 	case errors.Is(err, broker.ErrVersionConflict):
-		x.fail(http.StatusConflict, err.Error(), "version_conflict")
+		x.Fail(http.StatusConflict, err.Error(), "version_conflict")
 	default:
-		s.logger.Warn("configure failed", zap.String("code", "WG0507"), zap.String("request_id", x.requestID()), zap.Error(err))
-		x.failServer(failureText("configure failed", err), err)
+		x.Logger().Warn("configure failed", zap.String("code", "WG0507"), zap.String("request_id", x.RequestID()),
+			zap.Error(err))
+		x.FailServer(web.FailureText("configure failed", err), err)
 	}
 }
 
@@ -91,7 +93,7 @@ func appendStrings(dst []byte, before string, texts []string) []byte {
 
 // readConfigure reads the body. Options may stand in "options" or beside it; the former win. Its errors are texts for
 // the client.
-func (x *exchange) readConfigure(data []byte) (request broker.ConfigureRequest, err error) {
+func readConfigure(x *web.Exchange, data []byte) (request broker.ConfigureRequest, err error) {
 	fields, err := readObject(data)
 	if err != nil {
 		return request, badBody(err)
@@ -137,11 +139,11 @@ func (x *exchange) readConfigure(data []byte) (request broker.ConfigureRequest, 
 	for _, name := range [...]string{"queue", "namespace", "task", "mode", "ifVersion", "createOnly", "options"} {
 		delete(fields, name)
 	}
-	for _, name := range configuredFields {
+	for _, name := range web.ConfiguredFields {
 		delete(fields, name)
 	}
 	for name, value := range options {
-		if err := x.refusal(overriddenOption(fields, name, value)); err != nil {
+		if err := x.Refusal(overriddenOption(fields, name, value)); err != nil {
 			return request, err
 		}
 		fields[name] = value
@@ -151,13 +153,13 @@ func (x *exchange) readConfigure(data []byte) (request broker.ConfigureRequest, 
 }
 
 // overriddenOption describes an option that has another value beside "options", or returns nil.
-func overriddenOption(beside map[string]any, name string, value any) *ignoredError {
+func overriddenOption(beside map[string]any, name string, value any) *web.IgnoredError {
 	other, isSent := beside[name]
 	isEcho := name == "storage" && other == "segments" // a response has it there
 	if !isSent || isEcho || reflect.DeepEqual(other, value) {
 		return nil
 	}
-	return repeatedName(spelling.Clip(name, maxQuotedName), "the body and its options")
+	return web.RepeatedName(spelling.Clip(name, web.MaxQuotedName), "the body and its options")
 }
 
 // liftNames moves namespace and task out of the options, where they may stand too. As an option, null means the

@@ -5,31 +5,32 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 )
 
 func TestConfigureEchoesTheStoredState(t *testing.T) {
 	t.Parallel()
-	f := setup(t)
-	f.answer = broker.ConfigureAnswer{
-		QueueID: uuid.MustParse("8d0b5a2e-1111-4222-8333-944444444444"), Namespace: "n", Task: `t"`, OptionsVersion: 4,
-		Options: storedOptions(), Ignored: []string{"foo", "bar"},
-	}
-	w := f.do("POST", "/api/v1/configure", `{"queue":"bills","namespace":null,"task":null,"options":{"leaseTime":300}}`)
-	f.requireJSON(w, http.StatusOK, `{"configured":true,"queueId":"8d0b5a2e-1111-4222-8333-944444444444","partitionId":null,"queue":"bills",`+
-		`"namespace":"n","task":"t\"","storage":"segments","options":`+storedOptionsText+
-		`,"optionsVersion":4,"ignored":["foo","bar"]}`)
-	f.answer.Ignored = nil
+	f := setup(t, likeQueen, withDatabase)
+	const body = `{"queue":"bills","namespace":"n","task":"t\"","options":{"leaseTime":7,"foo":1}}`
+	w := f.do("POST", "/api/v1/configure", body)
+
+	stored, err := f.parts.Reader.Queue(t.Context(), broker.DefaultTenant, "bills")
+	require.NoError(t, err)
+	require.Contains(t, string(stored.Options), `"leaseTime":7`)
+	f.requireJSON(w, http.StatusOK, fmt.Sprintf(`{"configured":true,"queueId":%q,"partitionId":null,"queue":"bills",`+
+		`"namespace":"n","task":"t\"","storage":"segments","options":%s,"optionsVersion":%d,"ignored":["foo"]}`,
+		stored.ID, stored.Options, stored.OptionsVersion))
 	require.Contains(t, f.do("POST", "/api/v1/configure", `{"queue":""}`).Body.String(), `"ignored":[]}`)
 }
 
-func TestConfigureRequestsReachTheBrokerWithTheirTypes(t *testing.T) {
+func TestConfigureRequestsKeepTheirTypes(t *testing.T) {
 	t.Parallel()
 	f := setup(t, likeQueen)
 	text := func(s string) *string { return &s }
@@ -45,10 +46,10 @@ func TestConfigureRequestsReachTheBrokerWithTheirTypes(t *testing.T) {
 		`{"queue":"é/\"","namespace":"n","task":""}`:                              {Queue: `é/"`, Namespace: text("n"), Task: text(""), Options: map[string]any{}},
 		`{"queue":"q","namespace":"n","options":{"namespace":"m","task":null}}`:   {Queue: "q", Namespace: text("m"), Task: text(""), Options: map[string]any{}},
 	} {
-		w := f.do("POST", "/api/v1/configure", body)
-		require.Equal(t, http.StatusOK, w.Code, "%s: %s", body, w.Body)
-		want.Tenant = broker.DefaultTenant
-		require.Equal(t, want, f.asked, body)
+		x, _ := f.exchange("POST", "/api/v1/configure")
+		request, err := readConfigure(x, []byte(body))
+		require.NoError(t, err, body)
+		require.Equal(t, want, request, body)
 	}
 }
 
@@ -77,21 +78,22 @@ func TestBadConfiguresAreRefused(t *testing.T) {
 		require.Equal(t, text, answer.Error, body)
 		require.Equal(t, http.StatusBadRequest, w.Code, body)
 	}
-	require.Zero(t, f.asked)
 }
 
 func TestConfigureFailures(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
-	const body = `{"queue":"q","ifVersion":2}`
+	fail := func() *httptest.ResponseRecorder {
+		return f.respond("POST", "/api/v1/configure", func(x *web.Exchange) { failConfigure(x, f.err) })
+	}
 	f.err = fmt.Errorf("configure: %w", &broker.InvalidOptionError{Invalid: []string{"leaseTime"}, Reason: "leaseTime cannot be x"})
-	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusBadRequest, `{"error":"leaseTime cannot be x","invalid":["leaseTime"]}`)
+	f.requireJSON(fail(), http.StatusBadRequest, `{"error":"leaseTime cannot be x","invalid":["leaseTime"]}`)
 	f.err = fmt.Errorf("configure: %w", broker.ErrVersionConflict)
-	w := f.do("POST", "/api/v1/configure", body)
+	w := fail()
 	require.Equal(t, http.StatusConflict, w.Code)
 	require.Contains(t, w.Body.String(), `"code":"version_conflict"`)
 	f.err = errors.New("timeout")
-	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusInternalServerError, `{"error":"configure failed: timeout","reason":"internal"}`)
+	f.requireJSON(fail(), http.StatusInternalServerError, `{"error":"configure failed: timeout","reason":"internal"}`)
 	f.err = broker.Unavailable(errors.New("refused"))
-	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusInternalServerError, `{"error":"pool","reason":"database_unreachable"}`)
+	f.requireJSON(fail(), http.StatusInternalServerError, `{"error":"pool","reason":"database_unreachable"}`)
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/client"
 	"waggle/feature"
 	"waggle/feature/connector/inbound"
@@ -20,103 +21,86 @@ const (
 
 	// inboundMemory bounds the bytes that requests to HTTP sources hold together.
 	inboundMemory = 256 << 20
-	// defaultInboundBytes is the body limit of Connectors that are not sourceConnectors.
-	defaultInboundBytes = 1 << 20
 )
 
-// Connectors are a broker's outboxes, sources and destinations.
+// Connectors are a broker's outboxes, sources and destinations. With a spool, the HTTP sources fall back to it.
 type Connectors interface {
 	List(ctx context.Context) client.Connectors
 	Failed(ctx context.Context, outbox string) ([]client.FailedOutboxRow, error)
 	Retry(ctx context.Context, outbox, id string) (int64, error)
-	// Receive authenticates and stores a request to an HTTP source, and reports whether its message is new.
-	Receive(ctx context.Context, source string, header http.Header, body []byte) (bool, error)
-}
-
-// sourceConnectors are Connectors whose HTTP sources have limits of their own, and more outcomes than Receive.
-type sourceConnectors interface {
-	// BodyLimit returns the size limit of a source's requests, or refuses an unknown source.
+	// ReplayOutbox does one part of a replay. Its result has a cursor if more remains.
+	ReplayOutbox(ctx context.Context, outbox string, replay client.OutboxReplay) (client.OutboxReplayResult, error)
+	// BodyLimit returns the size limit of an HTTP source's requests, or refuses an unknown source.
 	BodyLimit(source string) (int64, error)
-	// Accept authenticates and stores a request.
+	// Accept authenticates and stores a request to an HTTP source.
 	Accept(ctx context.Context, request inbound.Request) (inbound.Reply, error)
 }
 
-// basicSources makes sourceConnectors of any Connectors.
-type basicSources struct{ Connectors }
-
-// BodyLimit implements sourceConnectors.
-func (basicSources) BodyLimit(string) (int64, error) { return defaultInboundBytes, nil }
-
-// Accept implements sourceConnectors.
-func (b basicSources) Accept(ctx context.Context, request inbound.Request) (inbound.Reply, error) {
-	stored, err := b.Receive(ctx, request.Source, request.Header, request.Body)
-	if stored {
-		return inbound.Reply{Status: inbound.Stored}, err
-	}
-	return inbound.Reply{Status: inbound.Duplicate}, err
+// connectorHandlers serves HTTP sources and manages outboxes.
+type connectorHandlers struct {
+	connectors Connectors
+	inbound    *inbound.Memory
 }
 
-func (s *Server) connectorRoutes() []*route {
-	routes := []*route{
-		connectorFamily.route("/api/v1/cluster/connectors", featureMethods{http.MethodGet: func(x *exchange, _ []byte) error {
-			return x.result(s.parts.Connectors.List(x.r.Context()), nil)
-		}}),
-		connectorFamily.route("/api/v1/system/outboxes/:name/failed", featureMethods{http.MethodGet: func(x *exchange, _ []byte) error {
-			return x.result(s.parts.Connectors.Failed(x.r.Context(), x.names[0]))
-		}}),
+func (s *connectorHandlers) connectorRoutes() []*web.Route {
+	routes := []*web.Route{
+		connectorFamily.route("/api/v1/cluster/connectors",
+			featureMethods{http.MethodGet: func(x *web.Exchange, _ []byte) error {
+				return answerResult(x, s.connectors.List(x.Context()), nil)
+			}}),
+		connectorFamily.route("/api/v1/system/outboxes/:name/failed",
+			featureMethods{http.MethodGet: func(x *web.Exchange, _ []byte) error {
+				rows, err := s.connectors.Failed(x.Context(), x.Names[0])
+				return answerResult(x, rows, err)
+			}}),
 		connectorFamily.route("/api/v1/system/outboxes/:name/retry", featureMethods{http.MethodPost: s.retryOutbox}),
 		connectorFamily.route("/api/v1/system/outboxes/:name/replay", featureMethods{http.MethodPost: s.replayOutbox}),
-		{pattern: "/inbox/:source", neutral: true, methods: map[string]handler{http.MethodPost: s.receive}},
+		{Pattern: "/inbox/:source", Neutral: true, Methods: map[string]web.Handler{http.MethodPost: s.receive}},
 	}
 	for _, r := range routes {
-		r.scoped = false
+		r.Scoped = false
 	}
 	return routes
 }
 
-func (x *exchange) result(value any, err error) error {
+func answerResult(x *web.Exchange, value any, err error) error {
 	if err == nil {
-		x.marshal(value, nil)
+		x.Marshal(value, nil)
 	}
 	return err
 }
 
-func (s *Server) retryOutbox(x *exchange, _ []byte) error {
-	id := parseQuery(x.r.URL.RawQuery).loose("id")
+func (s *connectorHandlers) retryOutbox(x *web.Exchange, _ []byte) error {
+	id := parseQuery(x.R.URL.RawQuery).loose("id")
 	if err := checkName("id", id); err != nil {
 		return connectorFamily.invalid("bad_name", err)
 	}
-	retried, err := s.parts.Connectors.Retry(x.r.Context(), x.names[0], id)
-	x.recordOutbox("outbox.retry", retried, audit.Values{"id": id}, err)
-	return x.result(map[string]int64{"retried": retried}, err)
+	retried, err := s.connectors.Retry(x.Context(), x.Names[0], id)
+	recordOutbox(x, "outbox.retry", retried, audit.Values{"id": id}, err)
+	return answerResult(x, map[string]int64{"retried": retried}, err)
 }
 
-func (s *Server) receive(x *exchange) {
+func (s *connectorHandlers) receive(x *web.Exchange) {
 	reply, err := s.accept(x)
 	limited, isLimited := errors.AsType[*inbound.RateLimited](err)
 	switch {
 	case isLimited:
-		x.w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(limited.Wait.Seconds()))))
-		x.show(http.StatusTooManyRequests, &feature.Error{Code: "rate_limited", Detail: limited.Error()}, nil)
+		x.W.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(limited.Wait.Seconds()))))
+		x.Show(http.StatusTooManyRequests, &feature.Error{Code: "rate_limited", Detail: limited.Error()}, nil)
 	case err != nil:
 		connectorFamily.fail(x, err)
 	case reply.Plain:
-		x.w.Header().Set("X-Content-Type-Options", "nosniff") // the text comes from the request
-		x.text(reply.HTTPStatus(), reply.Text)
+		x.W.Header().Set("X-Content-Type-Options", "nosniff") // the text comes from the request
+		x.Text(reply.HTTPStatus(), reply.Text)
 	default:
-		x.show(reply.HTTPStatus(), reply, nil)
+		x.Show(reply.HTTPStatus(), reply, nil)
 	}
 }
 
 // accept does not use the shared body memory, which an unauthenticated sender could otherwise occupy.
-func (s *Server) accept(x *exchange) (inbound.Reply, error) {
-	sources, ok := s.parts.Connectors.(sourceConnectors)
-	if !ok {
-		sources = basicSources{s.parts.Connectors}
-	}
-
-	name := x.names[0]
-	limit, err := sources.BodyLimit(name)
+func (s *connectorHandlers) accept(x *web.Exchange) (inbound.Reply, error) {
+	name := x.Names[0]
+	limit, err := s.connectors.BodyLimit(name)
 	if err != nil {
 		return inbound.Reply{}, err
 	}
@@ -127,12 +111,12 @@ func (s *Server) accept(x *exchange) (inbound.Reply, error) {
 	}
 	defer lease.Release()
 
-	body, err := x.readInbound(lease, limit)
+	body, err := readInbound(x, lease, limit)
 	if err != nil {
 		return inbound.Reply{}, err
 	}
-	request := inbound.Request{Source: name, Header: sentHeaders(x.r), Body: body, Lease: lease}
-	return sources.Accept(x.r.Context(), request)
+	request := inbound.Request{Source: name, Header: sentHeaders(x.R), Body: body, Lease: lease}
+	return s.connectors.Accept(x.Context(), request)
 }
 
 // sentHeaders restores the headers that Go's server moves into fields, so that a source's settings can name them.
@@ -148,17 +132,17 @@ func sentHeaders(r *http.Request) http.Header {
 }
 
 // readInbound returns the body as it was sent, or a refusal.
-func (x *exchange) readInbound(lease *inbound.Lease, limit int64) ([]byte, error) {
+func readInbound(x *web.Exchange, lease *inbound.Lease, limit int64) ([]byte, error) {
 	size := limit
-	if x.r.ContentLength >= 0 {
-		size = min(limit, x.r.ContentLength)
+	if x.R.ContentLength >= 0 {
+		size = min(limit, x.R.ContentLength)
 	}
 
-	interrupt := func() { _ = http.NewResponseController(x.w).SetReadDeadline(time.Now()) }
-	upload := lease.Upload(http.MaxBytesReader(x.w, x.r.Body, limit), interrupt)
+	interrupt := func() { _ = http.NewResponseController(x.W).SetReadDeadline(time.Now()) }
+	upload := lease.Upload(http.MaxBytesReader(x.W, x.R.Body, limit), interrupt)
 	body, err := lease.Read(upload, size)
 	if errors.Is(err, budget.ErrEvicted) {
-		x.w.Header()["Connection"] = closing
+		x.W.Header()["Connection"] = web.Closing
 		return nil, inbound.ErrBusy
 	}
 	if err == nil || errors.Is(err, inbound.ErrBusy) {

@@ -11,28 +11,36 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/internal/web"
 	"waggle/feature/connector/inbound"
 )
 
 // takingSources store every request.
 type takingSources struct{ Connectors }
 
-func (takingSources) Receive(context.Context, string, http.Header, []byte) (bool, error) {
-	return true, nil
+func (takingSources) BodyLimit(string) (int64, error) { return 1 << 20, nil }
+
+func (takingSources) Accept(context.Context, inbound.Request) (inbound.Reply, error) {
+	return inbound.Reply{Status: inbound.Stored}, nil
+}
+
+// setupSources returns a server that has only HTTP sources, and their memory.
+func setupSources(t *testing.T, bytes int64) (*fixture, *inbound.Memory) {
+	f := setup(t)
+	sources := &connectorHandlers{connectors: takingSources{}, inbound: inbound.NewMemory(bytes)}
+	f.server.router = web.NewRouter(sources.connectorRoutes())
+	return f, sources.inbound
 }
 
 func TestAFloodedSourceLeavesRoomForOthers(t *testing.T) {
 	t.Parallel()
-	f := setup(t)
-	f.server.parts.Connectors = takingSources{}
-	f.server.router = newRouter(f.server.connectorRoutes())
-	f.server.inbound = inbound.NewMemory(1 << 20)
+	f, memory := setupSources(t, 1<<20)
 
 	for range 50 { // each returns its memory
 		require.Equal(t, http.StatusAccepted, f.do("POST", "/inbox/flooded", "1").Code)
 	}
 	for range 50 {
-		_, _ = f.server.inbound.Lease("flooded") // the later ones are refused
+		_, _ = memory.Lease("flooded") // the later ones are refused
 	}
 
 	refused := f.do("POST", "/inbox/flooded", "1")
@@ -43,10 +51,7 @@ func TestAFloodedSourceLeavesRoomForOthers(t *testing.T) {
 
 func TestSlowUploadsDoNotUseUpTheShareOfASource(t *testing.T) {
 	t.Parallel()
-	f := setup(t)
-	f.server.parts.Connectors = takingSources{}
-	f.server.router = newRouter(f.server.connectorRoutes())
-	f.server.inbound = inbound.NewMemory(200 << 10) // the share holds one request
+	f, _ := setupSources(t, 200<<10) // the share holds one request
 	server := httptest.NewServer(f.server)
 	defer server.Close()
 

@@ -13,7 +13,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/feature/job"
+	"waggle/feature/kv"
+	"waggle/feature/step"
+	"waggle/feature/task"
 	"waggle/feature/timer"
 	"waggle/internal/domain/copyinfo"
 	"waggle/internal/domain/payload"
@@ -25,8 +29,17 @@ const copyTimeout = 25 * time.Second
 
 var errBadCopyAfter = job.Invalid("after must be the nextAfter of the previous page of this part")
 
-func (s *Server) copyRoutes() []*route {
-	return []*route{
+// copyHandlers exports and imports unfinished work.
+type copyHandlers struct {
+	kv     *kv.Service
+	timers *timer.Service
+	tasks  *task.Service
+	steps  *step.Service
+	jobs   *job.Service
+}
+
+func (s *copyHandlers) copyRoutes() []*web.Route {
+	return []*web.Route{
 		taskRoute("/api/v1/resources/copy", s.exportWork, nil),
 		taskRoute("/api/v1/copy", nil, s.importWork),
 	}
@@ -34,18 +47,18 @@ func (s *Server) copyRoutes() []*route {
 
 // export is the request for one page of a queue's unfinished work.
 type export struct {
-	parts        *Parts
+	services     *copyHandlers
 	tenant       uuid.UUID
 	queue, after string
 }
 
 // exportWork is GET /api/v1/resources/copy.
-func (s *Server) exportWork(ctx context.Context, x *exchange, _ []byte) (any, error) {
+func (s *copyHandlers) exportWork(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
-	e := export{parts: &s.parts, tenant: x.tenant, queue: parameters.text("queue"), after: parameters.text("after")}
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
+	e := export{services: s, tenant: x.Tenant, queue: parameters.text("queue"), after: parameters.text("after")}
 	part := copyinfo.Part(parameters.text("part"))
 	partition := parameters.text("partition")
 	before := parameters.text("before")
@@ -56,7 +69,7 @@ func (s *Server) exportWork(ctx context.Context, x *exchange, _ []byte) (any, er
 	if e.queue == "" {
 		return nil, job.Invalid("queue is required")
 	}
-	if _, err := s.parts.Jobs.CheckCopies(ctx); err != nil {
+	if _, err := s.jobs.CheckCopies(ctx); err != nil {
 		return nil, err
 	}
 
@@ -89,7 +102,7 @@ func (e export) replays(ctx context.Context) (page copyinfo.Page, err error) {
 		return page, errBadCopyAfter
 	}
 
-	page.Replays, err = e.parts.Steps.ExportReplays(ctx, e.tenant, e.queue, partition, offset)
+	page.Replays, err = e.services.steps.ExportReplays(ctx, e.tenant, e.queue, partition, offset)
 	if len(page.Replays) == copyinfo.PageRows {
 		last := &page.Replays[len(page.Replays)-1]
 		page.NextAfter = fmt.Sprintf("%d:%s", last.Offset, last.Partition)
@@ -104,7 +117,7 @@ func (e export) messages(ctx context.Context, partition, before string) (page co
 		return page, job.Invalid("after and before must be offsets; after is -1 at first")
 	}
 
-	offsets, messages, err := e.parts.Steps.ExportMessages(ctx, e.tenant, e.queue, partition, after+1, end)
+	offsets, messages, err := e.services.steps.ExportMessages(ctx, e.tenant, e.queue, partition, after+1, end)
 	for i := range messages {
 		record := appendRecord(nil, offsets[i], &messages[i], true)
 		record = appendCount(record, `,"ts":`, messages[i].CreatedAt.UnixMilli())
@@ -122,7 +135,7 @@ func (e export) steps(ctx context.Context) (page copyinfo.Page, err error) {
 		}
 	}
 
-	page.Steps, next, err = e.parts.Steps.ExportSteps(ctx, e.tenant, e.queue, after)
+	page.Steps, next, err = e.services.steps.ExportSteps(ctx, e.tenant, e.queue, after)
 	if next != uuid.Nil {
 		page.NextAfter = next.String()
 	}
@@ -138,7 +151,7 @@ func (e export) signals(ctx context.Context) (page copyinfo.Page, err error) {
 		return page, nil
 	}
 
-	page.Signals, err = e.parts.Steps.ExportSignals(ctx, e.tenant, app, e.after)
+	page.Signals, err = e.services.steps.ExportSignals(ctx, e.tenant, app, e.after)
 	if len(page.Signals) > 0 {
 		page.NextAfter = page.Signals[len(page.Signals)-1].Name
 	}
@@ -152,7 +165,7 @@ func (e export) unique(ctx context.Context) (page copyinfo.Page, _ error) {
 	}
 
 	var next []byte
-	page.Unique, next, err = e.parts.Tasks.ExportUnique(ctx, e.tenant, e.queue, after)
+	page.Unique, next, err = e.services.tasks.ExportUnique(ctx, e.tenant, e.queue, after)
 	page.NextAfter = hex.EncodeToString(next)
 	return page, err
 }
@@ -161,7 +174,7 @@ func (e export) timers(ctx context.Context) (page copyinfo.Page, _ error) {
 	if checkName("after", e.after) != nil {
 		return page, errBadCopyAfter
 	}
-	timers, err := e.parts.Timers.Export(ctx, timer.ID{Tenant: e.tenant, Queue: e.queue, Key: e.after})
+	timers, err := e.services.timers.Export(ctx, timer.ID{Tenant: e.tenant, Queue: e.queue, Key: e.after})
 	if err != nil {
 		return page, err
 	}
@@ -186,7 +199,7 @@ func (e export) timers(ctx context.Context) (page copyinfo.Page, _ error) {
 
 // operationOf returns the operation that schedules the same timer.
 func (e export) operationOf(t *timer.Timer) ([]byte, error) {
-	message, err := e.parts.Timers.Unpack(t)
+	message, err := e.services.timers.Unpack(t)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature"
 	"waggle/feature/job"
@@ -19,7 +20,7 @@ import (
 )
 
 // importWork is POST /api/v1/copy.
-func (s *Server) importWork(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *copyHandlers) importWork(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 
@@ -31,8 +32,8 @@ func (s *Server) importWork(ctx context.Context, x *exchange, body []byte) (any,
 		return nil, err
 	}
 
-	response := copyinfo.Imported{KeepsSubjects: x.mayNameSubjects()}
-	if response.CanEncrypt, err = s.parts.Jobs.CheckCopies(ctx); err != nil {
+	response := copyinfo.Imported{KeepsSubjects: mayNameSubjects(x)}
+	if response.CanEncrypt, err = s.jobs.CheckCopies(ctx); err != nil {
 		return nil, err
 	}
 	if len(request.items)+len(request.timers)+len(request.kv) > 0 {
@@ -41,44 +42,44 @@ func (s *Server) importWork(ctx context.Context, x *exchange, body []byte) (any,
 		}
 	}
 	if len(request.Steps)+len(request.Jobs)+len(request.Signals)+len(request.Unique) > 0 {
-		err = s.importJobState(ctx, x.tenant, &request.Import)
+		err = s.importJobState(ctx, x.Tenant, &request.Import)
 	}
 	return response, err
 }
 
 // mayNameSubjects reports whether the caller could also create a credential for any subject.
-func (x *exchange) mayNameSubjects() bool {
-	return x.identity == nil || x.identity.Roles.May(auth.Admin)
+func mayNameSubjects(x *web.Exchange) bool {
+	return x.Identity == nil || x.Identity.Roles.May(auth.Admin)
 }
 
 // importMessages commits the items, timers and key-value operations, and returns the versions of those keys.
-func (s *Server) importMessages(ctx context.Context, x *exchange, request *importRequest) ([]int64, error) {
-	copied := &job.Copied{Tenant: x.tenant, Queue: request.Queue, IDs: request.IDs}
+func (s *copyHandlers) importMessages(ctx context.Context, x *web.Exchange, request *importRequest) ([]int64, error) {
+	copied := &job.Copied{Tenant: x.Tenant, Queue: request.Queue, IDs: request.IDs}
 	for i := range request.items {
 		copied.Messages = append(copied.Messages, broker.Accepted{
-			PushItem: request.items[i], Tenant: x.tenant, ID: request.IDs[i], ProducerSub: x.producerSub,
+			PushItem: request.items[i], Tenant: x.Tenant, ID: request.IDs[i], ProducerSub: x.ProducerSub,
 		})
 	}
 
-	keys, err := s.parts.KV.Prepare(ctx, x.tenant, request.kv)
+	keys, err := s.kv.Prepare(ctx, x.Tenant, request.kv)
 	if err != nil {
 		return nil, err
 	}
 	copied.Riders = append(copied.Riders, keys)
 
 	if len(request.timers) > 0 {
-		timers, err := s.parts.Timers.Prepare(ctx, x.tenant, x.producerSub, request.timers)
+		timers, err := s.timers.Prepare(ctx, x.Tenant, x.ProducerSub, request.timers)
 		if err != nil {
 			return nil, err
 		}
-		timers.Continue(request.Timers, x.mayNameSubjects())
+		timers.Continue(request.Timers, mayNameSubjects(x))
 		for i := range request.Timers {
 			copied.IDs = append(copied.IDs, request.Timers[i].ID)
 		}
 		copied.Riders = append(copied.Riders, timers)
 	}
 
-	if err := s.parts.Jobs.StoreCopied(ctx, copied); err != nil {
+	if err := s.jobs.StoreCopied(ctx, copied); err != nil {
 		return nil, importRefusal(err, keys)
 	}
 	versions := make([]int64, len(keys.Results))
@@ -102,21 +103,21 @@ func importRefusal(err error, keys *kv.Request) error {
 }
 
 // importJobState stores the steps before the jobs and the signals, which depend on them.
-func (s *Server) importJobState(ctx context.Context, tenant uuid.UUID, request *copyinfo.Import) (err error) {
+func (s *copyHandlers) importJobState(ctx context.Context, tenant uuid.UUID, request *copyinfo.Import) (err error) {
 	app, _ := taskinfo.AppOf(request.Queue)
 	in := job.Name{Tenant: tenant, Queue: request.Queue, Group: request.Group, Partition: request.Partition}
 
 	if len(request.Steps) > 0 {
-		err = s.parts.Steps.ImportSteps(ctx, tenant, request.Queue, request.Steps)
+		err = s.steps.ImportSteps(ctx, tenant, request.Queue, request.Steps)
 	}
 	if err == nil && len(request.Jobs) > 0 {
-		err = s.parts.Steps.ImportJobs(ctx, s.parts.Jobs, in, request.Jobs)
+		err = s.steps.ImportJobs(ctx, s.jobs, in, request.Jobs)
 	}
 	if err == nil && len(request.Signals) > 0 {
-		err = s.parts.Steps.ImportSignals(ctx, tenant, app, request.Signals)
+		err = s.steps.ImportSignals(ctx, tenant, app, request.Signals)
 	}
 	if err == nil && len(request.Unique) > 0 {
-		err = s.parts.Tasks.ImportUnique(ctx, tenant, request.Unique)
+		err = s.tasks.ImportUnique(ctx, tenant, request.Unique)
 	}
 	if err != nil {
 		return err

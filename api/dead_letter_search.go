@@ -1,73 +1,59 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"net/http"
 
-	"github.com/google/uuid"
-
+	"waggle/api/internal/web"
 	"waggle/feature/admin"
 	"waggle/internal/domain/taskinfo"
 )
 
-// deadLetterSearcher is the optional part of DeadLetterStore. Without it, its route returns 404.
-type deadLetterSearcher interface {
-	SearchDeadLetters(context.Context, uuid.UUID, admin.DeadLetterSearch) (admin.FoundDeadLetters, error)
-}
-
-var _ deadLetterSearcher = (*admin.Reader)(nil)
-
-func (s *Server) deadLetterSearchRoutes() []*route {
-	read := func(serve handler) map[string]handler {
-		limited := s.inTurn(serve)
-		return map[string]handler{http.MethodGet: limited, http.MethodHead: limited}
+func (s *deadLetterHandlers) deadLetterSearchRoutes() []*web.Route {
+	read := func(serve web.Handler) map[string]web.Handler {
+		limited := s.turns.Limit(serve)
+		return map[string]web.Handler{http.MethodGet: limited, http.MethodHead: limited}
 	}
 	letters := read(s.searchDeadLetters)
 	letters[http.MethodDelete] = s.deleteDeadLettersBefore
-	return []*route{
-		{pattern: "/api/v1/resources/dead-letters", scoped: true, methods: letters},
-		{pattern: "/api/v1/resources/dead-letters/by-task", scoped: true, methods: read(s.searchDeadLettersByTask)},
+	return []*web.Route{
+		{Pattern: "/api/v1/resources/dead-letters", Scoped: true, Methods: letters},
+		{Pattern: "/api/v1/resources/dead-letters/by-task", Scoped: true, Methods: read(s.searchDeadLettersByTask)},
 	}
 }
 
 // searchDeadLetters is GET /api/v1/resources/dead-letters.
-func (s *Server) searchDeadLetters(x *exchange) { s.serveDeadLetterSearch(x, "") }
+func (s *deadLetterHandlers) searchDeadLetters(x *web.Exchange) { s.serveDeadLetterSearch(x, "") }
 
 // searchDeadLettersByTask is GET /api/v1/resources/dead-letters/by-task. Brokers up to 0.5.0 would ignore a new
 // parameter of the other route, but they refuse this one.
-func (s *Server) searchDeadLettersByTask(x *exchange) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func (s *deadLetterHandlers) searchDeadLettersByTask(x *web.Exchange) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	task := parameters.text("task")
 	if err := errors.Join(parameters.err, taskinfo.CheckName("task", task)); err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 	s.serveDeadLetterSearch(x, task)
 }
 
 // serveDeadLetterSearch takes an empty task for all dead letters.
-func (s *Server) serveDeadLetterSearch(x *exchange, task string) {
-	search, err := readDeadLetterSearch(parseQuery(x.r.URL.RawQuery))
+func (s *deadLetterHandlers) serveDeadLetterSearch(x *web.Exchange, task string) {
+	search, err := readDeadLetterSearch(parseQuery(x.R.URL.RawQuery))
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
-		return
-	}
-	searcher, ok := s.parts.DeadLetters.(deadLetterSearcher)
-	if !ok {
-		noSuchRoute(x)
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
 	search.Task = task
-	found, err := searcher.SearchDeadLetters(x.r.Context(), x.tenant, search)
+	found, err := s.reader.SearchDeadLetters(x.Context(), x.Tenant, search)
 	switch {
 	case errors.Is(err, admin.ErrBadAfter):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	case err != nil:
-		x.failBroker("search dead letters failed", err)
+		x.FailBroker("search dead letters failed", err)
 	default:
-		x.answer(http.StatusOK, func(dst []byte) []byte { return appendFoundDeadLetters(dst, &found) })
+		x.Answer(http.StatusOK, func(dst []byte) []byte { return appendFoundDeadLetters(dst, &found) })
 	}
 }
 

@@ -5,7 +5,9 @@ import (
 	"net/http"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
+	"waggle/broker"
 	"waggle/feature/admin"
 )
 
@@ -14,32 +16,42 @@ const (
 	maxDeadLetters     = 10_000
 )
 
+// deadLetterHandlers lists, replays and deletes dead letters.
+type deadLetterHandlers struct {
+	broker *broker.Broker
+	reader *admin.Reader
+	turns  web.Turns
+}
+
 // listDeadLetters is GET /api/v1/dlq.
-func (s *Server) listDeadLetters(x *exchange) {
-	q := parseQuery(x.r.URL.RawQuery)
-	filter := admin.DeadLetterFilter{
-		Queue:  q.loose("queue"),
-		Group:  q.loose("consumerGroup"),
-		Limit:  min(q.looseNumber("limit", defaultDeadLetters), maxDeadLetters),
-		Offset: q.looseNumber("offset", 0),
-	}
+func (s *deadLetterHandlers) listDeadLetters(x *web.Exchange) {
+	filter := readDeadLetterFilter(parseQuery(x.R.URL.RawQuery))
 	if err := errors.Join(checkName("queue", filter.Queue), checkGroup(filter.Group)); err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 	filter.Group = groupName(filter.Group)
-	letters, err := s.parts.Reads.DeadLetters(x.r.Context(), x.tenant, filter)
+	letters, err := s.reader.DeadLetters(x.Context(), x.Tenant, filter)
 	if err != nil {
-		x.failBroker("list dead letters failed", err)
+		x.FailBroker("list dead letters failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendList(dst, `{"messages":`, letters, appendDeadLetter)
 		dst = appendCount(dst, `,"pagination":{"limit":`, int64(filter.Limit))
 		dst = appendCount(dst, `,"offset":`, int64(filter.Offset))
 		dst = appendCount(dst, `},"total":`, int64(len(letters)))
 		return append(dst, '}')
 	})
+}
+
+func readDeadLetterFilter(q query) admin.DeadLetterFilter {
+	return admin.DeadLetterFilter{
+		Queue:  q.loose("queue"),
+		Group:  q.loose("consumerGroup"),
+		Limit:  min(q.looseNumber("limit", defaultDeadLetters), maxDeadLetters),
+		Offset: q.looseNumber("offset", 0),
+	}
 }
 
 func appendDeadLetter(dst []byte, letter *admin.DeadLetter) []byte {

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,11 +11,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/google/uuid"
-
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/client"
 	"waggle/feature"
+	"waggle/feature/cron"
 	"waggle/internal/domain/grant"
 )
 
@@ -30,38 +29,40 @@ const (
 
 var errDeclarationKind = errors.New("kind must be queue, group or schedule")
 
-// Declarations lists and previews the configuration of queues and groups. *broker.Broker implements it.
-type Declarations interface {
-	DeclaredQueues(ctx context.Context, tenant uuid.UUID, after string, limit int) ([]broker.DeclaredQueue, error)
-	DeclaredGroups(ctx context.Context, tenant uuid.UUID, queue, group string, n int) ([]broker.DeclaredGroup, error)
-	PreviewQueue(ctx context.Context, request broker.ConfigureRequest, earlier int64,
-	) (before, after broker.DeclaredQueue, err error)
-	PreviewGroup(ctx context.Context, request broker.ConfigureGroupRequest, earlier int64) (broker.GroupPreview, error)
+// declarationHandlers serves `waggle export` and `waggle apply`.
+type declarationHandlers struct {
+	broker    *broker.Broker
+	schedules *cron.Service
+	turns     web.Turns
 }
 
-func (s *Server) declarationRoutes() []*route {
-	list := s.inTurn(s.listDeclarations)
-	return []*route{
+func (s *declarationHandlers) declarationRoutes() []*web.Route {
+	list := s.turns.Limit(s.listDeclarations)
+	return []*web.Route{
 		{
-			pattern: "/api/v1/resources/declarations", scoped: true,
-			methods: map[string]handler{http.MethodGet: list, http.MethodHead: list},
+			Pattern: "/api/v1/resources/declarations", Scoped: true,
+			Methods: map[string]web.Handler{http.MethodGet: list, http.MethodHead: list},
 		},
-		{pattern: "/api/v1/configure/preview", scoped: true, methods: map[string]handler{http.MethodPost: s.preview}},
+		{
+			Pattern: "/api/v1/configure/preview", Scoped: true,
+			Methods: map[string]web.Handler{http.MethodPost: s.preview},
+		},
 	}
 }
 
 // declarationLister reads the page that follows a position, and returns what the caller may see of it. It moves the
 // position to the end of the page, and reports whether more may follow.
-type declarationLister func(after *client.Declaration) (visible []client.Declaration, more bool, err error)
+type declarationLister func(x *web.Exchange, after *client.Declaration) (visible []client.Declaration, more bool,
+	err error)
 
 // listDeclarations is GET /api/v1/resources/declarations. It has no cursor, which could name a hidden queue.
-func (s *Server) listDeclarations(x *exchange) {
-	q := parseQuery(x.r.URL.RawQuery)
+func (s *declarationHandlers) listDeclarations(x *web.Exchange) {
+	q := parseQuery(x.R.URL.RawQuery)
 	after := client.Declaration{Queue: q.loose("afterQueue"), Name: q.loose("afterName")}
 	list := map[string]declarationLister{
-		client.DeclaredQueue:    x.declaredQueues,
-		client.DeclaredGroup:    x.declaredGroups,
-		client.DeclaredSchedule: x.declaredSchedules,
+		client.DeclaredQueue:    s.declaredQueues,
+		client.DeclaredGroup:    s.declaredGroups,
+		client.DeclaredSchedule: s.declaredSchedules,
 	}[cmp.Or(q.loose("kind"), client.DeclaredQueue)]
 
 	err := errors.Join(checkName("afterQueue", after.Queue), checkStoredName("afterName", after.Name))
@@ -69,18 +70,18 @@ func (s *Server) listDeclarations(x *exchange) {
 		err = errDeclarationKind
 	}
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
 	var page []client.Declaration
 	for more := true; more && len(page) == 0; {
-		if page, more, err = list(&after); err != nil {
-			x.failDeclaration(err)
+		if page, more, err = list(x, &after); err != nil {
+			failDeclaration(x, err)
 			return
 		}
 	}
-	x.marshal(append([]client.Declaration{}, page...), nil)
+	x.Marshal(append([]client.Declaration{}, page...), nil)
 }
 
 // checkStoredName allows the control characters that a group's name may have.
@@ -91,35 +92,39 @@ func checkStoredName(what, name string) error {
 	return nil
 }
 
-func (x *exchange) failDeclaration(err error) {
+func failDeclaration(x *web.Exchange, err error) {
 	if refusal, ok := errors.AsType[*feature.Error](err); ok {
-		x.fail(refusal.Status, refusal.Detail, refusal.Code)
+		x.Fail(refusal.Status, refusal.Detail, refusal.Code)
 		return
 	}
-	x.failBroker("read configuration failed", err)
+	x.FailBroker("read configuration failed", err)
 }
 
-func (x *exchange) declaredQueues(after *client.Declaration) (visible []client.Declaration, more bool, err error) {
-	queues, err := x.server.parts.Declarations.DeclaredQueues(x.r.Context(), x.tenant, after.Queue, declarationPage)
+func (s *declarationHandlers) declaredQueues(
+	x *web.Exchange, after *client.Declaration,
+) (visible []client.Declaration, more bool, err error) {
+	queues, err := s.broker.DeclaredQueues(x.Context(), x.Tenant, after.Queue, declarationPage)
 	for _, q := range queues {
 		after.Queue = q.Name
 		d := client.Declaration{Kind: client.DeclaredQueue, Queue: q.Name, Settings: settingsObject(q.Options)}
 		if q.HasProtocolSettings {
 			d.Note = "settings that only Kafka or SQS clients use are not shown, and apply keeps them"
 		}
-		if x.access.Allows(grant.ToInspect(q.Name)) {
+		if x.Access.Allows(grant.ToInspect(q.Name)) {
 			visible = append(visible, d)
 		}
 	}
 	return visible, len(queues) == declarationPage, err
 }
 
-func (x *exchange) declaredGroups(after *client.Declaration) (visible []client.Declaration, more bool, err error) {
-	source := x.server.parts.Declarations
-	groups, err := source.DeclaredGroups(x.r.Context(), x.tenant, after.Queue, after.Name, declarationPage)
+func (s *declarationHandlers) declaredGroups(
+	x *web.Exchange, after *client.Declaration,
+) (visible []client.Declaration, more bool, err error) {
+	source := s.broker
+	groups, err := source.DeclaredGroups(x.Context(), x.Tenant, after.Queue, after.Name, declarationPage)
 	for _, g := range groups {
 		after.Queue, after.Name = g.Queue, g.Name
-		if x.access.Allows(grant.ToInspect(g.Queue)) {
+		if x.Access.Allows(grant.ToInspect(g.Queue)) {
 			visible = append(visible, declaredGroup(g))
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/api/internal/web"
+	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/client"
 	"waggle/fault"
@@ -36,7 +38,7 @@ func readPreview(data []byte) (r previewRequest, err error) {
 	if len(data) > maxPreviewBytes {
 		return r, fmt.Errorf("a declaration has at most %d bytes", maxPreviewBytes)
 	}
-	if err := checkJSON(data); err != nil {
+	if err := jsonwire.Check(data); err != nil {
 		return r, badBody(err)
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
@@ -50,30 +52,30 @@ func readPreview(data []byte) (r previewRequest, err error) {
 
 // preview is POST /api/v1/configure/preview. The checks stop at their first refusal, so it repeats them without the
 // refused settings to find the other problems.
-func (s *Server) preview(x *exchange) {
+func (s *declarationHandlers) preview(x *web.Exchange) {
 	request, ok := parseBody(x, readPreview)
 	if !ok {
 		return
 	}
-	check := map[string]func(*previewRequest, *client.Preview) error{
-		client.DeclaredQueue:    x.previewQueue,
-		client.DeclaredGroup:    x.previewGroup,
-		client.DeclaredSchedule: x.previewSchedule,
+	check := map[string]func(*web.Exchange, *previewRequest, *client.Preview) error{
+		client.DeclaredQueue:    s.previewQueue,
+		client.DeclaredGroup:    s.previewGroup,
+		client.DeclaredSchedule: s.previewSchedule,
 	}[request.Kind]
 	if check == nil {
-		x.fail(http.StatusBadRequest, errDeclarationKind.Error(), "")
+		x.Fail(http.StatusBadRequest, errDeclarationKind.Error(), "")
 		return
 	}
 
 	var preview client.Preview
-	for err := check(&request, &preview); err != nil; err = check(&request, &preview) {
-		if x.lacksGrant(err) {
+	for err := check(x, &request, &preview); err != nil; err = check(x, &request, &preview) {
+		if x.LacksGrant(err) {
 			return
 		}
 
 		problems := request.problemsOf(err, preview.Before)
 		if problems == nil {
-			x.failDeclaration(err)
+			failDeclaration(x, err)
 			return
 		}
 		if !request.drop(problems, &preview) {
@@ -84,7 +86,7 @@ func (s *Server) preview(x *exchange) {
 	if len(preview.Problems) > 0 {
 		preview.After, preview.Warnings = nil, nil
 	}
-	x.marshal(preview, nil)
+	x.Marshal(preview, nil)
 }
 
 // drop records the first problem of each setting, and reports whether it has removed a setting from the request.
@@ -194,8 +196,8 @@ func invalidSetting(name string, err error) error {
 }
 
 // checkPreviewedQueue checks the grant and the name.
-func (x *exchange) checkPreviewedQueue(name string) error {
-	if err := x.access.Check(grant.ToManage(name)); err != nil {
+func checkPreviewedQueue(x *web.Exchange, name string) error {
+	if err := x.Access.Check(grant.ToManage(name)); err != nil {
 		return err
 	}
 	if name == "" {
@@ -207,13 +209,13 @@ func (x *exchange) checkPreviewedQueue(name string) error {
 	return nil
 }
 
-func (x *exchange) previewQueue(r *previewRequest, p *client.Preview) error {
-	if err := x.checkPreviewedQueue(r.Queue); err != nil {
+func (s *declarationHandlers) previewQueue(x *web.Exchange, r *previewRequest, p *client.Preview) error {
+	if err := checkPreviewedQueue(x, r.Queue); err != nil {
 		return err
 	}
 
-	request := broker.ConfigureRequest{Tenant: x.tenant, Queue: r.Queue, Options: map[string]any{}}
-	request.RefuseUnused = !x.server.settings.StrictQueen
+	request := broker.ConfigureRequest{Tenant: x.Tenant, Queue: r.Queue, Options: map[string]any{}}
+	request.RefuseUnused = !x.StrictQueen()
 	for name, raw := range r.Settings {
 		value, err := readScalar(raw)
 		if err != nil {
@@ -225,7 +227,7 @@ func (x *exchange) previewQueue(r *previewRequest, p *client.Preview) error {
 		return invalidSetting(leadingSetting(err, r.Settings), err)
 	}
 
-	before, after, err := x.server.parts.Declarations.PreviewQueue(x.r.Context(), request, int64(r.Earlier))
+	before, after, err := s.broker.PreviewQueue(x.Context(), request, int64(r.Earlier))
 	p.Exists, p.Version = before.Version != 0, before.Version
 	p.Before, p.After = settingsObject(before.Options), settingsObject(after.Options)
 	p.Warnings = findingsOf(ineffective.QueueOptions(after.Options, request.Options))
@@ -233,8 +235,8 @@ func (x *exchange) previewQueue(r *previewRequest, p *client.Preview) error {
 	return err
 }
 
-func (x *exchange) previewGroup(r *previewRequest, p *client.Preview) error {
-	if err := x.checkPreviewedQueue(r.Queue); err != nil {
+func (s *declarationHandlers) previewGroup(x *web.Exchange, r *previewRequest, p *client.Preview) error {
+	if err := checkPreviewedQueue(x, r.Queue); err != nil {
 		return err
 	}
 	if err := checkDeclaredGroup(r.Name); err != nil {
@@ -243,16 +245,16 @@ func (x *exchange) previewGroup(r *previewRequest, p *client.Preview) error {
 
 	p.Before = groupObject(broker.GroupSettings{})
 	r.dropUnknown(p)
-	request := broker.ConfigureGroupRequest{Tenant: x.tenant, Queue: r.Queue, Group: r.Name}
+	request := broker.ConfigureGroupRequest{Tenant: x.Tenant, Queue: r.Queue, Group: r.Name}
 	for _, name := range slices.Sorted(maps.Keys(r.Settings)) {
-		if err := x.readGroupSetting(r.Settings, name, &request); err != nil {
+		if err := readGroupSetting(x, r.Settings, name, &request); err != nil {
 			return invalidSetting(name, err)
 		}
 	}
 
-	group, err := x.server.parts.Declarations.PreviewGroup(x.r.Context(), request, int64(r.Earlier))
+	group, err := s.broker.PreviewGroup(x.Context(), request, int64(r.Earlier))
 	p.Exists, p.Before, p.After = group.Exists, groupObject(group.Before), groupObject(group.After)
-	p.Warnings = x.groupWarnings(group.After)
+	p.Warnings = s.groupWarnings(x, group.After)
 	return err
 }
 
@@ -274,10 +276,10 @@ func findingsOf(warnings []string) (findings []client.PreviewFinding) {
 	return findings
 }
 
-func (x *exchange) groupWarnings(s broker.GroupSettings) []client.PreviewFinding {
-	warnings := findingsOf(ineffectiveSettings(s))
-	if jobs := x.server.parts.JobLeases; jobs != nil && s.MaxOpen > jobs.HighestMaxOpen() {
-		text := fmt.Sprintf("counts as %d on this broker; give the brokers more memory", jobs.HighestMaxOpen())
+func (s *declarationHandlers) groupWarnings(x *web.Exchange, settings broker.GroupSettings) []client.PreviewFinding {
+	warnings := findingsOf(ineffectiveSettings(settings))
+	if highest := s.broker.HighestMaxOpen(); settings.MaxOpen > highest {
+		text := fmt.Sprintf("counts as %d on this broker; give the brokers more memory", highest)
 		warnings = append(warnings, client.PreviewFinding{Setting: "maxOpen", Text: text})
 	}
 	return warnings

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/client"
@@ -54,7 +55,7 @@ func readDeclaredSchedule(name string, current, given object) (cron.Definition, 
 	r := fieldReader{object: fields}
 	fields["payload"] = json.RawMessage(strings.TrimSpace(r.text("payloadJSON", "{}")))
 	inBody := slices.Concat([]byte("["), fields["payload"], []byte("]")) // as deep as in the request that stores it
-	if r.err != nil || !json.Valid(fields["payload"]) || checkJSON(inBody) != nil {
+	if r.err != nil || !json.Valid(fields["payload"]) || jsonwire.Check(inBody) != nil {
 		return cron.Definition{}, errors.New("payloadJSON must be a string that holds valid JSON")
 	}
 
@@ -63,8 +64,8 @@ func readDeclaredSchedule(name string, current, given object) (cron.Definition, 
 }
 
 // storedSchedule returns nil if there is none of that name.
-func (x *exchange) storedSchedule(name string) (*cron.Definition, error) {
-	s, message, err := x.server.parts.Schedules.Get(x.r.Context(), x.tenant, name)
+func (s *declarationHandlers) storedSchedule(x *web.Exchange, name string) (*cron.Definition, error) {
+	stored, message, err := s.schedules.Get(x.Context(), x.Tenant, name)
 	if refusal, ok := errors.AsType[*feature.Error](err); ok && refusal.Status == http.StatusNotFound {
 		return nil, nil
 	}
@@ -72,20 +73,23 @@ func (x *exchange) storedSchedule(name string) (*cron.Definition, error) {
 		return nil, err
 	}
 	return &cron.Definition{
-		Name: name, Cron: s.Cron, Timezone: s.Timezone, CatchUp: s.CatchUp, Paused: s.NextAt == nil, Message: message,
+		Name: name, Cron: stored.Cron, Timezone: stored.Timezone, CatchUp: stored.CatchUp,
+		Paused: stored.NextAt == nil, Message: message,
 	}, nil
 }
 
 // declaredSchedules leaves the grants to the service.
-func (x *exchange) declaredSchedules(after *client.Declaration) (visible []client.Declaration, more bool, err error) {
-	schedules, more, err := x.server.parts.Schedules.List(x.r.Context(), x.tenant, after.Name, declarationPage)
+func (s *declarationHandlers) declaredSchedules(
+	x *web.Exchange, after *client.Declaration,
+) (visible []client.Declaration, more bool, err error) {
+	schedules, more, err := s.schedules.List(x.Context(), x.Tenant, after.Name, declarationPage)
 	if refusal, ok := errors.AsType[*feature.Error](err); ok && refusal.Code == "feature_gated" {
 		return nil, false, nil
 	}
 
 	for _, listed := range schedules {
 		after.Name = listed.Name
-		stored, err := x.storedSchedule(listed.Name)
+		stored, err := s.storedSchedule(x, listed.Name)
 		if err != nil {
 			return nil, false, err
 		}
@@ -99,19 +103,19 @@ func (x *exchange) declaredSchedules(after *client.Declaration) (visible []clien
 	return visible, more, err
 }
 
-func (x *exchange) previewSchedule(r *previewRequest, p *client.Preview) error {
+func (s *declarationHandlers) previewSchedule(x *web.Exchange, r *previewRequest, p *client.Preview) error {
 	if r.Name == "" || len(r.Name) > maxScheduleName || checkName("name", r.Name) != nil {
 		return invalidSetting("", fmt.Errorf("a name has 1 to %d bytes, without control characters", maxScheduleName))
 	}
 
-	stored, err := x.storedSchedule(r.Name)
+	stored, err := s.storedSchedule(x, r.Name)
 	if err != nil {
 		return err
 	}
 	p.Before = scheduleDefaults()
 	created := int64(r.Earlier) + 1
 	if stored != nil {
-		if err := grant.RequireStored(x.r.Context(), grant.ToManage(stored.Message.Queue)); err != nil {
+		if err := grant.RequireStored(x.Context(), grant.ToManage(stored.Message.Queue)); err != nil {
 			return err
 		}
 		p.Exists, p.Before, created = true, scheduleObject(*stored), 0
@@ -122,7 +126,7 @@ func (x *exchange) previewSchedule(r *previewRequest, p *client.Preview) error {
 	if err != nil {
 		return invalidSetting(leadingSetting(err, p.Before), err)
 	}
-	if err := x.access.Check(grant.ToManage(d.Message.Queue)); err != nil {
+	if err := x.Access.Check(grant.ToManage(d.Message.Queue)); err != nil {
 		return err
 	}
 
@@ -130,5 +134,5 @@ func (x *exchange) previewSchedule(r *previewRequest, p *client.Preview) error {
 	if len(p.Changed()) == 0 {
 		return nil
 	}
-	return x.server.parts.Schedules.Preview(x.r.Context(), x.tenant, d, created)
+	return s.schedules.Preview(x.Context(), x.Tenant, d, created)
 }

@@ -5,43 +5,42 @@ import (
 	"fmt"
 	"net/http"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature/admin"
 )
 
 // showDelivery is GET /api/v1/status/delivery: all that decides whether a group is given the messages of a queue. The queue
 // is a parameter and not a part of the path, because a name may end like any path below that of queues.
-func (s *Server) showDelivery(x *exchange) {
-	asked, err := readDelivery(parseQuery(x.r.URL.RawQuery))
+func (s *groupHandlers) showDelivery(x *web.Exchange) {
+	asked, err := readDelivery(parseQuery(x.R.URL.RawQuery))
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	if jobs := s.parts.JobLeases; jobs != nil {
-		asked.HighestMaxOpen = jobs.HighestMaxOpen()
-	}
+	asked.HighestMaxOpen = s.broker.HighestMaxOpen()
 
-	delivery, err := s.parts.Reads.Delivery(x.r.Context(), x.tenant, asked)
+	delivery, err := s.reader.Delivery(x.Context(), x.Tenant, asked)
 	switch {
 	case err != nil:
-		x.failBroker("delivery not read", err)
+		x.FailBroker("delivery not read", err)
 		return
 	case delivery == nil:
-		x.fail(http.StatusNotFound, "Queue not found", "queue_not_found")
+		x.Fail(http.StatusNotFound, "Queue not found", "queue_not_found")
 		return
 	case asked.Partition != nil && len(delivery.Partitions) == 0:
-		x.fail(http.StatusNotFound, "Partition not found", "partition_not_found")
+		x.Fail(http.StatusNotFound, "Partition not found", "partition_not_found")
 		return
 	}
 	here := &delivery.Consumers
-	here.ParkedHere, here.PoppedHere, err = s.parts.Broker.Consumers(x.r.Context(), x.tenant, asked.Queue, asked.Group)
+	here.ParkedHere, here.PoppedHere, err = s.broker.Consumers(x.Context(), x.Tenant, asked.Queue, asked.Group)
 	if err != nil {
-		x.failBroker("consumers not counted", err)
+		x.FailBroker("consumers not counted", err)
 		return
 	}
 	for i := range delivery.Partitions {
 		if lease := delivery.Partitions[i].Lease; lease != nil {
-			if consumer, known := s.parts.Broker.LeasedTo(lease.ID); known {
+			if consumer, known := s.broker.LeasedTo(lease.ID); known {
 				lease.Consumer = &admin.LeaseConsumer{
 					Address: consumer.Address, ForwardedFor: consumer.ForwardedFor,
 					UserAgent: consumer.UserAgent, Subject: consumer.Subject,
@@ -49,7 +48,7 @@ func (s *Server) showDelivery(x *exchange) {
 			}
 		}
 	}
-	x.marshal(delivery, nil)
+	x.Marshal(delivery, nil)
 }
 
 func readDelivery(q query) (asked admin.DeliveryQuestion, err error) {

@@ -1,6 +1,12 @@
 // Package api is the broker's HTTP layer. It routes and decodes requests, enforces limits and tenancy, and writes
-// responses. It contains no SQL or queue logic, and calls the rest of the broker through interfaces declared here, such
-// as Broker (data plane), Reads (administrative queries), Cluster and Health.
+// responses. It contains no SQL or queue logic.
+//
+// Server applies the checks that all requests share. Each group of routes is a struct, such as pushHandlers, that holds
+// only its services; handlers.go builds them, and routes.go lists their paths. Package web has the router, and what a
+// handler does with its request and response.
+//
+// Services are concrete types. The interfaces stand for what a spool replaces (DataPlane, Connectors), what node
+// implements (Cluster, Health and others), and two uses of the database, which this package does not import.
 //
 // Guarantees:
 //

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/internal/testkit/docgen"
 )
@@ -51,6 +52,6 @@ func groupSettingValues(t *testing.T, name, defaultValue string) string {
 	require.NoError(t, err, name)
 	return docgen.Range(valid, func(n int64) bool {
 		fields := object{name: strconv.AppendInt(nil, n, 10)}
-		return new(exchange).readGroupSetting(fields, name, &broker.ConfigureGroupRequest{}) == nil
+		return readGroupSetting(new(web.Exchange), fields, name, &broker.ConfigureGroupRequest{}) == nil
 	})
 }

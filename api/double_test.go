@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -17,16 +16,20 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/broker"
+	"waggle/broker/wireid"
 	"waggle/feature/admin"
+	"waggle/feature/workerfilter"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/longpoll"
+	"waggle/internal/testkit/featuretest"
+	"waggle/pg"
 	"waggle/pg/schema"
 )
 
-// double stands for everything behind the HTTP side: it notes what it was asked and answers what a test put in.
+// double stands for the data plane and the node: it notes what it was asked and answers what a test put in.
 type double struct {
-	Broker          // for what no test asks of it
-	StatisticsReads // likewise
-
 	mu       sync.Mutex // guards the notes, because servers call from many goroutines
 	tenant   uuid.UUID
 	sub      string
@@ -37,22 +40,12 @@ type double struct {
 	acked    []broker.AckItem
 	lease    string
 	seconds  int
-	asked    broker.ConfigureRequest
-	deleted  string
-	filter   admin.DeadLetterFilter
-	looked   string
 
 	push      func(ctx context.Context, items []broker.PushItem) []broker.PushResult
 	pop       func(ctx context.Context, request broker.PopRequest) (*broker.PopAnswer, error)
 	ackResult func(item broker.AckItem) broker.AckResult
 	extended  broker.ExtendResult
-	answer    broker.ConfigureAnswer
-	existed   bool
 	err       error
-
-	queues  []admin.QueueSummary
-	queue   *admin.QueueDetail
-	letters []admin.DeadLetter
 
 	exchanged   *Exchange
 	mesh        MeshStatus
@@ -75,7 +68,6 @@ type double struct {
 	fetched []broker.Fetched
 	changed []broker.ChangedEntry
 	changes broker.Changes
-	hinted  []string
 }
 
 func (d *double) Transact(_ context.Context, t broker.Transaction) ([]broker.OperationResult, error) {
@@ -92,8 +84,6 @@ func (d *double) ProcessMetrics() ProcessMetrics {
 	return ProcessMetrics{Uptime: 90 * time.Second, Requests: 7, Messages: 9, PoolSize: 4, PoolIdle: 3, Resident: 1, HeapTotal: 2, HeapUsed: 1, CPUUser: time.Second}
 }
 
-func (d *double) PopsPaused() bool { return d.paused }
-
 func (d *double) PopMaintenance(context.Context) (bool, error) { return d.paused, d.err }
 
 func (d *double) SetPopMaintenance(_ context.Context, on bool) error {
@@ -109,10 +99,6 @@ func (d *double) Fetch(_ context.Context, request broker.FetchRequest) ([]broker
 func (d *double) Changed(_ context.Context, tenant uuid.UUID, entries []broker.ChangedEntry) (broker.Changes, error) {
 	d.tenant, d.changed = tenant, entries
 	return d.changes, d.err
-}
-
-func (d *double) HandleWake(_ *uuid.UUID, queue, partition string) {
-	d.hinted = append(d.hinted, queue+"/"+partition)
 }
 
 func (d *double) Push(ctx context.Context, tenant uuid.UUID, producerSub string, items []broker.PushItem) []broker.PushResult {
@@ -162,38 +148,62 @@ func (d *double) Ack(_ context.Context, tenant uuid.UUID, group string, items []
 	return results
 }
 
-func (d *double) Extend(_ context.Context, tenant uuid.UUID, lease string, seconds int) (broker.ExtendResult, error) {
+func (d *double) ExtendJobs(
+	_ context.Context, tenant uuid.UUID, lease string, seconds int, _ []jobinfo.Progress,
+) (broker.ExtendResult, jobinfo.Renewal, error) {
 	d.tenant, d.lease, d.seconds = tenant, lease, seconds
-	return d.extended, d.err
+	return d.extended, jobinfo.Renewal{}, d.err
 }
 
-func (d *double) Configure(_ context.Context, request broker.ConfigureRequest) (broker.ConfigureAnswer, error) {
-	d.tenant, d.asked = request.Tenant, request
-	return d.answer, d.err
+func (d *double) AckAndPop(
+	ctx context.Context, group string, items []broker.AckItem, request broker.PopRequest,
+) ([]broker.AckResult, *broker.PopAnswer, error) {
+	results := d.Ack(ctx, request.Tenant, group, items)
+	answer, err := d.Pop(ctx, request)
+	return results, answer, err
 }
 
-func (d *double) DeleteQueue(_ context.Context, tenant uuid.UUID, queue string) (bool, error) {
-	d.tenant, d.deleted = tenant, queue
-	return d.existed, d.err
+func (d *double) Cycle(context.Context, broker.Cycle) (broker.CycleAnswer, error) {
+	return broker.CycleAnswer{}, broker.ErrNotFound
 }
 
-func (d *double) Queues(_ context.Context, tenant uuid.UUID) ([]admin.QueueSummary, error) {
-	d.tenant = tenant
-	return d.queues, d.err
+func (d *double) FilterVersion(*broker.PopRequest) string { return "" }
+
+func (d *double) SettleAfter(ctx context.Context) (context.Context, func() error) { return ctx, nil }
+
+func (d *double) AllowsLong() bool { return false }
+
+func (d *double) Forward(longpoll.Key) {}
+
+// parts returns those of a server that has no database.
+func (d *double) parts() Parts {
+	registry := prometheus.NewRegistry()
+	return Parts{
+		DataPlane: d, Cluster: d, Mesh: d, Health: d, Maintenance: d, Process: d, Settler: d,
+		Waits: longpoll.NewRegistry(d), Draining: func() bool { return d.draining },
+		Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
+	}
 }
 
-func (d *double) BriefQueues(ctx context.Context, tenant uuid.UUID, _ string) ([]admin.QueueSummary, error) {
-	return d.Queues(ctx, tenant)
+// addDatabase gives the parts a real broker and reader, for the routes that manage and describe.
+func addDatabase(t testing.TB, parts *Parts) *pg.DB {
+	t.Helper()
+	env := featuretest.New(t).Env
+	ids, err := wireid.NewCodec([]byte("key"))
+	require.NoError(t, err)
+
+	parts.Broker, parts.Reader = env.Broker, admin.NewReader(env.DB, ids, broker.ResolveOptions)
+	parts.WorkerFilters = &workerfilter.Registry{DB: env.DB, Groups: env.Broker}
+	parts.SpoolRegistry = env.DB
+	return env.DB
 }
 
-func (d *double) Queue(_ context.Context, tenant uuid.UUID, name string) (*admin.QueueDetail, error) {
-	d.tenant, d.looked = tenant, name
-	return d.queue, d.err
-}
+func withDatabase(f *fixture) { f.db = addDatabase(f.T, &f.parts) }
 
-func (d *double) DeadLetters(_ context.Context, tenant uuid.UUID, filter admin.DeadLetterFilter) ([]admin.DeadLetter, error) {
-	d.tenant, d.filter = tenant, filter
-	return d.letters, d.err
+// withStoredMessages is withDatabase, and replaces the double's data plane too.
+func withStoredMessages(f *fixture) {
+	withDatabase(f)
+	f.parts.DataPlane = f.parts.Broker
 }
 
 func (d *double) View() ClusterView { return d.view }
@@ -240,21 +250,13 @@ type fixture struct {
 	logger   *zap.Logger
 	settings Settings
 	auth     *auth.Verifier
+	parts    Parts
+	db       *pg.DB // nil without withDatabase
 }
 
 const clusterID = "6f1d0c52-3a4b-4c5d-8e6f-708192a3b4c5"
 
-// storedOptions are all options of a queue, in the types that they have once stored.
-func storedOptions() map[string]any {
-	return map[string]any{
-		"leaseTime": json.Number("300"), "retryLimit": 3, "retryDelay": 1000, "priority": int64(0), "maxSize": 0, "ttl": 3600,
-		"deadLetterQueue": true, "dlqAfterMaxRetries": true, "delayedProcessing": 0, "windowBuffer": 0, "retentionEnabled": false,
-		"retentionSeconds": 0, "completedRetentionSeconds": 0, "maxWaitTimeSeconds": 0, "encryptionEnabled": false, "minPopWaitTime": 0,
-		"dedupWindowSeconds": 3600, "retentionSinkHold": "", "retentionSinkHoldMaxSeconds": 604800,
-	}
-}
-
-// storedOptionsText is their JSON.
+// storedOptionsText is the JSON of some stored options.
 const storedOptionsText = `{"completedRetentionSeconds":0,"deadLetterQueue":true,"dedupWindowSeconds":3600,"delayedProcessing":0,` +
 	`"dlqAfterMaxRetries":true,"encryptionEnabled":false,"leaseTime":300,"maxSize":0,"maxWaitTimeSeconds":0,"minPopWaitTime":0,"priority":0,` +
 	`"retentionEnabled":false,"retentionSeconds":0,"retentionSinkHold":"","retentionSinkHoldMaxSeconds":604800,"retryDelay":1000,` +
@@ -263,18 +265,39 @@ const storedOptionsText = `{"completedRetentionSeconds":0,"deadLetterQueue":true
 func setup(t *testing.T, adjust ...func(*fixture)) *fixture {
 	t.Helper()
 	f := &fixture{T: t, double: &double{}, registry: prometheus.NewRegistry(), logger: zap.NewNop(), settings: Settings{Version: "0.1.0"}}
-	f.view.ClusterID, f.answer.Options = clusterID, storedOptions()
+	f.view.ClusterID, f.parts = clusterID, f.double.parts()
 	for _, change := range adjust {
 		change(f)
 	}
+	f.parts.Auth, f.parts.Logger, f.parts.Gatherer, f.parts.Registerer = f.auth, f.logger, f.registry, f.registry
+
 	var err error
-	f.server, err = New(f.settings, Parts{
-		Broker: f.double, Reads: f.double, Cluster: f.double, Mesh: f.double, Health: f.double, Maintenance: f.double, Process: f.double, Auth: f.auth,
-		Draining: func() bool { return f.draining },
-		Gatherer: f.registry, Registerer: f.registry, Logger: f.logger,
-	})
+	f.server, err = NewPartial(f.settings, f.parts)
 	require.NoError(t, err)
 	return f
+}
+
+// handlers returns new handlers on the parts of the server.
+func (f *fixture) handlers() *handlers {
+	f.settings.setDefaults()
+	return newHandlers(&f.settings, &f.parts, nil)
+}
+
+// exchange returns a request that passes no check, and the recorder of its response.
+func (f *fixture) exchange(method, target string, names ...string) (*web.Exchange, *httptest.ResponseRecorder) {
+	w := httptest.NewRecorder()
+	x := f.server.env.NewExchange(w, httptest.NewRequest(method, target, nil))
+	x.Tenant, x.Names = broker.DefaultTenant, names
+	return x, w
+}
+
+// respond returns what a part of a handler responds.
+func (f *fixture) respond(method, target string, handle web.Handler) *httptest.ResponseRecorder {
+	f.Helper()
+	x, w := f.exchange(method, target)
+	handle(x)
+	RequireDescribed(f, method, target, w)
+	return w
 }
 
 // do sends one request past the network. Headers are name, value, name, value.
@@ -286,9 +309,7 @@ func (f *fixture) do(method, target, body string, headers ...string) *httptest.R
 	}
 	w := httptest.NewRecorder()
 	f.server.ServeHTTP(w, r)
-	if !isOptional(method, target) {
-		RequireDescribed(f, method, target, w)
-	}
+	RequireDescribed(f, method, target, w)
 	return w
 }
 

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature"
 	"waggle/feature/ephemeral"
@@ -24,41 +26,54 @@ const (
 
 // ephemeralRequest is a request whose queue has been validated.
 type ephemeralRequest struct {
-	*exchange
-	service *ephemeral.Service
-	ctx     context.Context
-	name    ephemeral.Name
-	body    []byte
-	fields  fieldReader
-	query   typed
+	*web.Exchange
+	handlers *ephemeralHandlers
+	service  *ephemeral.Service
+	ctx      context.Context
+	name     ephemeral.Name
+	body     []byte
+	fields   fieldReader
+	query    typed
 	// forwarded requests come from a peer and are served locally.
 	forwarded bool
 }
 
-func (s *Server) ephemeralRoutes() []*route {
-	at := func(method, path string, handle func(*ephemeralRequest) error) *route {
-		r := ephemeralFamily.route("/api/v1/ephemeral/"+path, featureMethods{method: func(x *exchange, body []byte) error {
-			e := &ephemeralRequest{exchange: x, service: s.parts.Ephemeral, ctx: x.r.Context(), body: body, forwarded: x.r.Header.Get(ForwardedHeader) != ""}
-			if e.read(path != "queues"); e.invalid() != nil {
-				return e.invalid()
-			}
-			if err := e.authorizeQueue(path); err != nil {
-				return err
-			}
-			if err := e.service.Admit(x.tenant); err != nil {
-				return err
-			}
-			if !e.forwarded {
-				e.service.Cluster.AwaitMembers(e.ctx)
-			}
-			return handle(e)
-		}})
-		delete(r.methods, http.MethodHead) // it would lose popped messages, and cannot be forwarded
+// ephemeralHandlers serves ephemeral queues.
+type ephemeralHandlers struct {
+	switches     switches.Board
+	ephemeral    *ephemeral.Service
+	popTimeout   time.Duration
+	maxBodyBytes int64
+}
+
+func (s *ephemeralHandlers) ephemeralRoutes() []*web.Route {
+	at := func(method, path string, handle func(*ephemeralRequest) error) *web.Route {
+		r := ephemeralFamily.route("/api/v1/ephemeral/"+path,
+			featureMethods{method: func(x *web.Exchange, body []byte) error {
+				e := &ephemeralRequest{
+					Exchange: x, handlers: s, service: s.ephemeral, ctx: x.Context(), body: body,
+					forwarded: x.R.Header.Get(ForwardedHeader) != "",
+				}
+				if e.read(path != "queues"); e.invalid() != nil {
+					return e.invalid()
+				}
+				if err := e.authorizeQueue(path); err != nil {
+					return err
+				}
+				if err := e.service.Admit(x.Tenant); err != nil {
+					return err
+				}
+				if !e.forwarded {
+					e.service.Cluster.AwaitMembers(e.ctx)
+				}
+				return handle(e)
+			}})
+		delete(r.Methods, http.MethodHead) // it would lose popped messages, and cannot be forwarded
 		return r
 	}
 	system := ephemeralFamily.route("/api/v1/system/ephemeral", featureMethods{http.MethodGet: s.showEphemeral, http.MethodPost: s.switchEphemeral})
-	system.scoped = false
-	return []*route{
+	system.Scoped = false
+	return []*web.Route{
 		at(http.MethodPost, "push", (*ephemeralRequest).push), at(http.MethodGet, "pop", (*ephemeralRequest).pop), at(http.MethodPost, "ack", (*ephemeralRequest).ack),
 		at(http.MethodPost, "configure", (*ephemeralRequest).configure), at(http.MethodPost, "reset", (*ephemeralRequest).reset),
 		at(http.MethodDelete, "queue/:queue", (*ephemeralRequest).delete), at(http.MethodGet, "queues", (*ephemeralRequest).list),
@@ -68,9 +83,9 @@ func (s *Server) ephemeralRoutes() []*route {
 
 func (e *ephemeralRequest) read(needsQueue bool) {
 	e.fields.object, _ = objectOf(e.body)
-	e.query.query = parseQuery(e.r.URL.RawQuery)
-	if e.name = (ephemeral.Name{Tenant: e.tenant, Queue: e.parameter("queue")}); len(e.names) > 0 {
-		e.name.Queue = e.checked("queue", e.names[0])
+	e.query.query = parseQuery(e.R.URL.RawQuery)
+	if e.name = (ephemeral.Name{Tenant: e.Tenant, Queue: e.parameter("queue")}); len(e.Names) > 0 {
+		e.name.Queue = e.checked("queue", e.Names[0])
 	}
 	if needsQueue && e.name.Queue == "" {
 		e.fields.note(errors.New("queue is required"))
@@ -84,18 +99,18 @@ func (e *ephemeralRequest) authorizeQueue(path string) error {
 	case "queues": // the list is filtered
 		return nil
 	case "push":
-		return e.access.Check(grant.ToProduce(queue))
+		return e.Access.Check(grant.ToProduce(queue))
 	case "pop", "ack":
-		return e.access.Check(grant.ToConsume(queue, e.parameter("group")))
+		return e.Access.Check(grant.ToConsume(queue, e.parameter("group")))
 	case "queues/:queue/depth":
-		return e.access.Check(grant.ToInspect(queue))
+		return e.Access.Check(grant.ToInspect(queue))
 	}
-	return e.access.Check(grant.ToManage(queue))
+	return e.Access.Check(grant.ToManage(queue))
 }
 
 // parameter reads a name from the body of a POST, and otherwise from the query string.
 func (e *ephemeralRequest) parameter(field string) string {
-	if e.r.Method == http.MethodPost {
+	if e.R.Method == http.MethodPost {
 		return e.checked(field, e.fields.text(field, ""))
 	}
 	return e.checked(field, e.query.text(field))
@@ -113,7 +128,7 @@ func (e *ephemeralRequest) invalid() error {
 }
 
 func (e *ephemeralRequest) respond(status int, value any) error {
-	e.show(status, value, nil)
+	e.Show(status, value, nil)
 	return nil
 }
 
@@ -131,7 +146,7 @@ func (e *ephemeralRequest) configure() error {
 		Options ephemeral.Options `json:"options"`
 	}
 	parse := ephemeral.ParseOptions
-	if e.server.settings.StrictQueen {
+	if e.StrictQueen() {
 		parse = ephemeral.ParseQueenOptions
 	}
 	options, err := parse(e.fields.object["options"])
@@ -188,8 +203,8 @@ func (e *ephemeralRequest) delete() (err error) {
 
 func (e *ephemeralRequest) list() error {
 	listing := ephemeral.Listing{Queues: []ephemeral.Summary{}}
-	for _, queue := range e.service.List(e.tenant).Queues {
-		if e.access.Allows(grant.ToInspect(queue.Queue)) {
+	for _, queue := range e.service.List(e.Tenant).Queues {
+		if e.Access.Allows(grant.ToInspect(queue.Queue)) {
 			listing.Add(queue)
 		}
 	}
@@ -210,17 +225,17 @@ func (e *ephemeralRequest) depth() error {
 	return e.respond(http.StatusOK, depth)
 }
 
-func (s *Server) showEphemeral(x *exchange, _ []byte) error {
-	x.marshal(s.parts.Ephemeral.Status(), nil)
+func (s *ephemeralHandlers) showEphemeral(x *web.Exchange, _ []byte) error {
+	x.Marshal(s.ephemeral.Status(), nil)
 	return nil
 }
 
-func (s *Server) switchEphemeral(x *exchange, body []byte) (err error) {
+func (s *ephemeralHandlers) switchEphemeral(x *web.Exchange, body []byte) (err error) {
 	switch fields, _ := objectOf(body); string(fields["enabled"]) {
 	case "true":
-		err = s.parts.Switches.Change(x.r.Context(), 0, switches.EphemeralDisabled)
+		err = s.switches.Change(x.Context(), 0, switches.EphemeralDisabled)
 	case "false":
-		err = s.parts.Switches.Change(x.r.Context(), switches.EphemeralDisabled, 0)
+		err = s.switches.Change(x.Context(), switches.EphemeralDisabled, 0)
 	default:
 		err = ephemeralFamily.invalidf("bad_request", "enabled (boolean) is required")
 	}
@@ -228,11 +243,4 @@ func (s *Server) switchEphemeral(x *exchange, body []byte) (err error) {
 		return err
 	}
 	return s.showEphemeral(x, nil)
-}
-
-func (s *Server) ephemeralMembers() int64 {
-	if s.parts.Ephemeral == nil {
-		return 0
-	}
-	return int64(len(s.parts.Ephemeral.Cluster.Members()))
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"waggle/api/internal/web"
 	"waggle/feature"
 	"waggle/feature/ephemeral"
 )
@@ -49,21 +50,24 @@ func unlessStarting(err error) error {
 
 // forward repeats the request at a peer with the client's credentials, which the peer checks again.
 func (e *ephemeralRequest) forward(ctx context.Context, peer ephemeral.Member, mode, query string, body []byte, response any) error {
-	e.ticket.Leave() // two brokers must not hold shares while they wait for each other's
+	e.EndShare() // two brokers must not hold shares while they wait for each other's
 	ctx, cancel := context.WithTimeout(ctx, ephemeralForwardTimeout)
 	defer cancel()
-	path := strings.Replace(e.pattern, ":queue", url.PathEscape(e.name.Queue), 1)
-	request, err := http.NewRequestWithContext(ctx, e.r.Method, peer.URL+path+"?"+query, bytes.NewReader(body))
+	path := strings.Replace(e.Pattern, ":queue", url.PathEscape(e.name.Queue), 1)
+	request, err := http.NewRequestWithContext(ctx, e.R.Method, peer.URL+path+"?"+query, bytes.NewReader(body))
 	if err != nil {
 		return errForwardFailed
 	}
-	request.Header = http.Header{ForwardedHeader: {mode}, "Authorization": e.r.Header["Authorization"], "X-Queen-Tenant": e.r.Header["X-Queen-Tenant"]}
+	request.Header = http.Header{
+		ForwardedHeader: {mode}, "Authorization": e.R.Header["Authorization"],
+		"X-Queen-Tenant": e.R.Header["X-Queen-Tenant"],
+	}
 	got, err := e.service.Cluster.Send(request)
 	if err != nil {
 		return errForwardFailed
 	}
 	defer got.Body.Close()
-	content, err := io.ReadAll(io.LimitReader(got.Body, e.server.settings.MaxBodyBytes+64<<20))
+	content, err := io.ReadAll(io.LimitReader(got.Body, e.handlers.maxBodyBytes+64<<20))
 	var refusal struct{ Error, Code string }
 	switch {
 	case err != nil:
@@ -98,4 +102,10 @@ func askPeers[T any](e *ephemeralRequest, each func(T)) error {
 		})
 	}
 	return asking.Wait()
+}
+
+// isForwarded reports whether a peer repeats a request for an ephemeral queue. That peer has checked the client's
+// request by the rules of its own release, and adds fields.
+func isForwarded(x *web.Exchange) bool {
+	return strings.HasPrefix(x.Pattern, "/api/v1/ephemeral/") && x.R.Header.Get(ForwardedHeader) != ""
 }

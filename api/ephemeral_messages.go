@@ -94,27 +94,27 @@ func (e *ephemeralRequest) pop() error {
 		Name: e.name, Partition: e.parameter("partition"), Group: cmp.Or(e.parameter("group"), broker.QueueMode),
 		Batch: min(max(e.query.number("batch", 1), 1), maxEphemeralBatch), AutoAck: e.query.flag("autoAck"),
 	}
-	millis := e.query.number("timeout", int(e.server.settings.PopTimeout.Milliseconds()))
+	millis := e.query.number("timeout", int(e.handlers.popTimeout.Milliseconds()))
 	deadline := time.Now()
 	if e.query.flag("wait") {
 		deadline = deadline.Add(time.Duration(min(max(int64(millis), 0), maxEphemeralWait.Milliseconds())) * time.Millisecond)
 	}
 	var messages []ephemeral.Message
 	err := e.invalid()
-	if err == nil && e.r.Header.Get(ForwardedHeader) == awaitOnly {
+	if err == nil && e.R.Header.Get(ForwardedHeader) == awaitOnly {
 		e.await(r, time.Now().Add(2*ephemeralRecheck))
-	} else if err == nil && e.r.Header.Get(ForwardedHeader) == joinOnly {
+	} else if err == nil && e.R.Header.Get(ForwardedHeader) == joinOnly {
 		e.service.Join(r, false)
 	} else if err == nil {
 		e.announce(r)
 		messages, err = e.poll(r, deadline)
 	}
 	if len(messages) > 0 {
-		e.mustRespond()
+		e.MustRespond()
 	} else if err != nil {
 		return err
 	}
-	return e.ok(func(dst []byte) []byte {
+	return e.OK(func(dst []byte) []byte {
 		return append(appendObjects(appendField(dst, `{"queue":`, r.Queue), `,"messages":`, len(messages), func(dst []byte, i int) []byte {
 			m := &messages[i]
 			dst = appendCount(appendField(appendField(dst, `"id":`, m.ID), `,"partition":`, m.Partition), `,"attempts":`, int64(m.Attempts))
@@ -143,9 +143,9 @@ func (e *ephemeralRequest) announce(r ephemeral.Pop) {
 }
 
 func (e *ephemeralRequest) poll(r ephemeral.Pop, deadline time.Time) (messages []ephemeral.Message, err error) {
-	for ready := !e.service.Windowed(r.Name); !e.clientGone(); {
+	for ready := !e.service.Windowed(r.Name); !e.ClientGone(); {
 		left := time.Until(deadline)
-		if last := left <= 0 || e.server.parts.Draining(); ready || last {
+		if last := left <= 0 || e.Draining(); ready || last {
 			messages, err = e.take(r)
 			peerIsGone := errors.Is(err, errForwardFailed) || errors.Is(err, errPeerRefused)
 			if len(messages) > 0 || last || err != nil && !peerIsGone {
@@ -189,7 +189,7 @@ func (e *ephemeralRequest) take(r ephemeral.Pop) (messages []ephemeral.Message, 
 		}
 		messages, failure = append(messages, got.Messages...), cmp.Or(failure, unlessStarting(err))
 		r.Batch -= len(got.Messages)
-		if r.Batch <= 0 || e.clientGone() {
+		if r.Batch <= 0 || e.ClientGone() {
 			break
 		}
 	}

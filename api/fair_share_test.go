@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/internal/lib/fairshare"
 )
@@ -18,10 +19,8 @@ import (
 const noItems = `{"items":[]}`
 
 func setupGate(t *testing.T) (*fixture, *fairshare.Gate) {
-	f := setup(t, func(f *fixture) { f.settings.Tenancy = true })
-	f.server.parts.Gate = fairshare.NewGate()
-	f.server.router = newRouter(f.server.routes())
-	return f, f.server.parts.Gate
+	f := setup(t, func(f *fixture) { f.settings.Tenancy, f.parts.Gate = true, fairshare.NewGate() })
+	return f, f.parts.Gate
 }
 
 // watchedClient calls a function whenever the server waits for the client.
@@ -62,12 +61,6 @@ func TestGateIsSkippedByProbesAndLeaseExtensions(t *testing.T) {
 	require.Zero(t, gate.Stats().Entered)
 }
 
-func TestGateTellsTenantsAndCredentialsApart(t *testing.T) {
-	t.Parallel()
-	x := &exchange{tenant: uuid.New(), producerSub: "mailer"}
-	require.Equal(t, fairshare.Caller{Tenant: x.tenant, Credential: "mailer"}, x.gateCaller())
-}
-
 func TestGateGivesQuietCallersBodyMemory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -80,12 +73,12 @@ func TestGateGivesQuietCallersBodyMemory(t *testing.T) {
 			return f.do(http.MethodPost, "/api/v1/push", noItems, tenantHeader, tenant.String()).Code
 		}
 
-		size, flood := f.server.bodyMemory.Size(), f.server.bodyMemory.NewHold()
+		size, flood := f.server.env.BodyMemory.Size(), f.server.env.BodyMemory.NewHold()
 		require.True(t, flood.TryResize(size))
 		require.Equal(t, http.StatusCreated, push(uuid.New()))
 		require.GreaterOrEqual(t, push(broker.DefaultTenant), http.StatusInternalServerError)
 
-		require.True(t, flood.ResizeWithin(size+size/quietReserve, 2*size))
+		require.True(t, flood.ResizeWithin(size+size/web.QuietReserve, 2*size))
 		require.GreaterOrEqual(t, push(uuid.New()), http.StatusInternalServerError)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/internal/domain/grant"
@@ -24,27 +25,33 @@ const (
 	maxFetchMillis = 253_402_300_799_999
 )
 
+// fetchHandlers serves reads by offset.
+type fetchHandlers struct {
+	plane       DataPlane
+	strictQueen bool
+}
+
 // fetch is POST /api/v1/fetch: reads by offset, which move no cursor. Pop maintenance does not concern it.
-func (s *Server) fetch(x *exchange) {
+func (s *fetchHandlers) fetch(x *web.Exchange) {
 	request, ok := parseBody(x, readFetch)
 	if !ok {
 		return
 	}
 	for i := range request.Entries {
-		if !x.may(grant.ToFetch(request.Entries[i].Queue)) {
+		if !x.May(grant.ToFetch(request.Entries[i].Queue)) {
 			return
 		}
 	}
-	request.Tenant = x.tenant
-	answers, release, err := s.parts.Broker.Fetch(x.r.Context(), request)
+	request.Tenant = x.Tenant
+	answers, release, err := s.plane.Fetch(x.Context(), request)
 	if err != nil {
-		x.failBroker("fetch failed", err)
+		x.FailBroker("fetch failed", err)
 		return
 	}
 	defer release()
 
-	withIDs := x.r.URL.RawQuery != "" && parseQuery(x.r.URL.RawQuery).looseFlag("ids")
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	withIDs := x.R.URL.RawQuery != "" && parseQuery(x.R.URL.RawQuery).looseFlag("ids")
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"entries":[`...)
 		for i := range answers {
 			dst = appendSeparator(dst, i)
@@ -54,7 +61,9 @@ func (s *Server) fetch(x *exchange) {
 	})
 }
 
-func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *broker.Fetched, withIDs bool) []byte {
+func (s *fetchHandlers) appendFetched(
+	dst []byte, entry *broker.FetchEntry, answer *broker.Fetched, withIDs bool,
+) []byte {
 	dst = appendField(dst, `{"queue":`, entry.Queue)
 	dst = appendField(dst, `,"partition":`, entry.Partition)
 	dst = append(dst, `,"records":[`...)
@@ -62,7 +71,7 @@ func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *bro
 		dst = appendSeparator(dst, i)
 		record := &answer.Records[i]
 		dst = appendRecord(dst, record.Offset, &record.Message, withIDs)
-		if s.settings.StrictQueen {
+		if s.strictQueen {
 			dst = jsonwire.AppendMicros(append(dst, `,"ts":`...), record.CreatedAt)
 		} else {
 			dst = appendCount(dst, `,"ts":`, record.CreatedAt.UnixMilli())
@@ -83,7 +92,7 @@ func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *bro
 	if entry.Verify {
 		dst = appendCount(dst, `,"lastTs":`, answer.LastMillis)
 	}
-	dst = appendCause(dst, answer.Cause)
+	dst = web.AppendCause(dst, answer.Cause)
 	return appendProblem(dst, answer.Problem)
 }
 
@@ -195,26 +204,26 @@ type changedEntry struct {
 }
 
 // changedPartitions is POST /api/v1/partitions/changed.
-func (s *Server) changedPartitions(x *exchange) {
+func (s *fetchHandlers) changedPartitions(x *web.Exchange) {
 	entries, ok := parseBody(x, readChanged)
 	if !ok {
 		return
 	}
 	var asked []broker.ChangedEntry
 	for i := range entries {
-		if !x.may(grant.ToFetch(entries[i].Queue)) {
+		if !x.May(grant.ToFetch(entries[i].Queue)) {
 			return
 		}
 		if !entries[i].badCursor {
 			asked = append(asked, entries[i].ChangedEntry)
 		}
 	}
-	changes, err := s.parts.Broker.Changed(x.r.Context(), x.tenant, asked)
+	changes, err := s.plane.Changed(x.Context(), x.Tenant, asked)
 	if err != nil {
-		x.failBroker("fetch failed", err)
+		x.FailBroker("fetch failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"safeTime":`...)
 		dst = jsonwire.AppendMicros(dst, changes.Safe)
 		dst = appendFlag(dst, `,"safeTimeDegraded":`, changes.Degraded)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/client"
 	"waggle/feature/flow"
 	"waggle/feature/job"
@@ -15,16 +16,21 @@ import (
 )
 
 var (
-	flowFields    = fieldSet{of: "a flow", names: []string{"id", "name", "onFailure", "stages"}}
-	stageFields   = fieldSet{of: "a stage", names: []string{"jobs", "single"}}
+	flowFields    = fieldSet{Of: "a flow", Names: []string{"id", "name", "onFailure", "stages"}}
+	stageFields   = fieldSet{Of: "a stage", Names: []string{"jobs", "single"}}
 	flowJobFields = fieldSet{
-		of:    "a job of a flow",
-		names: []string{"queue", "group", "partition", "key", "headers", "schemaVersion", "payload"},
+		Of:    "a job of a flow",
+		Names: []string{"queue", "group", "partition", "key", "headers", "schemaVersion", "payload"},
 	}
 )
 
-func (s *Server) flowRoutes() []*route {
-	return []*route{
+// flowHandlers submits, shows and cancels flows.
+type flowHandlers struct {
+	flows *flow.Service
+}
+
+func (s *flowHandlers) flowRoutes() []*web.Route {
+	return []*web.Route{
 		taskRoute("/api/v1/flows", s.listFlows, s.submitFlow),
 		taskRoute("/api/v1/flows/:id/jobs", s.listFlowJobs, nil),
 		taskRoute("/api/v1/flows/:id/inputs", s.listFlowInputs, nil),
@@ -34,13 +40,13 @@ func (s *Server) flowRoutes() []*route {
 }
 
 // submitFlow is POST /api/v1/flows.
-func (s *Server) submitFlow(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *flowHandlers) submitFlow(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	plan, err := readFlowPlan(body)
 	if err != nil {
 		return nil, job.Invalid("%v", err)
 	}
 
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	plan.Submit = parameters.text("submit")
 	plan.Awaited = parameters.flag("awaited")
 	origin := client.FlowOrigin{
@@ -60,14 +66,14 @@ func (s *Server) submitFlow(ctx context.Context, x *exchange, body []byte) (any,
 		ID        string `json:"id"`
 		Duplicate bool   `json:"duplicate"`
 	}
-	flows := s.parts.Flows
+	flows := s.flows
 	if origin.Parent != "" {
-		response.ID, response.Duplicate, err = flows.SubmitFromHandler(ctx, x.tenant, x.producerSub, plan, origin)
+		response.ID, response.Duplicate, err = flows.SubmitFromHandler(ctx, x.Tenant, x.ProducerSub, plan, origin)
 		return response, err
 	}
 
 	response.ID = plan.ID
-	response.Duplicate, err = flows.Submit(ctx, x.tenant, x.producerSub, plan)
+	response.Duplicate, err = flows.Submit(ctx, x.Tenant, x.ProducerSub, plan)
 	return response, err
 }
 
@@ -121,23 +127,23 @@ func readStage(path string, raw []byte, room int) (flow.Stage, error) {
 }
 
 // showFlow is GET /api/v1/flows/:id.
-func (s *Server) showFlow(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
-	read := s.parts.Flows.Status
+func (s *flowHandlers) showFlow(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
+	read := s.flows.Status
 	if parameters.flag("details") {
-		read = s.parts.Flows.Describe
+		read = s.flows.Describe
 	}
 
-	wait, err := x.readStatusWait(&parameters)
+	wait, err := readStatusWait(x, &parameters)
 	if err != nil {
 		return nil, job.Invalid("%v", err)
 	}
-	return read(ctx, x.tenant, x.names[0], job.Wait{For: wait, Unless: s.parts.Draining})
+	return read(ctx, x.Tenant, x.Names[0], job.Wait{For: wait, Unless: x.Draining})
 }
 
 // listFlows is GET /api/v1/flows.
-func (s *Server) listFlows(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func (s *flowHandlers) listFlows(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	query := client.FlowQuery{
 		Queue: parameters.text("queue"), State: client.FlowState(parameters.text("state")),
 		After: parameters.text("after"), Limit: clampPage(parameters.number("limit", defaultPage)),
@@ -145,7 +151,7 @@ func (s *Server) listFlows(ctx context.Context, x *exchange, _ []byte) (any, err
 	if parameters.err != nil {
 		return nil, job.Invalid("%v", parameters.err)
 	}
-	return s.parts.Flows.List(ctx, x.tenant, query)
+	return s.flows.List(ctx, x.Tenant, query)
 }
 
 func readJobPage(parameters *typed) client.FlowJobQuery {
@@ -154,20 +160,20 @@ func readJobPage(parameters *typed) client.FlowJobQuery {
 }
 
 // listFlowJobs is GET /api/v1/flows/:id/jobs.
-func (s *Server) listFlowJobs(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func (s *flowHandlers) listFlowJobs(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	query := readJobPage(&parameters)
 	query.Stage, query.Failed = parameters.number("stage", 0), parameters.flag("failed")
 	query.Details = parameters.flag("details")
 	if parameters.err != nil {
 		return nil, job.Invalid("%v", parameters.err)
 	}
-	return s.parts.Flows.Jobs(ctx, x.tenant, x.names[0], query)
+	return s.flows.Jobs(ctx, x.Tenant, x.Names[0], query)
 }
 
 // listFlowInputs is GET /api/v1/flows/:id/inputs.
-func (s *Server) listFlowInputs(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func (s *flowHandlers) listFlowInputs(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	query := readJobPage(&parameters)
 	position := parameters.number("position", -1)
 	if parameters.err != nil {
@@ -178,12 +184,12 @@ func (s *Server) listFlowInputs(ctx context.Context, x *exchange, _ []byte) (any
 	if err != nil {
 		return nil, job.Invalid("leaseId must be that of the pop which delivered the job")
 	}
-	return s.parts.Flows.Inputs(ctx, x.tenant, x.names[0], flow.Holder{Position: position, Lease: lease}, query)
+	return s.flows.Inputs(ctx, x.Tenant, x.Names[0], flow.Holder{Position: position, Lease: lease}, query)
 }
 
 // cancelFlow is POST /api/v1/flows/:id/cancel.
-func (s *Server) cancelFlow(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	state, err := s.parts.Flows.Cancel(ctx, x.tenant, x.producerSub, x.names[0])
+func (s *flowHandlers) cancelFlow(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
+	state, err := s.flows.Cancel(ctx, x.Tenant, x.ProducerSub, x.Names[0])
 	return struct {
 		State client.FlowState `json:"state"`
 	}{state}, err

@@ -12,23 +12,23 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/uuid"
-	"github.com/prometheus/client_golang/prometheus"
-	"go.uber.org/zap"
 
 	"waggle/broker"
+	"waggle/pg"
 )
 
 // fuzzed is a server whose broker takes everything.
-func fuzzed(f *testing.F) (*Server, *double) {
+func fuzzed(f *testing.F, adjust ...func(testing.TB, *Parts) *pg.DB) (*Server, *double) {
 	d := &double{}
-	d.view.ClusterID, d.answer.Options = clusterID, storedOptions()
+	d.view.ClusterID = clusterID
 	d.transact = func(t broker.Transaction) ([]broker.OperationResult, error) {
 		return make([]broker.OperationResult, len(t.Operations)), nil
 	}
-	server, err := New(Settings{Version: "0.1.0"}, Parts{
-		Broker: d, Reads: d, Cluster: d, Health: d, Maintenance: d, Mesh: d, Process: d, Draining: func() bool { return false },
-		Gatherer: prometheus.NewRegistry(), Registerer: prometheus.NewRegistry(), Logger: zap.NewNop(),
-	})
+	parts := d.parts()
+	for _, change := range adjust {
+		change(f, &parts)
+	}
+	server, err := NewPartial(Settings{Version: "0.1.0"}, parts)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -132,7 +132,7 @@ func FuzzQuery(f *testing.F) {
 	} {
 		f.Add(query)
 	}
-	server, d := fuzzed(f)
+	server, d := fuzzed(f, addDatabase)
 	paths := []string{"/api/v1/pop/queue/q", "/api/v1/pop/queue/q/partition/p", "/api/v1/pop", "/api/v1/dlq", "/api/v1/messages", "/api/v1/traces/names", "/api/v1/consumer-groups/lagging"}
 	f.Fuzz(func(t *testing.T, query string) {
 		d.popped = nil
@@ -155,7 +155,7 @@ func FuzzPath(f *testing.F) {
 	} {
 		f.Add(path)
 	}
-	server, d := fuzzed(f)
+	server, d := fuzzed(f, addDatabase)
 	f.Fuzz(func(t *testing.T, name string) {
 		for _, before := range []string{"/api/v1/pop/queue/", "/api/v1/consumer-groups/", "/api/v1/resources/queues/", "/api/v1/", "/"} {
 			for _, method := range []string{"GET", "DELETE", "PUT"} {

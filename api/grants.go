@@ -2,12 +2,12 @@ package api
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 
 	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature/timer"
 	"waggle/internal/domain/grant"
@@ -15,52 +15,30 @@ import (
 
 // authorize applies the route's resource to a caller who has grants instead of a role. It responds and returns false
 // if the request is refused. Otherwise the request's context carries the grants from now on.
-func (x *exchange) authorize() bool {
-	if !x.access.Restricted() {
+func authorize(x *web.Exchange) bool {
+	if !x.Access.Restricted() {
 		return true
 	}
 
-	method := x.r.Method
+	method := x.R.Method
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	check := routeResources[method+" "+x.pattern]
+	check := routeResources[method+" "+x.Pattern]
 	if check == nil {
-		level := max(auth.LevelOf(method, x.path), auth.ReadOnly)
-		x.deny(reasonRole, fmt.Sprintf("no grant allows this route; use a credential with the %s role", level))
+		level := max(auth.LevelOf(method, x.Path), auth.ReadOnly)
+		x.Deny(reasonRole, fmt.Sprintf("no grant allows this route; use a credential with the %s role", level))
 		return false
 	}
 
-	x.r = x.r.WithContext(grant.With(x.r.Context(), x.access))
-	return !x.lacksGrant(check(x))
+	x.R = x.R.WithContext(grant.With(x.Context(), x.Access))
+	return !x.LacksGrant(check(x))
 }
 
-// deny responds with 403. Released clients need this error text: they take any other for a proxy's, and retry.
-func (x *exchange) deny(code, detail string) {
-	x.server.metrics.refused.WithLabelValues(code).Inc()
-	x.answer(http.StatusForbidden, func(dst []byte) []byte {
-		dst = appendField(dst, `{"error":"Insufficient permissions","code":`, code)
-		dst = appendField(dst, `,"detail":`, detail)
-		return append(dst, '}')
-	})
-}
-
-// lacksGrant responds with 403 and returns true if the error is a missing grant.
-func (x *exchange) lacksGrant(err error) bool {
-	missing, refused := errors.AsType[*grant.MissingError](err)
-	if refused {
-		x.deny(grant.Reason, missing.Error())
-	}
-	return refused
-}
-
-// may responds with 403 and returns false unless the caller meets the need.
-func (x *exchange) may(need grant.Need) bool { return !x.lacksGrant(x.access.Check(need)) }
-
-func (x *exchange) mayPush(items []broker.PushItem) bool {
+func mayPush(x *web.Exchange, items []broker.PushItem) bool {
 	for i := range items {
 		checked := i > 0 && items[i].Queue == items[i-1].Queue
-		if !checked && !x.may(grant.ToProduce(items[i].Queue)) {
+		if !checked && !x.May(grant.ToProduce(items[i].Queue)) {
 			return false
 		}
 	}
@@ -68,44 +46,44 @@ func (x *exchange) mayPush(items []broker.PushItem) bool {
 }
 
 // mayPop leaves a pop by namespace or task to the broker, which skips the queues that are not granted.
-func (x *exchange) mayPop(request *broker.PopRequest) bool {
+func mayPop(x *web.Exchange, request *broker.PopRequest) bool {
 	if !request.Discovery {
-		return x.may(grant.ToConsume(request.Queue, request.Group))
+		return x.May(grant.ToConsume(request.Queue, request.Group))
 	}
-	return x.access.AllowsGroup(cmp.Or(request.Group, broker.QueueMode)) || x.may(grant.ToConsume("*", request.Group))
+	return x.Access.AllowsGroup(cmp.Or(request.Group, broker.QueueMode)) || x.May(grant.ToConsume("*", request.Group))
 }
 
 // acksLackGrant responds with 403 and returns true if the broker has refused the acks. It refuses all or none.
-func (x *exchange) acksLackGrant(results []broker.AckResult) bool {
+func acksLackGrant(x *web.Exchange, results []broker.AckResult) bool {
 	if len(results) == 0 || results[0].Cause.Reason != grant.Reason {
 		return false
 	}
-	return x.lacksGrant(&grant.MissingError{Grant: results[0].Cause.Detail})
+	return x.LacksGrant(&grant.MissingError{Grant: results[0].Cause.Detail})
 }
 
 // authorizeTimers checks the queues of the operations, and limits a mere producer to its own timers.
-func (x *exchange) authorizeTimers(operations []timer.Operation) error {
-	if !x.writeOnly && !x.access.Restricted() {
+func authorizeTimers(x *web.Exchange, operations []timer.Operation) error {
+	if !x.WriteOnly && !x.Access.Restricted() {
 		return nil
 	}
 
 	for i := range operations {
 		queue := operations[i].Message.Queue
-		if err := x.access.Check(grant.ToProduce(queue)); err != nil {
+		if err := x.Access.Check(grant.ToProduce(queue)); err != nil {
 			return err
 		}
-		operations[i].OwnOnly = !x.identity.Grants.Allows(grant.ToConfigure(queue)) && !x.sharesBatch(&operations[i])
-		operations[i].SeesOthers = x.identity.Access(auth.ReadOnly).Allows(grant.ToInspect(queue))
+		operations[i].OwnOnly = !x.Identity.Grants.Allows(grant.ToConfigure(queue)) && !sharesBatch(x, &operations[i])
+		operations[i].SeesOthers = x.Identity.Access(auth.ReadOnly).Allows(grant.ToInspect(queue))
 	}
 	return nil
 }
 
 // sharesBatch reports whether the operation sets the timer of an SDK's batch, whose counter the caller may change.
 // The worker that finishes the last job replaces that timer, which another subject has set.
-func (x *exchange) sharesBatch(operation *timer.Operation) bool {
+func sharesBatch(x *web.Exchange, operation *timer.Operation) bool {
 	const namespace, keyPrefix = "batch", "batch:" // as in the Batch of the clients up to 0.7.0
 	setsBatch := !operation.Cancel && strings.HasPrefix(operation.Key, keyPrefix)
-	return setsBatch && x.identity.Grants.Allows(grant.ToUseKV(namespace))
+	return setsBatch && x.Identity.Grants.Allows(grant.ToUseKV(namespace))
 }
 
 // needToConfigure lets a group's members set what a worker declares: where the group starts, and its filter.

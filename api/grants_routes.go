@@ -1,9 +1,11 @@
 package api
 
+import "waggle/api/internal/web"
+
 import "waggle/internal/domain/grant"
 
 // routeResource checks what the URL of a restricted request names, before the handler runs.
-type routeResource func(*exchange) error
+type routeResource func(*web.Exchange) error
 
 const groupOfQueue = "/api/v1/consumer-groups/:group/queues/:queue"
 
@@ -187,40 +189,40 @@ var (
 	behindID routeResource = noResource
 )
 
-func noResource(*exchange) error { return nil }
+func noResource(*web.Exchange) error { return nil }
 
 // filtered is for lists and sums, which leave out what is not granted. Asking for such a queue by name is refused.
-func filtered(x *exchange) error {
-	queue := parseQuery(x.r.URL.RawQuery).loose("queue")
+func filtered(x *web.Exchange) error {
+	queue := parseQuery(x.R.URL.RawQuery).loose("queue")
 	if queue == "" {
 		return nil
 	}
-	return x.access.Check(grant.ToInspect(queue))
+	return x.Access.Check(grant.ToInspect(queue))
 }
 
 func queueInPath(position int, need func(queue string) grant.Need) routeResource {
-	return func(x *exchange) error { return x.access.Check(need(x.names[position])) }
+	return func(x *web.Exchange) error { return x.Access.Check(need(x.Names[position])) }
 }
 
 func queueParameter(need func(queue string) grant.Need) routeResource {
-	return func(x *exchange) error { return x.access.Check(need(parseQuery(x.r.URL.RawQuery).loose("queue"))) }
+	return func(x *web.Exchange) error { return x.Access.Check(need(parseQuery(x.R.URL.RawQuery).loose("queue"))) }
 }
 
-func groupInPath(x *exchange) error {
-	return x.access.Check(grant.ToInspectGroup(x.names[1], groupName(x.names[0])))
+func groupInPath(x *web.Exchange) error {
+	return x.Access.Check(grant.ToInspectGroup(x.Names[1], groupName(x.Names[0])))
 }
 
-func depthOfGroup(x *exchange) error {
-	group := parseQuery(x.r.URL.RawQuery).loose("group")
-	return x.access.Check(grant.ToInspectGroup(x.names[0], group))
+func depthOfGroup(x *web.Exchange) error {
+	group := parseQuery(x.R.URL.RawQuery).loose("group")
+	return x.Access.Check(grant.ToInspectGroup(x.Names[0], group))
 }
 
 // deliveryOfGroup lets a worker read the brief form, which has the queue's back-off.
-func deliveryOfGroup(x *exchange) error {
-	parameters := parseQuery(x.r.URL.RawQuery)
+func deliveryOfGroup(x *web.Exchange) error {
+	parameters := parseQuery(x.R.URL.RawQuery)
 	queue := parameters.loose("queue")
 	if parameters.loose("brief") == "true" {
-		return x.access.Check(grant.ToInspectGroup(queue, parameters.loose("group")))
+		return x.Access.Check(grant.ToInspectGroup(queue, parameters.loose("group")))
 	}
-	return x.access.Check(grant.ToInspect(queue))
+	return x.Access.Check(grant.ToInspect(queue))
 }

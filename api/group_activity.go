@@ -2,34 +2,32 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
-	"github.com/google/uuid"
-
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature/groupstats"
 )
 
-// groupActivityReader is implemented by groupstats.Reader.
-type groupActivityReader interface {
-	GroupActivity(ctx context.Context, tenant uuid.UUID, queue, group string, span time.Duration,
-	) (groupstats.Report, error)
+// groupActivityHandlers reports the recent jobs and workers of a group.
+type groupActivityHandlers struct {
+	groupActivity groupstats.Reader
+	turns         web.Turns
 }
 
-func (s *Server) groupActivityRoutes() []*route {
-	show := s.inTurn(s.showGroupActivity)
-	methods := map[string]handler{http.MethodGet: show, http.MethodHead: show}
-	return []*route{{pattern: "/api/v1/analytics/group-activity", scoped: true, methods: methods}}
+func (s *groupActivityHandlers) groupActivityRoutes() []*web.Route {
+	show := s.turns.Limit(s.showGroupActivity)
+	methods := map[string]web.Handler{http.MethodGet: show, http.MethodHead: show}
+	return []*web.Route{{Pattern: "/api/v1/analytics/group-activity", Scoped: true, Methods: methods}}
 }
 
 // showGroupActivity is GET /api/v1/analytics/group-activity.
-func (s *Server) showGroupActivity(x *exchange) {
+func (s *groupActivityHandlers) showGroupActivity(x *web.Exchange) {
 	const maxMinutes = int(groupstats.MaxSpan / time.Minute)
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	queue := parameters.text("queue")
 	group := cmp.Or(groupName(parameters.text("group")), broker.QueueMode)
 	minutes := parameters.number("minutes", 60)
@@ -41,15 +39,15 @@ func (s *Server) showGroupActivity(x *exchange) {
 		err = fmt.Errorf("minutes must be between 1 and %d, which is 7 days", maxMinutes)
 	}
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
 	span := time.Duration(minutes) * time.Minute
-	report, err := s.parts.GroupActivity.GroupActivity(x.r.Context(), x.tenant, queue, group, span)
+	report, err := s.groupActivity.GroupActivity(x.Context(), x.Tenant, queue, group, span)
 	if errors.Is(err, groupstats.ErrNoGroup) {
-		x.fail(http.StatusNotFound, err.Error(), "group_not_found")
+		x.Fail(http.StatusNotFound, err.Error(), "group_not_found")
 		return
 	}
-	x.marshal(report, err)
+	x.Marshal(report, err)
 }

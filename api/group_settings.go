@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/feature/workerfilter"
@@ -26,14 +25,6 @@ import (
 const maxPerKey = 10_000
 
 var errDeliveryMode = errors.New("delivery must be partition, key or message")
-
-// groupConfigurer is the optional part of a Broker that keeps group settings. Without it, their routes return 404.
-type groupConfigurer interface {
-	ConfigureGroup(ctx context.Context, request broker.ConfigureGroupRequest) (broker.GroupSettings, error)
-	GroupSettings(ctx context.Context, tenant uuid.UUID, queue, group string) (broker.GroupSettings, error)
-}
-
-var _ groupConfigurer = (*broker.Broker)(nil)
 
 // groupSettings is the response of both routes.
 type groupSettings struct {
@@ -51,64 +42,52 @@ type groupSettings struct {
 }
 
 // showGroupSettings is GET /api/v1/consumer-groups/:group/queues/:queue.
-func (s *Server) showGroupSettings(x *exchange) {
-	groups, ok := s.parts.Broker.(groupConfigurer)
-	if !ok {
-		noSuchRoute(x)
-		return
-	}
-
-	group, queue, err := x.groupAndQueue()
+func (s *groupHandlers) showGroupSettings(x *web.Exchange) {
+	group, queue, err := groupAndQueue(x)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	settings, err := groups.GroupSettings(x.r.Context(), x.tenant, queue, group)
+	settings, err := s.broker.GroupSettings(x.Context(), x.Tenant, queue, group)
 	switch {
 	case errors.Is(err, broker.ErrNotFound):
-		x.fail(http.StatusNotFound, "the queue does not exist or has no such consumer group", "group_not_found")
+		x.Fail(http.StatusNotFound, "the queue does not exist or has no such consumer group", "group_not_found")
 	case err != nil:
-		x.failBroker("read group settings failed", err)
+		x.FailBroker("read group settings failed", err)
 	default:
-		x.writeGroupSettings(settings)
+		writeGroupSettings(x, settings)
 	}
 }
 
 // configureGroup is PUT /api/v1/consumer-groups/:group/queues/:queue.
-func (s *Server) configureGroup(x *exchange) {
-	groups, ok := s.parts.Broker.(groupConfigurer)
-	if !ok {
-		noSuchRoute(x)
+func (s *groupHandlers) configureGroup(x *web.Exchange) {
+	request, ok := parseRequest(x, readGroupSettings)
+	if !ok || !x.May(needToConfigure(request)) {
 		return
 	}
 
-	request, ok := parseBody(x, x.readGroupSettings)
-	if !ok || !x.may(needToConfigure(request)) {
-		return
-	}
-
-	settings, err := s.configureFiltered(x.r.Context(), groups, request)
+	settings, err := s.configureFiltered(x.Context(), request)
 	if err != nil {
-		s.failConfigureGroup(x, err)
+		failConfigureGroup(x, err)
 		return
 	}
 
-	x.warnOfGroupSettings(settings)
-	if jobs := s.parts.JobLeases; jobs != nil && settings.MaxOpen > jobs.HighestMaxOpen() {
-		x.warn("field", "maxOpen", fmt.Sprintf("counts as %d on this broker; give the brokers more memory",
-			jobs.HighestMaxOpen()))
+	warnOfGroupSettings(x, settings)
+	if highest := s.broker.HighestMaxOpen(); settings.MaxOpen > highest {
+		x.Warn("field", "maxOpen", fmt.Sprintf("counts as %d on this broker; give the brokers more memory",
+			highest))
 	}
 
-	s.logger.Info("consumer group configured", zap.Stringer("tenant", x.tenant), zap.String("group", x.names[0]),
+	x.Logger().Info("consumer group configured", zap.Stringer("tenant", x.Tenant), zap.String("group", x.Names[0]),
 		zap.String("queue", request.Queue), zap.String("delivery", string(settings.Delivery)),
 		zap.Int("max_in_flight", settings.MaxInFlight), zap.Float64("rate_per_second", settings.RatePerSecond),
 		zap.Bool("paused", settings.Paused), zap.Bool("filtered", len(settings.Topics) > 0 || settings.Filter != ""))
-	x.writeGroupSettings(settings)
+	writeGroupSettings(x, settings)
 }
 
-func (x *exchange) writeGroupSettings(settings broker.GroupSettings) {
-	x.marshal(shownSettings(settings), nil)
+func writeGroupSettings(x *web.Exchange, settings broker.GroupSettings) {
+	x.Marshal(shownSettings(settings), nil)
 }
 
 func shownSettings(settings broker.GroupSettings) groupSettings {
@@ -127,24 +106,24 @@ func shownSettings(settings broker.GroupSettings) groupSettings {
 	}
 }
 
-func (s *Server) failConfigureGroup(x *exchange, err error) {
+func failConfigureGroup(x *web.Exchange, err error) {
 	var invalidFilter *broker.InvalidFilterError
 	switch {
 	case errors.As(err, &invalidFilter):
-		x.failFilter(invalidFilter)
+		failFilter(x, invalidFilter)
 	case errors.As(err, new(*broker.InvalidOptionError)):
-		s.failConfigure(x, err)
+		failConfigure(x, err)
 	case errors.As(err, new(*workerfilter.ConflictError)):
-		x.fail(http.StatusConflict, err.Error(), "filter_conflict")
+		x.Fail(http.StatusConflict, err.Error(), "filter_conflict")
 	case errors.Is(err, broker.ErrDeliveryChange):
-		x.fail(http.StatusConflict, err.Error(), "delivery_change")
+		x.Fail(http.StatusConflict, err.Error(), "delivery_change")
 	default:
-		x.failBroker("configure group failed", err)
+		x.FailBroker("configure group failed", err)
 	}
 }
 
-func (x *exchange) failFilter(invalid *broker.InvalidFilterError) {
-	x.answer(http.StatusBadRequest, func(dst []byte) []byte {
+func failFilter(x *web.Exchange, invalid *broker.InvalidFilterError) {
+	x.Answer(http.StatusBadRequest, func(dst []byte) []byte {
 		dst = jsonwire.AppendString(append(dst, `{"error":`...), invalid.Error())
 		dst = appendStrings(dst, `,"code":"invalid_filter","invalid":`, []string{invalid.Setting})
 		dst = appendCount(dst, `,"position":`, int64(invalid.Position))
@@ -153,8 +132,8 @@ func (x *exchange) failFilter(invalid *broker.InvalidFilterError) {
 }
 
 // groupAndQueue returns the names in the path. The group is empty for queue mode.
-func (x *exchange) groupAndQueue() (group, queue string, err error) {
-	group, queue = groupName(x.names[0]), x.names[1]
+func groupAndQueue(x *web.Exchange) (group, queue string, err error) {
+	group, queue = groupName(x.Names[0]), x.Names[1]
 	if group == broker.QueueMode {
 		group = ""
 	}
@@ -162,13 +141,13 @@ func (x *exchange) groupAndQueue() (group, queue string, err error) {
 }
 
 // readGroupSettings reads the path, the query and the body. Its errors are texts for the client.
-func (x *exchange) readGroupSettings(data []byte) (request broker.ConfigureGroupRequest, err error) {
-	request.Tenant = x.tenant
-	if request.Group, request.Queue, err = x.groupAndQueue(); err != nil {
+func readGroupSettings(x *web.Exchange, data []byte) (request broker.ConfigureGroupRequest, err error) {
+	request.Tenant = x.Tenant
+	if request.Group, request.Queue, err = groupAndQueue(x); err != nil {
 		return request, err
 	}
 
-	if err := checkJSON(data); err != nil {
+	if err := jsonwire.Check(data); err != nil {
 		return request, badBody(err)
 	}
 	fields, ok := objectOf(data)
@@ -176,7 +155,7 @@ func (x *exchange) readGroupSettings(data []byte) (request broker.ConfigureGroup
 		return request, errors.New("the body must be a JSON object of group settings")
 	}
 
-	parameters := parseQuery(x.r.URL.RawQuery)
+	parameters := parseQuery(x.R.URL.RawQuery)
 	start := fieldReader{object: fields}
 	request.SubscriptionMode = start.text("subscriptionMode", parameters.loose("subscriptionMode"))
 	request.SubscriptionFrom = start.text("subscriptionFrom", parameters.loose("subscriptionFrom"))
@@ -186,12 +165,12 @@ func (x *exchange) readGroupSettings(data []byte) (request broker.ConfigureGroup
 	if keyword(request.SubscriptionMode) == "auto" {
 		request.SubscriptionMode = ""
 	}
-	if err := x.refusal(ignoredSubscription(request.SubscriptionMode, request.SubscriptionFrom)); err != nil {
+	if err := x.Refusal(ignoredSubscription(request.SubscriptionMode, request.SubscriptionFrom)); err != nil {
 		return request, err
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if err := x.readGroupSetting(fields, name, &request); err != nil {
+		if err := readGroupSetting(x, fields, name, &request); err != nil {
 			return request, err
 		}
 	}
@@ -199,7 +178,7 @@ func (x *exchange) readGroupSettings(data []byte) (request broker.ConfigureGroup
 }
 
 // readGroupSetting reads a field that the body has. Null stands for the default.
-func (x *exchange) readGroupSetting(fields object, name string, request *broker.ConfigureGroupRequest) error {
+func readGroupSetting(x *web.Exchange, fields object, name string, request *broker.ConfigureGroupRequest) error {
 	switch name {
 	case "delivery":
 		mode, err := readDeliveryMode(fields[name])
@@ -229,12 +208,12 @@ func (x *exchange) readGroupSetting(fields object, name string, request *broker.
 		}
 	case "subscriptionMode", "subscriptionFrom":
 	default:
-		return x.readJobSetting(fields, name, request)
+		return readJobSetting(x, fields, name, request)
 	}
 	return nil
 }
 
-func (x *exchange) readJobSetting(fields object, name string, request *broker.ConfigureGroupRequest) error {
+func readJobSetting(x *web.Exchange, fields object, name string, request *broker.ConfigureGroupRequest) error {
 	switch name {
 	case "maxOpen":
 		limit, err := fields.number(name, 0, 1, jobinfo.HighestMaxOpen)

@@ -1,54 +1,20 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 )
 
-func (d *double) ConfigureGroup(context.Context, broker.ConfigureGroupRequest) (broker.GroupSettings, error) {
-	return broker.GroupSettings{Delivery: broker.PerKey, MaxInFlight: 5, RatePerSecond: 0.5}, d.err
-}
-
-func (d *double) GroupSettings(context.Context, uuid.UUID, string, string) (broker.GroupSettings, error) {
-	return broker.GroupSettings{Delivery: broker.PerPartition, Paused: true}, d.err
-}
-
-// groupRecorder records what the routes of group settings ask of the broker.
-type groupRecorder struct {
-	*double
-	requests []broker.ConfigureGroupRequest
-}
-
-func recordGroups(f *fixture) *groupRecorder {
-	recorder := &groupRecorder{double: f.double}
-	f.server.parts.Broker = recorder
-	return recorder
-}
-
-func (r *groupRecorder) ConfigureGroup(
-	ctx context.Context, request broker.ConfigureGroupRequest,
-) (broker.GroupSettings, error) {
-	r.requests = append(r.requests, request)
-	return r.double.ConfigureGroup(ctx, request)
-}
-
-func (r *groupRecorder) GroupSettings(
-	ctx context.Context, tenant uuid.UUID, queue, group string,
-) (broker.GroupSettings, error) {
-	r.requests = append(r.requests, broker.ConfigureGroupRequest{Tenant: tenant, Queue: queue, Group: group})
-	return r.double.GroupSettings(ctx, tenant, queue, group)
-}
-
 const settingsPath = "/api/v1/consumer-groups/g/queues/q"
 
-func TestGroupSettingsReachTheBroker(t *testing.T) {
+func TestGroupSettingsAreRead(t *testing.T) {
 	t.Parallel()
 	for body, want := range map[string]broker.ConfigureGroupRequest{
 		`{}`:                                  {},
@@ -63,36 +29,32 @@ func TestGroupSettingsReachTheBroker(t *testing.T) {
 		},
 		`{"subscriptionMode":"all","subscriptionFrom":"now"}`: {SubscriptionMode: "all", SubscriptionFrom: "now"},
 	} {
-		f := setup(t)
-		recorder := recordGroups(f)
-
-		w := f.do("PUT", settingsPath, body)
-		f.requireJSON(w, http.StatusOK,
-			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":false,"topics":[],"filter":"",`+
-				`"maxOpen":150000,"fair":false,"maxInFlightPerPartition":0,"historySeconds":0}`)
-		require.Empty(t, w.Header().Values(warningHeader), body)
+		x, w := setup(t).exchange("PUT", settingsPath, "g", "q")
+		request, err := readGroupSettings(x, []byte(body))
+		require.NoError(t, err, body)
+		require.Empty(t, w.Header().Values(web.WarningHeader), body)
 
 		want.Tenant, want.Group, want.Queue = broker.DefaultTenant, "g", "q"
-		require.Equal(t, []broker.ConfigureGroupRequest{want}, recorder.requests, body)
+		require.Equal(t, want, request, body)
 	}
 }
 
 func TestGroupSettingsTakeQueueModeAndAStartInTheQuery(t *testing.T) {
 	t.Parallel()
-	f := setup(t)
-	recorder := recordGroups(f)
+	x, _ := setup(t).exchange("PUT", settingsPath+"?subscriptionMode=all", broker.QueueMode, "a/b")
+	request, err := readGroupSettings(x, []byte(`{}`))
+	require.NoError(t, err)
 
-	f.do("PUT", "/api/v1/consumer-groups/__QUEUE_MODE__/queues/a%2Fb?subscriptionMode=all", `{}`)
 	want := broker.ConfigureGroupRequest{Tenant: broker.DefaultTenant, Queue: "a/b", SubscriptionMode: "all"}
-	require.Equal(t, []broker.ConfigureGroupRequest{want}, recorder.requests)
+	require.Equal(t, want, request)
 }
 
 func TestStrictQueenWarnsOfAnUnknownGroupSetting(t *testing.T) {
 	t.Parallel()
-	w := setup(t, likeQueen).do("PUT", settingsPath, `{"max_in_flight":1,"subscriptionMode":"latest"}`)
+	w := setup(t, likeQueen, withDatabase).do("PUT", settingsPath, `{"max_in_flight":1,"subscriptionMode":"latest"}`)
 
 	require.Equal(t, http.StatusOK, w.Code)
-	warnings := w.Header().Values(warningHeader)
+	warnings := w.Header().Values(web.WarningHeader)
 	require.Len(t, warnings, 2)
 	require.Contains(t, warnings[1], `"latest"`)
 	require.Contains(t, warnings[0], `"max_in_flight" is not a field`)
@@ -102,19 +64,16 @@ func TestGroupSettingsFailures(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
 	for _, c := range []struct {
-		method string
 		err    error
 		status int
 		says   string
 	}{
-		{"GET", broker.ErrNotFound, 404, `"code":"group_not_found"`},
-		{"PUT", &broker.InvalidOptionError{Invalid: []string{"maxInFlight"}}, 400, `"invalid":["maxInFlight"]`},
-		{"PUT", &broker.InvalidFilterError{Setting: "filter", Position: 7}, 400, `"invalid":["filter"],"position":7`},
-		{"PUT", fmt.Errorf("%w: open messages", broker.ErrDeliveryChange), 409, `"code":"delivery_change"`},
-		{"PUT", broker.ErrLimit, 500, `"reason":"tenant_limit"`},
+		{&broker.InvalidOptionError{Invalid: []string{"maxInFlight"}}, 400, `"invalid":["maxInFlight"]`},
+		{&broker.InvalidFilterError{Setting: "filter", Position: 7}, 400, `"invalid":["filter"],"position":7`},
+		{fmt.Errorf("%w: open messages", broker.ErrDeliveryChange), 409, `"code":"delivery_change"`},
+		{broker.ErrLimit, 500, `"reason":"tenant_limit"`},
 	} {
-		f.err = c.err
-		w := f.do(c.method, settingsPath, `{}`)
+		w := f.respond("PUT", settingsPath, func(x *web.Exchange) { failConfigureGroup(x, c.err) })
 		require.Equal(t, c.status, w.Code, c.err)
 		require.Contains(t, w.Body.String(), c.says)
 	}
@@ -122,43 +81,41 @@ func TestGroupSettingsFailures(t *testing.T) {
 
 func TestGroupSettingsNeedARoleAndUseTheTenantOfTheToken(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ method, allowed, refused string }{
-		{"PUT", "read-write", "read-only"},
-		{"PUT", "read-write", "write-only"},
-		{"GET", "read-only", "write-only"},
-	} {
-		f := setup(t, withTenantClaim)
-		recorder := recordGroups(f)
-
-		w := f.do(c.method, settingsPath, `{}`, authorizationHeader, tenantToken(t, c.refused, ownTenant))
-		require.Equal(t, http.StatusForbidden, w.Code)
-		require.Empty(t, recorder.requests)
-
-		f.do(c.method, settingsPath, `{}`, authorizationHeader, tenantToken(t, c.allowed, ownTenant))
-		want := broker.ConfigureGroupRequest{Tenant: uuid.MustParse(ownTenant), Group: "g", Queue: "q"}
-		require.Equal(t, []broker.ConfigureGroupRequest{want}, recorder.requests)
+	f := setup(t, withTenantClaim, withDatabase)
+	send := func(method, body, role, tenant string) *httptest.ResponseRecorder {
+		return f.do(method, settingsPath, body, authorizationHeader, tenantToken(t, role, tenant))
 	}
+	const change = `{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5}`
+	const stored = `{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":false,"topics":[],"filter":"",` +
+		`"maxOpen":150000,"fair":false,"maxInFlightPerPartition":0,"historySeconds":0}`
+
+	require.Equal(t, http.StatusForbidden, send("PUT", change, "read-only", ownTenant).Code)
+	require.Equal(t, http.StatusForbidden, send("PUT", change, "write-only", ownTenant).Code)
+	require.Equal(t, http.StatusNotFound, send("GET", "", "read-only", ownTenant).Code)
+
+	f.requireJSON(send("PUT", change, "read-write", ownTenant), http.StatusOK, stored)
+	f.requireJSON(send("GET", "", "read-only", ownTenant), http.StatusOK, stored)
+	require.Equal(t, http.StatusForbidden, send("GET", "", "write-only", ownTenant).Code)
+	require.Contains(t, send("GET", "", "read-only", foreignTenant).Body.String(), `"code":"group_not_found"`)
 }
 
-// FuzzGroupSettings sends any body. A refused one changes nothing, and an accepted one is within the limits.
+// FuzzGroupSettings reads any body. An accepted one is within the limits.
 func FuzzGroupSettings(f *testing.F) {
 	f.Add([]byte(`{"delivery":"key","maxInFlight":7,"ratePerSecond":0.5,"paused":null,"subscriptionMode":"all"}`))
 	for _, row := range badGroupSettings() {
 		f.Add([]byte(row.Body))
 	}
 
-	server, d := fuzzed(f)
-	recorder := &groupRecorder{double: d}
-	server.parts.Broker = recorder
+	server, _ := fuzzed(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		recorder.requests = nil
-		w := ask(t, server, "PUT", settingsPath, body)
-		require.Equal(t, w.Code == http.StatusOK, len(recorder.requests) == 1)
-
-		for _, r := range recorder.requests {
-			require.True(t, r.Delivery == nil || isDeliveryMode(*r.Delivery))
-			require.True(t, r.MaxInFlight == nil || *r.MaxInFlight >= 0)
-			require.True(t, r.RatePerSecond == nil || *r.RatePerSecond >= 0 && *r.RatePerSecond <= 1e9)
+		x := server.env.NewExchange(httptest.NewRecorder(), httptest.NewRequest("PUT", settingsPath, nil))
+		x.Names = []string{"g", "q"}
+		r, err := readGroupSettings(x, body)
+		if err != nil {
+			return
 		}
+		require.True(t, r.Delivery == nil || isDeliveryMode(*r.Delivery))
+		require.True(t, r.MaxInFlight == nil || *r.MaxInFlight >= 0)
+		require.True(t, r.RatePerSecond == nil || *r.RatePerSecond >= 0 && *r.RatePerSecond <= 1e9)
 	})
 }

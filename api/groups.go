@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"errors"
 	"net/http"
 	"strconv"
@@ -9,9 +8,19 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/feature/admin"
+	"waggle/feature/workerfilter"
 )
+
+// groupHandlers describes and changes consumer groups.
+type groupHandlers struct {
+	broker        *broker.Broker
+	reader        *admin.Reader
+	workerFilters *workerfilter.Registry
+}
 
 // looseFlag reads a switch of a management route; what it does not know counts as not given.
 func (q query) looseFlag(name string) bool {
@@ -23,29 +32,29 @@ func (q query) looseFlag(name string) bool {
 }
 
 // deleteGroup is DELETE /api/v1/consumer-groups/:group: the group in all queues of the tenant.
-func (s *Server) deleteGroup(x *exchange) { s.dropGroup(x, x.names[0], nil) }
+func (s *groupHandlers) deleteGroup(x *web.Exchange) { s.dropGroup(x, x.Names[0], nil) }
 
 // deleteGroupCalled lets a path that is a route of its own still name the group for deletion.
-func (s *Server) deleteGroupCalled(name string) handler {
-	return func(x *exchange) { s.dropGroup(x, name, nil) }
+func (s *groupHandlers) deleteGroupCalled(name string) web.Handler {
+	return func(x *web.Exchange) { s.dropGroup(x, name, nil) }
 }
 
 // deleteQueueGroup is DELETE /api/v1/consumer-groups/:group/queues/:queue.
-func (s *Server) deleteQueueGroup(x *exchange) { s.dropGroup(x, x.names[0], &x.names[1]) }
+func (s *groupHandlers) deleteQueueGroup(x *web.Exchange) { s.dropGroup(x, x.Names[0], &x.Names[1]) }
 
-func (s *Server) dropGroup(x *exchange, group string, queue *string) {
-	q := parseQuery(x.r.URL.RawQuery)
-	registration := q.looseFlag("deleteMetadata") || s.settings.StrictQueen && q.loose("deleteMetadata") == ""
-	deleted, err := s.parts.Broker.DeleteGroup(x.r.Context(), x.tenant, groupName(group), queue, registration)
+func (s *groupHandlers) dropGroup(x *web.Exchange, group string, queue *string) {
+	q := parseQuery(x.R.URL.RawQuery)
+	registration := q.looseFlag("deleteMetadata") || x.StrictQueen() && q.loose("deleteMetadata") == ""
+	deleted, err := s.broker.DeleteGroup(x.Context(), x.Tenant, groupName(group), queue, registration)
 	if err != nil {
-		x.failBroker("delete consumer group failed", err)
+		x.FailBroker("delete consumer group failed", err)
 		return
 	}
 	if deleted.Cursors > 0 || deleted.Registration {
-		s.logger.Info("consumer group deleted", zap.Stringer("tenant", x.tenant), zap.String("group", group),
+		x.Logger().Info("consumer group deleted", zap.Stringer("tenant", x.Tenant), zap.String("group", group),
 			zap.Stringp("queue", queue), zap.Int("cursors", deleted.Cursors), zap.Bool("registration", deleted.Registration))
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendField(dst, `{"success":true,"consumerGroup":`, group)
 		if queue != nil {
 			dst = appendField(dst, `,"queueName":`, *queue)
@@ -57,30 +66,31 @@ func (s *Server) dropGroup(x *exchange, group string, queue *string) {
 }
 
 // seekQueue is POST /api/v1/consumer-groups/:group/queues/:queue/seek.
-func (s *Server) seekQueue(x *exchange) { s.seek(x, nil) }
+func (s *groupHandlers) seekQueue(x *web.Exchange) { s.seek(x, nil) }
 
 // seekPartition is POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek.
-func (s *Server) seekPartition(x *exchange) { s.seek(x, &x.names[2]) }
+func (s *groupHandlers) seekPartition(x *web.Exchange) { s.seek(x, &x.Names[2]) }
 
-func (s *Server) seek(x *exchange, partition *string) {
-	b := x.readBody()
+func (s *groupHandlers) seek(x *web.Exchange, partition *string) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	request, err := readSeek(b.data, partition != nil)
+	request, err := readSeek(b.Data, partition != nil)
 	if err == nil {
-		err = x.refusal(ignoredSeekTarget(b.data))
+		err = x.Refusal(ignoredSeekTarget(b.Data))
 	}
-	b.release()
+	b.Release()
 	if err == nil {
-		err = errors.Join(checkGroup(x.names[0]), checkName("queue", x.names[1]), checkOptional("partition", partition))
+		err = errors.Join(checkGroup(x.Names[0]), checkName("queue", x.Names[1]), checkOptional("partition", partition))
 	}
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	request.Tenant, request.Group, request.Queue, request.Partition = x.tenant, groupName(x.names[0]), x.names[1], partition
-	cursors, err := s.parts.Broker.Seek(x.r.Context(), request)
+	request.Tenant, request.Group, request.Queue, request.Partition = x.Tenant, groupName(x.Names[0]), x.Names[1],
+		partition
+	cursors, err := s.broker.Seek(x.Context(), request)
 	status, failure := http.StatusOK, ""
 	switch {
 	case errors.Is(err, broker.ErrNoPartitions) && partition != nil:
@@ -88,13 +98,13 @@ func (s *Server) seek(x *exchange, partition *string) {
 	case errors.Is(err, broker.ErrNoPartitions):
 		status, failure = http.StatusNotFound, "Queue not found or has no partitions"
 	case errors.Is(err, broker.ErrLimit):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	case err != nil:
-		x.failBroker("seek failed", err)
+		x.FailBroker("seek failed", err)
 		return
 	}
-	x.answer(status, func(dst []byte) []byte {
+	x.Answer(status, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"success":`, failure == "")
 		if failure != "" {
 			dst = appendField(dst, `,"error":`, failure)
@@ -103,9 +113,9 @@ func (s *Server) seek(x *exchange, partition *string) {
 	})
 }
 
-func appendSeek(dst []byte, x *exchange, request *broker.SeekRequest, cursors int) []byte {
-	dst = appendField(dst, `,"consumerGroup":`, x.names[0])
-	dst = appendField(dst, `,"queueName":`, x.names[1])
+func appendSeek(dst []byte, x *web.Exchange, request *broker.SeekRequest, cursors int) []byte {
+	dst = appendField(dst, `,"consumerGroup":`, x.Names[0])
+	dst = appendField(dst, `,"queueName":`, x.Names[1])
 	if request.Partition != nil {
 		dst = appendField(dst, `,"partitionName":`, *request.Partition)
 	}
@@ -125,7 +135,7 @@ func appendSeek(dst []byte, x *exchange, request *broker.SeekRequest, cursors in
 
 // readSeek reads the body; its errors are texts for the client. A body that says nothing may mean the end.
 func readSeek(data []byte, emptyMeansEnd bool) (request broker.SeekRequest, err error) {
-	if emptyMeansEnd && blankJSON(data) {
+	if emptyMeansEnd && jsonwire.IsBlank(data) {
 		request.ToEnd = true
 		return request, nil
 	}
@@ -177,11 +187,11 @@ func readSeek(data []byte, emptyMeansEnd bool) (request broker.SeekRequest, err 
 }
 
 // ignoredSeekTarget describes a target that another one overrides, or returns nil.
-func ignoredSeekTarget(data []byte) *ignoredError {
+func ignoredSeekTarget(data []byte) *web.IgnoredError {
 	fields, _ := objectOf(data)
 	var targets []string
 	for _, name := range []string{"toEnd", "timestamp", "offset"} {
-		if !isEmptyValue(fields[name]) && string(fields[name]) != "false" {
+		if !jsonwire.IsEmpty(fields[name]) && string(fields[name]) != "false" {
 			targets = append(targets, name)
 		}
 	}
@@ -189,11 +199,7 @@ func ignoredSeekTarget(data []byte) *ignoredError {
 	if len(targets) < 2 {
 		return nil
 	}
-	return withoutEffect(targets[1], "beside "+targets[0], "send only one of them")
-}
-
-func blankJSON(data []byte) bool {
-	return len(bytes.Trim(data, " \t\n\r")) == 0
+	return web.WithoutEffect(targets[1], "beside "+targets[0], "send only one of them")
 }
 
 func readTimestamp(field, text string) (time.Time, error) {
@@ -205,27 +211,27 @@ func readTimestamp(field, text string) (time.Time, error) {
 }
 
 // resubscribe is POST /api/v1/consumer-groups/:group/subscription.
-func (s *Server) resubscribe(x *exchange) {
-	b := x.readBody()
+func (s *groupHandlers) resubscribe(x *web.Exchange) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	at, err := readResubscribe(b.data)
-	b.release()
+	at, err := readResubscribe(b.Data)
+	b.Release()
 	if err == nil {
-		err = checkGroup(x.names[0])
+		err = checkGroup(x.Names[0])
 	}
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	queues, err := s.parts.Broker.Resubscribe(x.r.Context(), x.tenant, groupName(x.names[0]), at)
+	queues, err := s.broker.Resubscribe(x.Context(), x.Tenant, groupName(x.Names[0]), at)
 	if err != nil {
-		x.failBroker("change subscription failed", err)
+		x.FailBroker("change subscription failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = appendField(dst, `{"success":true,"consumerGroup":`, x.names[0])
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
+		dst = appendField(dst, `{"success":true,"consumerGroup":`, x.Names[0])
 		dst = appendTime(dst, `,"newTimestamp":`, &at)
 		return append(appendCount(dst, `,"rowsUpdated":`, int64(queues)), '}')
 	})

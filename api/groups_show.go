@@ -4,12 +4,12 @@ import (
 	"context"
 	"math"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/feature/admin"
@@ -19,38 +19,26 @@ import (
 const defaultLagging = 3600
 
 // listGroups is GET /api/v1/consumer-groups: a bare array.
-func (s *Server) listGroups(x *exchange) {
-	groups, err := s.readGroups(x.r.Context(), x.tenant, parseQuery(x.r.URL.RawQuery).loose("queue"))
+func (s *groupHandlers) listGroups(x *web.Exchange) {
+	groups, err := s.readGroups(x.Context(), x.Tenant, parseQuery(x.R.URL.RawQuery).loose("queue"))
 	if err != nil {
-		x.failBroker("list consumer groups failed", err)
+		x.FailBroker("list consumer groups failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		return appendList(dst, "", groups, appendGroupSummary)
 	})
 }
 
-// queueGroupReader is the optional part of GroupReads. Without it, the tenant's groups are read and filtered.
-type queueGroupReader interface {
-	QueueGroups(ctx context.Context, tenant uuid.UUID, queue string) ([]admin.Group, error)
-}
-
-var _ queueGroupReader = (*admin.Reader)(nil)
-
 // readGroups returns the groups of a queue, or of all queues if the name is empty.
-func (s *Server) readGroups(ctx context.Context, tenant uuid.UUID, queue string) ([]admin.Group, error) {
+func (s *groupHandlers) readGroups(ctx context.Context, tenant uuid.UUID, queue string) ([]admin.Group, error) {
 	if queue == "" {
-		return s.parts.Reads.Groups(ctx, tenant)
+		return s.reader.Groups(ctx, tenant)
 	}
 	if checkName("queue", queue) != nil { // no such queue can exist
 		return nil, nil
 	}
-	if reader, ok := s.parts.Reads.(queueGroupReader); ok {
-		return reader.QueueGroups(ctx, tenant, queue)
-	}
-
-	groups, err := s.parts.Reads.Groups(ctx, tenant)
-	return slices.DeleteFunc(groups, func(g admin.Group) bool { return g.Queue != queue }), err
+	return s.reader.QueueGroups(ctx, tenant, queue)
 }
 
 func appendGroupSummary(dst []byte, group *admin.Group) []byte {
@@ -112,14 +100,14 @@ func wholeSeconds(d time.Duration) int64 { return int64(d / time.Second) }
 
 // listLagging is GET /api/v1/consumer-groups/lagging: a bare array with keys in snake case. Who holds a lease and when
 // somebody last consumed is not recorded.
-func (s *Server) listLagging(x *exchange) {
-	behind := min(parseQuery(x.r.URL.RawQuery).looseNumber("minLagSeconds", defaultLagging), math.MaxInt32)
-	lagging, err := s.parts.Reads.Lagging(x.r.Context(), x.tenant, time.Duration(behind)*time.Second)
+func (s *groupHandlers) listLagging(x *web.Exchange) {
+	behind := min(parseQuery(x.R.URL.RawQuery).looseNumber("minLagSeconds", defaultLagging), math.MaxInt32)
+	lagging, err := s.reader.Lagging(x.Context(), x.Tenant, time.Duration(behind)*time.Second)
 	if err != nil {
-		x.failBroker("list lagging partitions failed", err)
+		x.FailBroker("list lagging partitions failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		return appendList(dst, "", lagging, appendLagging)
 	})
 }
@@ -138,13 +126,13 @@ func appendLagging(dst []byte, at *admin.Lagging) []byte {
 }
 
 // describeGroup is GET /api/v1/consumer-groups/:group: an object keyed by queue.
-func (s *Server) describeGroup(x *exchange) {
-	queues, err := s.parts.Reads.Group(x.r.Context(), x.tenant, x.names[0])
+func (s *groupHandlers) describeGroup(x *web.Exchange) {
+	queues, err := s.reader.Group(x.Context(), x.Tenant, x.Names[0])
 	if err != nil {
-		x.failBroker("describe consumer group failed", err)
+		x.FailBroker("describe consumer group failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, '{')
 		for i := range queues {
 			dst = appendSeparator(dst, i)
@@ -176,25 +164,25 @@ func appendGroupPartition(dst []byte, at *admin.GroupPartition) []byte {
 }
 
 // showDepth is GET /api/v1/resources/queues/:queue/depth.
-func (s *Server) showDepth(x *exchange) {
-	group := parseQuery(x.r.URL.RawQuery).loose("group")
+func (s *groupHandlers) showDepth(x *web.Exchange) {
+	group := parseQuery(x.R.URL.RawQuery).loose("group")
 	var depth *admin.Depth
-	if name := x.names[0]; checkName("queue", name) == nil { // no other name can exist
+	if name := x.Names[0]; checkName("queue", name) == nil { // no other name can exist
 		asked := group
 		if asked == "" {
 			asked = broker.QueueMode
 		}
 		var err error
-		if depth, err = s.parts.Reads.Depth(x.r.Context(), x.tenant, name, asked); err != nil {
-			x.failBroker("measure depth failed", err)
+		if depth, err = s.reader.Depth(x.Context(), x.Tenant, name, asked); err != nil {
+			x.FailBroker("measure depth failed", err)
 			return
 		}
 	}
 	if depth == nil {
-		x.fail(http.StatusNotFound, "Queue not found", "")
+		x.Fail(http.StatusNotFound, "Queue not found", "")
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte { return appendDepth(dst, x.names[0], group, depth) })
+	x.Answer(http.StatusOK, func(dst []byte) []byte { return appendDepth(dst, x.Names[0], group, depth) })
 }
 
 func appendDepth(dst []byte, queue, group string, depth *admin.Depth) []byte {

@@ -4,24 +4,32 @@ import (
 	"net/http"
 
 	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 )
 
+// identityHandlers tells callers who they are.
+type identityHandlers struct {
+	auth      *auth.Verifier
+	clusterID string
+	serverID  string
+}
+
 // showIdentity is GET /auth/me: who a dashboard's user is. Without tokens everybody is the operator of the one cluster there is;
 // with them this broker keeps no sessions, and a dashboard has to bring its own.
-func (s *Server) showIdentity(x *exchange) {
-	if s.parts.Auth != nil {
+func (s *identityHandlers) showIdentity(x *web.Exchange) {
+	if s.auth != nil {
 		s.showKeyIdentity(x)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"user_id":"standalone","email":null,"tenant_slug":"local","is_operator":true,"operator_enabled":true,`+
 			`"operator_live":true,"acting_cluster":{"id":`...)
-		dst = jsonwire.AppendString(dst, s.settings.ClusterID)
-		dst = appendField(dst, `,"slug":"local"},"clusters":[{"id":`, s.settings.ClusterID)
+		dst = jsonwire.AppendString(dst, s.clusterID)
+		dst = appendField(dst, `,"slug":"local"},"clusters":[{"id":`, s.clusterID)
 		dst = appendID(dst, `,"slug":"local","role":"admin","tenant_slug":"local","tenant_id":`, broker.DefaultTenant)
-		dst = appendField(dst, `,"status":"active","cell_slug":`, s.settings.ServerID)
+		dst = appendField(dst, `,"status":"active","cell_slug":`, s.serverID)
 		return append(dst, `}],"act_cluster_header":"x-queen-act-cluster","role":"admin","cluster":null,"standalone":true}`...)
 	})
 }
@@ -36,19 +44,19 @@ type keyIdentity struct {
 }
 
 // showKeyIdentity describes the caller's API key, which unlike a JWT cannot be decoded. Other callers get 401.
-func (s *Server) showKeyIdentity(x *exchange) {
+func (s *identityHandlers) showKeyIdentity(x *web.Exchange) {
 	var id *auth.Identity
-	if s.parts.Auth.AcceptsKeys() {
-		id, _ = s.parts.Auth.Authorize(x.r.Context(), auth.Public, x.r.Header[authorizationHeader])
+	if s.auth.AcceptsKeys() {
+		id, _ = s.auth.Authorize(x.Context(), auth.Public, x.R.Header[authorizationHeader])
 	}
 	if id == nil || !id.IsKey() {
-		x.w.Header()[challengeHeader] = bearerChallenge
-		x.fail(http.StatusUnauthorized, "auth_required", "auth_required")
+		x.Challenge()
+		x.Fail(http.StatusUnauthorized, "auth_required", "auth_required")
 		return
 	}
 
-	tenant, reach := s.parts.Auth.TenantOf(id)
-	x.show(http.StatusOK, keyIdentity{
+	tenant, reach := s.auth.TenantOf(id)
+	x.Show(http.StatusOK, keyIdentity{
 		Name: id.Subject, Tenant: tenant.String(), Operator: reach == auth.AnyTenant, Role: id.KeyRole(),
 		Grants: id.Grants.Strings(),
 	}, nil)
@@ -62,10 +70,10 @@ const loginPage = `<!doctype html>
 var contentHTML = []string{"text/html; charset=utf-8"}
 
 // showLogin is GET /auth/login. There is nothing at / that it could lead to.
-func (s *Server) showLogin(x *exchange) {
-	x.begin(http.StatusOK, contentHTML, len(loginPage))
-	_ = x.write([]byte(loginPage))
+func (s *identityHandlers) showLogin(x *web.Exchange) {
+	x.Begin(http.StatusOK, contentHTML, len(loginPage))
+	_ = x.Write([]byte(loginPage))
 }
 
 // logout is POST /auth/logout: there is no session to end. Its body means nothing.
-func (s *Server) logout(x *exchange) { x.json(http.StatusOK, []byte(`{"ok":true}`)) }
+func (s *identityHandlers) logout(x *web.Exchange) { x.JSON(http.StatusOK, []byte(`{"ok":true}`)) }

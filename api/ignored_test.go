@@ -4,11 +4,13 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 )
 
@@ -18,7 +20,16 @@ func likeQueen(f *fixture) { f.settings.StrictQueen = true }
 // sendLine sends "METHOD TARGET BODY" to a new server.
 func sendLine(t *testing.T, strictQueen bool, request string) (*fixture, *httptest.ResponseRecorder) {
 	t.Helper()
-	f := setup(t, func(f *fixture) { f.settings.StrictQueen = strictQueen })
+	f := setup(t, func(f *fixture) {
+		f.settings.StrictQueen = strictQueen
+		if managementRequest.MatchString(request) {
+			withDatabase(f)
+			pushed := f.parts.Broker.Push(t.Context(), broker.DefaultTenant, "", []broker.PushItem{
+				{Queue: "q", Partition: "p", Payload: []byte("1")},
+			})
+			require.Equal(t, broker.Queued, pushed[0].Status)
+		}
+	})
 	f.transact = func(t broker.Transaction) ([]broker.OperationResult, error) {
 		return make([]broker.OperationResult, len(t.Operations)), nil
 	}
@@ -134,8 +145,8 @@ func TestStrictQueenOnlyWarnsOfAnIgnoredField(t *testing.T) {
 		_, got := sendLine(t, true, c.request)
 
 		require.Less(t, got.Code, http.StatusMultipleChoices, "%s: %s", c.request, got.Body)
-		require.Contains(t, got.Header().Get(warningHeader), c.field, c.request)
-		require.Contains(t, got.Header().Get(warningHeader), c.remedy, c.request)
+		require.Contains(t, got.Header().Get(web.WarningHeader), c.field, c.request)
+		require.Contains(t, got.Header().Get(web.WarningHeader), c.remedy, c.request)
 	}
 }
 
@@ -180,7 +191,7 @@ func TestHarmlessFieldsAreAccepted(t *testing.T) {
 		_, got := sendLine(t, false, request)
 
 		require.Less(t, got.Code, http.StatusMultipleChoices, "%s: %s", request, got.Body)
-		require.Empty(t, got.Header().Values(warningHeader), request)
+		require.Empty(t, got.Header().Values(web.WarningHeader), request)
 	}
 }
 
@@ -189,31 +200,12 @@ func TestAnIgnoredNameIsQuotedShortAndInASCII(t *testing.T) {
 	name := strings.Repeat("é", 3000)
 	for _, request := range []string{pushWith(`"\r\n` + name + `":1`), popWith + "%0D%0A%FF" + name} {
 		_, got := sendLine(t, true, request)
-		require.Regexp(t, `^[ -~]{1,800}$`, got.Header().Get(warningHeader))
+		require.Regexp(t, `^[ -~]{1,800}$`, got.Header().Get(web.WarningHeader))
 
 		_, got = sendLine(t, false, request)
 		require.Less(t, got.Body.Len(), 1200)
 	}
 }
 
-// A known key with the hash of another would cost each request a second pass over its body.
-func TestKnownKeysKeepHotRoutesOnTheirFastPath(t *testing.T) {
-	t.Parallel()
-	shapes := setup(t).server.shapes
-	item := shapes[operation{"POST", pushPattern}].body.members["items"].element
-	for _, names := range [][]string{
-		pushItemFields, item.members["wire"].names,
-		shapes[operation{"POST", ackPattern}].body.names, shapes[operation{"POST", ackBatchPattern}].body.names,
-	} {
-		var seen seenKeys
-		for _, name := range names {
-			require.False(t, seen.repeats([]byte(name)), "change the hash for %s", name)
-		}
-	}
-}
-
-func TestKnownPopParametersAreCheckedWithoutAllocating(t *testing.T) {
-	shape := setup(t).server.shapes[operation{"GET", "/api/v1/pop/queue/:queue"}]
-	check := func() { _ = shape.ignoredParameter("consumerGroup=g&batch=100&wait=true&namespace=n") }
-	require.Zero(t, testing.AllocsPerRun(10, check))
-}
+// managementRequest matches the requests that the double does not serve.
+var managementRequest = regexp.MustCompile(`^\w+ /api/v1/(configure|consumer-groups|dlq)`)

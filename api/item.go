@@ -4,21 +4,8 @@ import (
 	"cmp"
 	"errors"
 
-	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/feature/pushitem"
-	"waggle/internal/lib/jsonscan"
 )
-
-// CheckItem applies the push route's rules to an item that did not come over HTTP.
-func CheckItem(item *broker.PushItem) error {
-	err := pushitem.Check(item)
-	var invalid *jsonscan.Error
-	if errors.As(err, &invalid) {
-		return &jsonwire.SyntaxError{Offset: invalid.Offset, Text: invalid.Text}
-	}
-	return err
-}
 
 // CheckPop applies the pop route's rules to a request that did not come over HTTP.
 func CheckPop(r *broker.PopRequest) error {

@@ -8,33 +8,27 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/api/internal/web"
 	"waggle/feature/job"
 	"waggle/feature/joblist"
-	"waggle/internal/storage/objectread"
 )
 
 // jobListParameters is strict, because an ignored filter would look like a match.
 var jobListParameters = []string{"app", "task", "state", "tag", "contains", "since", "limit", "after"}
 
-// objectSource is the optional part of a MessageFinder that downloads tiered bodies. *admin.Reader implements it.
-type objectSource interface {
-	Objects() *objectread.Reader
+// listJobs is GET /api/v1/tasks/jobs.
+func (s *jobHandlers) listJobs(x *web.Exchange) {
+	page, err := s.readJobList(x.Context(), x)
+	answerTask(x, page, err)
 }
 
-// listJobs is GET /api/v1/tasks/jobs.
-func (s *Server) listJobs(x *exchange) { x.answerTask(s.readJobList(x.r.Context(), x)) }
-
-func (s *Server) readJobList(ctx context.Context, x *exchange) (*joblist.Page, error) {
-	query, err := readJobQuery(parseQuery(x.r.URL.RawQuery))
+func (s *jobHandlers) readJobList(ctx context.Context, x *web.Exchange) (*joblist.Page, error) {
+	query, err := readJobQuery(parseQuery(x.R.URL.RawQuery))
 	if err != nil {
 		return nil, job.Invalid("%v", err)
 	}
 
-	var objects *objectread.Reader
-	if source, ok := s.parts.Messages.(objectSource); ok {
-		objects = source.Objects()
-	}
-	return joblist.New(s.parts.Jobs, objects).List(ctx, x.tenant, query)
+	return joblist.New(s.jobs, s.reader.Objects()).List(ctx, x.Tenant, query)
 }
 
 // readJobQuery leaves the ranges of the values to package joblist.

@@ -2,12 +2,13 @@ package api
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
+	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/tally"
@@ -15,15 +16,6 @@ import (
 
 // maxProgressReports bounds the progress of one lease extension.
 const maxProgressReports = 1000
-
-// JobLeases extends leases on single jobs. *broker.Broker implements it.
-type JobLeases interface {
-	// ExtendJobs is Broker.Extend that also records progress, and finds the cancelled jobs of the lease.
-	ExtendJobs(ctx context.Context, tenant uuid.UUID, lease string, seconds int, progress []jobinfo.Progress,
-	) (broker.ExtendResult, jobinfo.Renewal, error)
-	// HighestMaxOpen returns how many open messages of one group fit in the broker's memory.
-	HighestMaxOpen() int
-}
 
 // readResult copies the result of an ack. Null is none.
 func readResult(raw []byte) (string, error) { return readJobValue("result", raw) }
@@ -44,17 +36,17 @@ func readJobValue(field string, raw []byte) (string, error) {
 }
 
 // warnOfDroppedResults is called with the outcome of acks, before their response.
-func (x *exchange) warnOfDroppedResults(items []broker.AckItem, results []broker.AckResult) {
+func warnOfDroppedResults(x *web.Exchange, items []broker.AckItem, results []broker.AckResult) {
 	for i := range results {
 		if items[i].Result != "" && results[i].Success && !results[i].Noop && !results[i].ResultStored {
-			x.warnOfDroppedResult()
+			warnOfDroppedResult(x)
 			return
 		}
 	}
 }
 
-func (x *exchange) warnOfDroppedResult() {
-	x.warn("field", "result",
+func warnOfDroppedResult(x *web.Exchange) {
+	x.Warn("field", "result",
 		"is dropped; it needs a group with historySeconds, and an ack that has the leaseId and settles the job")
 }
 
@@ -62,7 +54,7 @@ func (x *exchange) warnOfDroppedResult() {
 func readProgress(data []byte) ([]jobinfo.Progress, error) {
 	body, ok := objectOf(data)
 	if !ok && bytes.Contains(data, []byte(`"progress"`)) {
-		if err := checkJSON(data); err != nil {
+		if err := jsonwire.Check(data); err != nil {
 			return nil, fmt.Errorf("progress must be in a valid JSON body: %w", err)
 		}
 	}
@@ -110,17 +102,12 @@ func readProgressReport(raw []byte, report *jobinfo.Progress) error {
 }
 
 // extendLease returns the cancelled jobs with the result.
-func (s *Server) extendLease(x *exchange, lease string, seconds int, progress []jobinfo.Progress,
+func (s *consumerHandlers) extendLease(x *web.Exchange, lease string, seconds int, progress []jobinfo.Progress,
 ) (broker.ExtendResult, []jobinfo.Ref, error) {
-	if s.parts.JobLeases == nil {
-		result, err := s.parts.Broker.Extend(x.r.Context(), x.tenant, lease, seconds)
-		return result, nil, err
-	}
-
-	ctx := tally.WithSender(x.r.Context(), x.r, x.producerSub)
-	result, renewal, err := s.parts.JobLeases.ExtendJobs(ctx, x.tenant, lease, seconds, progress)
+	ctx := tally.WithSender(x.Context(), x.R, x.ProducerSub)
+	result, renewal, err := s.plane.ExtendJobs(ctx, x.Tenant, lease, seconds, progress)
 	if renewal.ProgressDropped {
-		x.warn("field", "progress",
+		x.Warn("field", "progress",
 			"is dropped; it needs a group with historySeconds and, on an encrypted queue, a broker with a key")
 	}
 	return result, renewal.Cancelled, err

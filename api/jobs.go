@@ -8,9 +8,12 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
+	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/feature"
+	"waggle/feature/admin"
 	"waggle/feature/job"
 	"waggle/internal/domain/jobinfo"
 )
@@ -20,72 +23,81 @@ const defaultStatusWaitMs = 30_000
 var errJobName = errors.New("name the job by id alone, by partition and offset, " +
 	"or by transactionId with its partition or key")
 
-func (s *Server) jobRoutes() []*route {
+// jobHandlers lists, shows and cancels jobs.
+type jobHandlers struct {
+	reader *admin.Reader
+	jobs   *job.Service
+	turns  web.Turns
+}
+
+func (s *jobHandlers) jobRoutes() []*web.Route {
 	const messages = "/api/v1/consumer-groups/:group/queues/:queue/messages"
-	status := map[string]handler{http.MethodGet: s.showJob, http.MethodHead: s.showJob}
-	list := map[string]handler{http.MethodGet: s.inTurn(s.listJobs), http.MethodHead: s.inTurn(s.listJobs)}
-	return []*route{
-		{pattern: "/api/v1/tasks/jobs", scoped: true, methods: list},
-		{pattern: messages + "/status", scoped: true, methods: status},
-		{pattern: messages + "/cancel", scoped: true, methods: map[string]handler{http.MethodPost: s.cancelJob}},
+	status := map[string]web.Handler{http.MethodGet: s.showJob, http.MethodHead: s.showJob}
+	list := map[string]web.Handler{
+		http.MethodGet: s.turns.Limit(s.listJobs), http.MethodHead: s.turns.Limit(s.listJobs),
+	}
+	return []*web.Route{
+		{Pattern: "/api/v1/tasks/jobs", Scoped: true, Methods: list},
+		{Pattern: messages + "/status", Scoped: true, Methods: status},
+		{Pattern: messages + "/cancel", Scoped: true, Methods: map[string]web.Handler{http.MethodPost: s.cancelJob}},
 	}
 }
 
 // cancelJob is POST /api/v1/consumer-groups/:group/queues/:queue/messages/cancel.
-func (s *Server) cancelJob(x *exchange) {
-	name, ok := parseBody(x, x.readCancellation)
+func (s *jobHandlers) cancelJob(x *web.Exchange) {
+	name, ok := parseRequest(x, readCancellation)
 	if !ok {
 		return
 	}
 
-	state, err := s.parts.Jobs.Cancel(x.r.Context(), name)
+	state, err := s.jobs.Cancel(x.Context(), name)
 	if err != nil {
-		x.failJob("cancel job failed", err)
+		failJob(x, "cancel job failed", err)
 		return
 	}
-	x.marshal(struct {
+	x.Marshal(struct {
 		State jobinfo.State `json:"state"`
 	}{state}, nil)
 }
 
 // showJob is GET /api/v1/consumer-groups/:group/queues/:queue/messages/status.
-func (s *Server) showJob(x *exchange) {
-	name, wait, err := x.readStatusQuery()
+func (s *jobHandlers) showJob(x *web.Exchange) {
+	name, wait, err := readStatusQuery(x)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
-	read := s.parts.Jobs.Status
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
+	read := s.jobs.Status
 	if parameters.flag("details") {
-		read = s.parts.Jobs.Describe
+		read = s.jobs.Describe
 	}
 	if parameters.err != nil {
-		x.fail(http.StatusBadRequest, parameters.err.Error(), "")
+		x.Fail(http.StatusBadRequest, parameters.err.Error(), "")
 		return
 	}
 
-	status, err := read(x.r.Context(), name, job.Wait{For: wait, Unless: s.parts.Draining})
+	status, err := read(x.Context(), name, job.Wait{For: wait, Unless: x.Draining})
 	if err != nil {
-		x.failJob("read job status failed", err)
+		failJob(x, "read job status failed", err)
 		return
 	}
-	x.marshal(status, nil)
+	x.Marshal(status, nil)
 }
 
-func (x *exchange) failJob(text string, err error) {
+func failJob(x *web.Exchange, text string, err error) {
 	refusal, refused := errors.AsType[*feature.Error](err)
 	switch {
 	case refused:
-		x.suggestRetry(refusal.Status)
-		x.fail(refusal.Status, refusal.Detail, refusal.Code)
-	case x.clientGone():
-		x.status = statusClientGone
+		x.SuggestRetry(refusal.Status)
+		x.Fail(refusal.Status, refusal.Detail, refusal.Code)
+	case x.ClientGone():
+		x.Status = web.StatusClientGone
 	case broker.CauseOf(err).Reason == fault.MigrationRequired:
-		x.failPop(err)
+		failPop(x, err)
 	default:
-		x.failBroker(text, err)
+		x.FailBroker(text, err)
 	}
 }
 
@@ -97,11 +109,11 @@ type jobFields struct {
 
 // cancellationFields is strict, because a misspelled key or partition could select another job.
 var cancellationFields = fieldSet{
-	of: "a cancellation", names: []string{"id", "partition", "offset", "key", "transactionId"},
+	Of: "a cancellation", Names: []string{"id", "partition", "offset", "key", "transactionId"},
 }
 
-func (x *exchange) readCancellation(data []byte) (job.Name, error) {
-	if err := checkJSON(data); err != nil {
+func readCancellation(x *web.Exchange, data []byte) (job.Name, error) {
+	if err := jsonwire.Check(data); err != nil {
 		return job.Name{}, badBody(err)
 	}
 	body, _ := objectOf(data)
@@ -117,11 +129,11 @@ func (x *exchange) readCancellation(data []byte) (job.Name, error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return job.Name{}, err
 	}
-	return x.jobName(fields)
+	return readJobName(x, fields)
 }
 
-func (x *exchange) readStatusQuery() (name job.Name, wait time.Duration, err error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func readStatusQuery(x *web.Exchange) (name job.Name, wait time.Duration, err error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	fields := jobFields{
 		id: parameters.optional("id"), partition: parameters.optional("partition"),
 		key: parameters.optional("key"), transactionID: parameters.optional("transactionId"),
@@ -132,17 +144,17 @@ func (x *exchange) readStatusQuery() (name job.Name, wait time.Duration, err err
 		}
 	}
 
-	if wait, err = x.readStatusWait(&parameters); err != nil {
+	if wait, err = readStatusWait(x, &parameters); err != nil {
 		return name, 0, err
 	}
 
-	name, err = x.jobName(fields)
+	name, err = readJobName(x, fields)
 	return name, wait, err
 }
 
 // readStatusWait reads the parameters wait and timeout. It also returns the errors of those that were read before.
 // A request that may wait gives up its share of the gate.
-func (x *exchange) readStatusWait(parameters *typed) (time.Duration, error) {
+func readStatusWait(x *web.Exchange, parameters *typed) (time.Duration, error) {
 	wait := time.Duration(parameters.number("timeout", defaultStatusWaitMs)) * time.Millisecond
 	if wait < 0 || wait > job.MaxWait {
 		return 0, fmt.Errorf("timeout must be from 0 to %d milliseconds", job.MaxWait.Milliseconds())
@@ -151,15 +163,16 @@ func (x *exchange) readStatusWait(parameters *typed) (time.Duration, error) {
 		wait = 0
 	}
 	if wait > 0 {
-		x.ticket.Leave()
+		x.EndShare()
 	}
 	return wait, parameters.err
 }
 
-// jobName checks the path and the fields. As in a push, a partition overrides the key, and neither means the default.
-func (x *exchange) jobName(fields jobFields) (job.Name, error) {
+// readJobName checks the path and the fields. As in a push, a partition overrides the key, and neither means the
+// default.
+func readJobName(x *web.Exchange, fields jobFields) (job.Name, error) {
 	name := job.Name{
-		Tenant: x.tenant, Queue: x.names[1], Group: groupName(x.names[0]), Partition: broker.DefaultPartition,
+		Tenant: x.Tenant, Queue: x.Names[1], Group: groupName(x.Names[0]), Partition: broker.DefaultPartition,
 		Key: fields.key, Offset: fields.offset, TransactionID: fields.transactionID,
 	}
 	if fields.partition != nil {
@@ -182,7 +195,7 @@ func (x *exchange) jobName(fields jobFields) (job.Name, error) {
 	}
 
 	// This is a parameter of a cancellation too, because release 0.5.0 refuses unknown fields in the body.
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	if text := parameters.optional("messageId"); text != nil {
 		id, err := uuid.Parse(*text)
 		if err != nil || name.TransactionID == nil {
@@ -194,6 +207,6 @@ func (x *exchange) jobName(fields jobFields) (job.Name, error) {
 		return name, parameters.err
 	}
 
-	err := errors.Join(checkGroup(x.names[0]), checkName("queue", name.Queue), checkName("partition", name.Partition))
+	err := errors.Join(checkGroup(x.Names[0]), checkName("queue", name.Queue), checkName("partition", name.Partition))
 	return name, err
 }

@@ -7,15 +7,21 @@ import (
 	"net/http"
 	"strings"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/feature"
 	"waggle/feature/compaction"
 )
 
-func (s *Server) keyRoutes() []*route {
-	methods := map[string]handler{http.MethodGet: s.showLatest, http.MethodHead: s.showLatest}
-	return []*route{{pattern: "/api/v1/resources/keys", scoped: true, methods: methods}}
+// keyHandlers reads compacted queues by key.
+type keyHandlers struct {
+	compaction *compaction.Service
+}
+
+func (s *keyHandlers) keyRoutes() []*web.Route {
+	methods := map[string]web.Handler{http.MethodGet: s.showLatest, http.MethodHead: s.showLatest}
+	return []*web.Route{{Pattern: "/api/v1/resources/keys", Scoped: true, Methods: methods}}
 }
 
 // keyQuery selects a key of a compacted queue. A nil partition means any.
@@ -26,19 +32,19 @@ type keyQuery struct {
 }
 
 // showLatest is GET /api/v1/resources/keys: the latest message of a key in a compacted queue.
-func (s *Server) showLatest(x *exchange) {
-	q, err := readKeyQuery(x.r.URL.RawQuery)
+func (s *keyHandlers) showLatest(x *web.Exchange) {
+	q, err := readKeyQuery(x.R.URL.RawQuery)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	value, err := s.parts.Compaction.Latest(x.r.Context(), x.tenant, q.queue, []byte(q.key), q.partition)
+	value, err := s.compaction.Latest(x.Context(), x.Tenant, q.queue, []byte(q.key), q.partition)
 	if err != nil {
-		x.failLatest(err)
+		failLatest(x, err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte { return appendLatest(dst, q.queue, value) })
+	x.Answer(http.StatusOK, func(dst []byte) []byte { return appendLatest(dst, q.queue, value) })
 }
 
 // readKeyQuery returns errors that are texts for the client.
@@ -78,21 +84,21 @@ func readKeyQuery(raw string) (keyQuery, error) {
 func rawParameter(raw, name string) string {
 	for pair := range strings.SplitSeq(raw, "&") {
 		found, value, _ := strings.Cut(pair, "=")
-		if percentDecode(found, true) == name {
-			return percentDecode(value, true)
+		if web.PercentDecode(found, true) == name {
+			return web.PercentDecode(value, true)
 		}
 	}
 	return ""
 }
 
-func (x *exchange) failLatest(err error) {
+func failLatest(x *web.Exchange, err error) {
 	if refusal, ok := errors.AsType[*feature.Error](err); ok {
-		x.suggestRetry(refusal.Status)
-		x.fail(refusal.Status, refusal.Detail, refusal.Code)
+		x.SuggestRetry(refusal.Status)
+		x.Fail(refusal.Status, refusal.Detail, refusal.Code)
 		return
 	}
 
-	x.failBroker("key not read", broker.Unavailable(err))
+	x.FailBroker("key not read", broker.Unavailable(err))
 }
 
 func appendLatest(dst []byte, queue string, value *compaction.Value) []byte {

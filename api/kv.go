@@ -6,15 +6,26 @@ import (
 	"net/http"
 	"strconv"
 
+	"waggle/api/internal/web"
 	"waggle/feature/kv"
+	"waggle/feature/timer"
+	"waggle/internal/domain/switches"
 )
 
-func (s *Server) kvRoutes() []*route {
+// kvHandlers serves the key-value store, and the switches that it shares with timers.
+type kvHandlers struct {
+	switches switches.Board
+	kv       *kv.Service
+	timers   *timer.Service
+	turns    web.Turns
+}
+
+func (s *kvHandlers) kvRoutes() []*web.Route {
 	namespaces := kvFamily.route("/api/v1/resources/kv/namespaces", featureMethods{http.MethodGet: s.listKVNamespaces})
-	for method, handle := range namespaces.methods {
-		namespaces.methods[method] = s.inTurn(handle)
+	for method, handle := range namespaces.Methods {
+		namespaces.Methods[method] = s.turns.Limit(handle)
 	}
-	return []*route{
+	return []*web.Route{
 		kvFamily.route("/api/v1/kv", featureMethods{http.MethodPost: s.runKV}),
 		kvFamily.route("/api/v1/kv/:ns/:key", featureMethods{
 			http.MethodGet: s.runKVKey(kv.Get), http.MethodPut: s.runKVKey(kv.Put), http.MethodDelete: s.runKVKey(kv.Delete),
@@ -24,25 +35,25 @@ func (s *Server) kvRoutes() []*route {
 	}
 }
 
-func (s *Server) runKV(x *exchange, body []byte) error {
+func (s *kvHandlers) runKV(x *web.Exchange, body []byte) error {
 	operations, err := readKVOperations(body, maxKVOperations)
 	if err != nil {
 		return err
 	}
-	results, err := s.parts.KV.Do(x.r.Context(), x.tenant, operations)
+	results, err := s.kv.Do(x.Context(), x.Tenant, operations)
 	if err != nil {
-		return x.answerPrecondition(err)
+		return answerPrecondition(x, err)
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		return append(appendObjects(dst, `{"results":`, len(results), func(dst []byte, i int) []byte {
 			return appendKVResult(appendCount(dst, `"index":`, int64(i)), &operations[i], &results[i])
 		}), '}')
 	})
 }
 
-func (s *Server) runKVKey(kind kv.Kind) featureHandler {
-	return func(x *exchange, body []byte) (err error) {
-		if x.r.URL.RawQuery != "" {
+func (s *kvHandlers) runKVKey(kind kv.Kind) featureHandler {
+	return func(x *web.Exchange, body []byte) (err error) {
+		if x.R.URL.RawQuery != "" {
 			return kvFamily.invalidf("no_query_string", "this route takes no query string; write a ? in a key as %%3F")
 		}
 		var fields object
@@ -54,30 +65,30 @@ func (s *Server) runKVKey(kind kv.Kind) featureHandler {
 		if fields["op"] != nil || fields["ns"] != nil || fields["key"] != nil {
 			return kvFamily.invalidf("field_in_path", "remove op, ns and key from the body: the method and path give them")
 		}
-		o, err := readKVOperation(string(kind), x.names[0], x.names[1], fields)
+		o, err := readKVOperation(string(kind), x.Names[0], x.Names[1], fields)
 		if err != nil {
 			return err
 		}
-		results, err := s.parts.KV.Do(x.r.Context(), x.tenant, []kv.Operation{o})
+		results, err := s.kv.Do(x.Context(), x.Tenant, []kv.Operation{o})
 		if err != nil {
-			return x.answerPrecondition(err)
+			return answerPrecondition(x, err)
 		}
 		if version := results[0].Row.Version; kind == kv.Get && version != 0 {
-			x.w.Header().Set("ETag", `"`+strconv.FormatInt(version, 10)+`"`)
+			x.W.Header().Set("ETag", `"`+strconv.FormatInt(version, 10)+`"`)
 		}
-		return x.ok(func(dst []byte) []byte {
+		return x.OK(func(dst []byte) []byte {
 			return append(appendKVResult(append(dst, `{"index":0`...), &o, &results[0]), '}')
 		})
 	}
 }
 
 // answerPrecondition responds to a failed required write, and returns any other error.
-func (x *exchange) answerPrecondition(err error) error {
+func answerPrecondition(x *web.Exchange, err error) error {
 	var failed *kv.PreconditionError
 	if !errors.As(err, &failed) {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		return append(appendPrecondition(append(dst, `{"ok":false,"reason":"kv_precondition"`...), failed, 0), '}')
 	})
 }
@@ -124,19 +135,19 @@ func appendKVRow(dst []byte, row *kv.Row) []byte {
 	return appendTime(dst, `,"updatedAt":`, &row.UpdatedAt)
 }
 
-func (s *Server) listKVNamespaces(x *exchange, _ []byte) error {
-	namespaces, err := s.parts.KV.Namespaces(x.r.Context(), x.tenant)
+func (s *kvHandlers) listKVNamespaces(x *web.Exchange, _ []byte) error {
+	namespaces, err := s.kv.Namespaces(x.Context(), x.Tenant)
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		return append(appendObjects(dst, `{"namespaces":`, len(namespaces), func(dst []byte, i int) []byte {
 			return appendCount(appendField(dst, `"namespace":`, namespaces[i].Name), `,"keys":`, namespaces[i].Keys)
 		}), '}')
 	})
 }
 
-func (s *Server) listKV(x *exchange, body []byte) error {
+func (s *kvHandlers) listKV(x *web.Exchange, body []byte) error {
 	fields, err := kvFamily.object(body)
 	r := fieldReader{fields, err}
 	o := kv.Operation{Kind: kv.GetPrefix, Namespace: r.text("namespace", "")}
@@ -145,11 +156,11 @@ func (s *Server) listKV(x *exchange, body []byte) error {
 	if err := cmp.Or(r.err, checkKVNamespace(o.Namespace), err); err != nil {
 		return kvFamily.invalid("bad_body", err)
 	}
-	results, err := s.parts.KV.Do(x.r.Context(), x.tenant, []kv.Operation{o})
+	results, err := s.kv.Do(x.Context(), x.Tenant, []kv.Operation{o})
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		rows, size, last := results[0].Rows, 0, ""
 		dst = appendObjects(dst, `{"rows":`, len(rows), func(dst []byte, i int) []byte {
 			size, last = size+len(rows[i].Value), rows[i].Key

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"waggle/api/internal/web"
 	"waggle/feature"
 	"waggle/internal/domain/switches"
 )
@@ -12,15 +13,15 @@ var kvTimerSwitches = map[string]switches.Set{
 	"kv": switches.KVDisabled, "timersSchedule": switches.TimerSchedulingDisabled, "timersFire": switches.TimerFiringDisabled,
 }
 
-func (s *Server) kvSwitchRoute() *route {
+func (s *kvHandlers) kvSwitchRoute() *web.Route {
 	r := kvFamily.route("/api/v1/system/kv-timers", featureMethods{http.MethodGet: s.showKVSwitches, http.MethodPost: s.setKVSwitches})
-	r.scoped = false
+	r.Scoped = false
 	return r
 }
 
-func (s *Server) showKVSwitches(x *exchange, _ []byte) error {
-	disabled, usage := s.parts.Switches.Current(), feature.UsageOf(s.parts.KV.Gate, s.parts.Timers.Gate)
-	return x.ok(func(dst []byte) []byte {
+func (s *kvHandlers) showKVSwitches(x *web.Exchange, _ []byte) error {
+	disabled, usage := s.switches.Current(), feature.UsageOf(s.kv.Gate, s.timers.Gate)
+	return x.OK(func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"kvEnabled":`, !disabled.Has(switches.KVDisabled))
 		dst = appendFlag(dst, `,"timersScheduleEnabled":`, !disabled.Has(switches.TimerSchedulingDisabled))
 		dst = appendFlag(dst, `,"timersFireEnabled":`, !disabled.Has(switches.TimerFiringDisabled))
@@ -29,7 +30,7 @@ func (s *Server) showKVSwitches(x *exchange, _ []byte) error {
 	})
 }
 
-func (s *Server) setKVSwitches(x *exchange, body []byte) error {
+func (s *kvHandlers) setKVSwitches(x *web.Exchange, body []byte) error {
 	fields, _ := objectOf(body)
 	r := fieldReader{object: fields}
 	var disable, enable switches.Set
@@ -46,7 +47,7 @@ func (s *Server) setKVSwitches(x *exchange, body []byte) error {
 	if r.err != nil {
 		return kvFamily.invalid("bad_body", r.err)
 	}
-	if err := s.parts.Switches.Change(x.r.Context(), disable, enable); err != nil {
+	if err := s.switches.Change(x.Context(), disable, enable); err != nil {
 		return err
 	}
 	return s.showKVSwitches(x, nil)

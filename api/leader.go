@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/internal/domain/audit"
 )
@@ -55,9 +56,9 @@ var (
 )
 
 // showLeader is GET /api/v1/cluster/leader. It is always 200: that there is none is an answer too.
-func (s *Server) showLeader(x *exchange) {
-	leader, jobs := s.parts.Cluster.Leader(), s.parts.Cluster.Jobs()
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+func (s *clusterHandlers) showLeader(x *web.Exchange) {
+	leader, jobs := s.cluster.Leader(), s.cluster.Jobs()
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		if leader == nil {
 			dst = append(dst, `{"name":null,"startId":null,"epoch":null,"since":null,"isSelf":false`...)
 		} else {
@@ -93,58 +94,58 @@ func appendJob(dst []byte, job *Job) []byte {
 	return append(dst, '}')
 }
 
-func (x *exchange) caller() Caller {
-	return Caller{Authorization: x.r.Header.Get("Authorization"), Forwarded: x.r.Header.Get(ForwardedHeader) != ""}
+func callerOf(x *web.Exchange) Caller {
+	return Caller{Authorization: x.R.Header.Get("Authorization"), Forwarded: x.R.Header.Get(ForwardedHeader) != ""}
 }
 
 // stepDown is POST /api/v1/system/cluster/leader/step-down.
-func (s *Server) stepDown(x *exchange) {
-	name, err := s.parts.Cluster.StepDown(x.r.Context(), x.caller())
+func (s *clusterHandlers) stepDown(x *web.Exchange) {
+	name, err := s.cluster.StepDown(x.Context(), callerOf(x))
 	if name != "" { // also with an error, if the client did not wait for the end of the term
-		x.record(audit.Change{Cluster: true, Action: "leader.step-down", Target: name})
+		recordChange(x, audit.Change{Cluster: true, Action: "leader.step-down", Target: name})
 	}
-	if x.failSteering(err) {
+	if failSteering(x, err) {
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		return append(jsonwire.AppendString(append(dst, `{"steppedDown":`...), name), '}')
 	})
 }
 
 // runJob is POST /api/v1/system/cluster/leader/jobs/:job/run.
-func (s *Server) runJob(x *exchange) {
-	if x.failSteering(s.parts.Cluster.RunJob(x.r.Context(), x.names[0], x.caller())) {
+func (s *clusterHandlers) runJob(x *web.Exchange) {
+	if failSteering(x, s.cluster.RunJob(x.Context(), x.Names[0], callerOf(x))) {
 		return
 	}
-	x.record(audit.Change{Cluster: true, Action: "leader.run-job", Target: x.names[0]})
-	x.answer(http.StatusOK, func(dst []byte) []byte {
-		return append(jsonwire.AppendString(append(dst, `{"job":`...), x.names[0]), `,"due":"now"}`...)
+	recordChange(x, audit.Change{Cluster: true, Action: "leader.run-job", Target: x.Names[0]})
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
+		return append(jsonwire.AppendString(append(dst, `{"job":`...), x.Names[0]), `,"due":"now"}`...)
 	})
 }
 
 // switchJob is POST /api/v1/system/cluster/leader/jobs/:job.
-func (s *Server) switchJob(x *exchange) {
-	on, ok := x.readEnabled()
-	if !ok || x.failSteering(s.parts.Cluster.SwitchJob(x.r.Context(), x.names[0], on)) {
+func (s *clusterHandlers) switchJob(x *web.Exchange) {
+	on, ok := readEnabled(x)
+	if !ok || failSteering(x, s.cluster.SwitchJob(x.Context(), x.Names[0], on)) {
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = jsonwire.AppendString(append(dst, `{"job":`...), x.names[0])
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
+		dst = jsonwire.AppendString(append(dst, `{"job":`...), x.Names[0])
 		return append(appendFlag(dst, `,"enabled":`, on), '}')
 	})
 }
 
 // failSteering answers an error, if there is one.
-func (x *exchange) failSteering(err error) bool {
+func failSteering(x *web.Exchange, err error) bool {
 	switch {
 	case err == nil:
 		return false
 	case errors.Is(err, ErrNoJob):
-		x.fail(http.StatusNotFound, "unknown job; list jobs with GET /api/v1/cluster/leader", "")
+		x.Fail(http.StatusNotFound, "unknown job; list jobs with GET /api/v1/cluster/leader", "")
 	case errors.Is(err, ErrJobOff), errors.Is(err, ErrNoLeader), errors.Is(err, ErrLeaderMoved):
-		x.fail(http.StatusConflict, err.Error(), "")
+		x.Fail(http.StatusConflict, err.Error(), "")
 	default:
-		x.failBroker("the leader cannot be reached", err)
+		x.FailBroker("the leader cannot be reached", err)
 	}
 	return true
 }

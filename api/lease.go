@@ -7,40 +7,42 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 )
 
 const defaultExtendSeconds = 60
 
 // extend is POST /api/v1/lease/:leaseId/extend.
-func (s *Server) extend(x *exchange) {
-	b := x.readBody()
+func (s *consumerHandlers) extend(x *web.Exchange) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	seconds, ignored := extendSeconds(b.data)
-	progress, err := readProgress(b.data)
-	b.release()
+	seconds, ignored := extendSeconds(b.Data)
+	progress, err := readProgress(b.Data)
+	b.Release()
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	if !x.accept(ignored) {
+	if !x.Accept(ignored) {
 		return
 	}
 
-	lease := x.names[0]
+	lease := x.Names[0]
 	result, cancelled, err := s.extendLease(x, lease, seconds, progress)
-	if x.lacksGrant(err) {
+	if x.LacksGrant(err) {
 		return
 	}
 	if err != nil {
-		s.logger.Warn("renew failed", zap.String("code", "WG0501"), zap.String("request_id", x.requestID()), zap.Error(err))
-		x.failServer(failureText("renew failed", err), err)
+		x.Logger().Warn("renew failed", zap.String("code", "WG0501"), zap.String("request_id", x.RequestID()),
+			zap.Error(err))
+		x.FailServer(web.FailureText("renew failed", err), err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendField(dst, `{"leaseId":`, lease)
 		dst = appendFlag(dst, `,"success":`, result.Renewed > 0)
 		dst = appendCount(dst, `,"renewed":`, int64(result.Renewed))
@@ -59,7 +61,7 @@ func (s *Server) extend(x *exchange) {
 }
 
 // extendSeconds returns at least 1. Like Queen, it takes an invalid body or value for the default.
-func extendSeconds(data []byte) (int, *ignoredError) {
+func extendSeconds(data []byte) (int, *web.IgnoredError) {
 	fields, isObject := objectOf(data)
 	raw := fields["seconds"]
 	if !isObject || isAbsent(raw) {
@@ -68,7 +70,7 @@ func extendSeconds(data []byte) (int, *ignoredError) {
 
 	seconds, err := strconv.ParseInt(string(raw), 10, 64)
 	if err != nil {
-		return defaultExtendSeconds, invalidValue("seconds", string(raw), "a whole number")
+		return defaultExtendSeconds, web.InvalidValue("seconds", string(raw), "a whole number")
 	}
 	return int(min(max(seconds, 1), math.MaxInt32)), nil
 }

@@ -19,6 +19,8 @@ import (
 	"waggle/broker"
 	"waggle/broker/wireid"
 	"waggle/feature/admin"
+	"waggle/feature/workerfilter"
+	"waggle/internal/domain/longpoll"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
@@ -59,11 +61,12 @@ func newLiveWith(t *testing.T, brokers int, settings api.Settings) *live {
 		registry := prometheus.NewRegistry()
 		b := broker.New(broker.Config{DB: db, IDs: ids, Logger: zap.NewNop(), Registerer: registry, Lanes: 2, SubscriptionMode: "all"})
 		t.Cleanup(func() { b.Close(); db.Close() })
-		server, err := api.New(settings, api.Parts{
-			Broker: b, Reads: admin.NewReader(db, ids, broker.ResolveOptions), Cluster: nobody{}, Mesh: nobody{}, Health: nobody{}, Maintenance: db, Process: nobody{},
-			Purger: b, Versions: admin.NewReader(db, ids, broker.ResolveOptions),
-			Messages: admin.NewReader(db, ids, broker.ResolveOptions),
-			Draining: func() bool { return false }, Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
+		server, err := api.NewPartial(settings, api.Parts{
+			DataPlane: b, Broker: b, Reader: admin.NewReader(db, ids, broker.ResolveOptions),
+			Cluster: nobody{}, Mesh: nobody{}, Health: nobody{}, Process: nobody{},
+			Maintenance: db, Settler: db, SpoolRegistry: db, Waits: longpoll.NewRegistry(nobody{}),
+			WorkerFilters: &workerfilter.Registry{DB: db, Groups: b},
+			Draining:      func() bool { return false }, Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
 		})
 		require.NoError(t, err)
 		l.db, l.servers, l.brokers = db, append(l.servers, server), append(l.brokers, b)
@@ -108,6 +111,10 @@ func (nobody) Schema(context.Context, bool) (*admin.SchemaStatus, error) {
 		Queues:   []schema.QueueFormat{{Tenant: uuid.New(), Name: "bills", WriteFormat: 2, ReadFloor: 2}},
 	}, nil
 }
+
+func (nobody) AllowsLong() bool { return false }
+
+func (nobody) Forward(longpoll.Key) {}
 
 func (nobody) Jobs() []api.Job { return nil }
 

@@ -6,7 +6,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
+	"waggle/broker"
 )
 
 // Maintenance is the switch that keeps every pop of the cluster empty. It is stored, so it outlives every broker.
@@ -20,16 +22,23 @@ const (
 	popMaintenanceOff = "Pop maintenance mode is OFF. Normal operation."
 )
 
+// maintenanceHandlers serves the maintenance switches.
+type maintenanceHandlers struct {
+	broker      *broker.Broker
+	maintenance Maintenance
+	spool       Spool
+}
+
 // showMaintenance is GET /api/v1/system/maintenance. It never fails: a database that does not answer leaves what this
 // broker last heard.
-func (s *Server) showMaintenance(x *exchange) {
-	on, err := s.parts.Maintenance.PopMaintenance(x.r.Context())
+func (s *maintenanceHandlers) showMaintenance(x *web.Exchange) {
+	on, err := s.maintenance.PopMaintenance(x.Context())
 	if err != nil {
-		s.logger.Warn("could not read the pop maintenance setting", zap.String("code", "WG0505"), zap.Error(err))
-		on = s.parts.Broker.PopsPaused()
+		x.Logger().Warn("could not read the pop maintenance setting", zap.String("code", "WG0505"), zap.Error(err))
+		on = s.broker.PopsPaused()
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
-		status := s.spoolStatus()
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
+		status := spoolStatus(s.spool)
 		dst = appendFlag(appendFlag(dst, `{"maintenanceMode":`, status.Maintenance), `,"popMaintenanceMode":`, on)
 		dst = appendCount(appendBuffered(dst, status), `,"bufferStats":{"pendingCount":`, status.PendingMessages)
 		dst = appendFlag(appendCount(dst, `,"failedCount":`, status.FailedMessages), `,"dbHealthy":`, err == nil)
@@ -40,34 +49,34 @@ func (s *Server) showMaintenance(x *exchange) {
 }
 
 // showPopMaintenance is GET /api/v1/system/maintenance/pop.
-func (s *Server) showPopMaintenance(x *exchange) {
-	on, err := s.parts.Maintenance.PopMaintenance(x.r.Context())
+func (s *maintenanceHandlers) showPopMaintenance(x *web.Exchange) {
+	on, err := s.maintenance.PopMaintenance(x.Context())
 	if err != nil {
-		x.failBroker("maintenance not read", err)
+		x.FailBroker("maintenance not read", err)
 		return
 	}
-	x.answerPopMaintenance(on)
+	answerPopMaintenance(x, on)
 }
 
 // setPopMaintenance is POST /api/v1/system/maintenance/pop.
-func (s *Server) setPopMaintenance(x *exchange) {
-	on, ok := x.readEnabled()
+func (s *maintenanceHandlers) setPopMaintenance(x *web.Exchange) {
+	on, ok := readEnabled(x)
 	if !ok {
 		return
 	}
-	if err := s.parts.Maintenance.SetPopMaintenance(x.r.Context(), on); err != nil {
-		x.failBroker("maintenance not switched", err)
+	if err := s.maintenance.SetPopMaintenance(x.Context(), on); err != nil {
+		x.FailBroker("maintenance not switched", err)
 		return
 	}
-	x.answerPopMaintenance(on)
+	answerPopMaintenance(x, on)
 }
 
-func (x *exchange) answerPopMaintenance(on bool) {
+func answerPopMaintenance(x *web.Exchange, on bool) {
 	message := popMaintenanceOff
 	if on {
 		message = popMaintenanceOn
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"popMaintenanceMode":`, on)
 		dst = append(dst, `,"message":`...)
 		return append(jsonwire.AppendString(dst, message), '}')
@@ -75,61 +84,19 @@ func (x *exchange) answerPopMaintenance(on bool) {
 }
 
 // readEnabled reads {"enabled":bool}, or answers 400.
-func (x *exchange) readEnabled() (enabled, ok bool) {
-	b := x.readBody()
+func readEnabled(x *web.Exchange) (enabled, ok bool) {
+	b := x.ReadBody()
 	if b == nil {
 		return false, false
 	}
-	defer b.release()
-	fields, err := readObject(b.data)
+	defer b.Release()
+	fields, err := readObject(b.Data)
 	if err != nil {
-		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
+		x.Fail(http.StatusBadRequest, badBody(err).Error(), "")
 		return false, false
 	}
 	if enabled, ok = fields["enabled"].(bool); !ok {
-		x.fail(http.StatusBadRequest, "enabled (boolean) is required", "")
+		x.Fail(http.StatusBadRequest, "enabled (boolean) is required", "")
 	}
 	return enabled, ok
-}
-
-// showSharedState is GET /api/v1/system/shared-state: what the compatible broker's replicas share in memory lies in
-// the database here.
-func (s *Server) showSharedState(x *exchange) {
-	x.answer(http.StatusOK, func(dst []byte) []byte {
-		return s.appendSwitches(append(dst, `{"enabled":false,"reason":"single_node_segments_broker"`...))
-	})
-}
-
-// notify is POST /internal/api/notify: a hint from outside that a queue has something.
-func (s *Server) notify(x *exchange) {
-	b := x.readBody()
-	if b == nil {
-		return
-	}
-	fields, err := readObject(b.data)
-	b.release()
-	if err != nil {
-		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
-		return
-	}
-	queue, ok := fields["queue"].(string)
-	if !ok {
-		x.fail(http.StatusBadRequest, "queue is required and must be a string", "")
-		return
-	}
-	if err := checkName("queue", queue); err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
-		return
-	}
-	partition, err := optionalText(fields, "partition")
-	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
-		return
-	}
-	name := ""
-	if partition != nil {
-		name = *partition
-	}
-	s.parts.Broker.HandleWake(nil, queue, name)
-	x.json(http.StatusOK, []byte(`{"status":"ok"}`))
 }

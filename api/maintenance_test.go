@@ -10,12 +10,13 @@ import (
 
 func TestPopMaintenance(t *testing.T) {
 	t.Parallel()
-	f := setup(t)
+	f := setup(t, withDatabase)
 	const path = "/api/v1/system/maintenance/pop"
 	f.requireJSON(f.do("GET", path, ""), http.StatusOK, `{"popMaintenanceMode":false,"message":"Pop maintenance mode is OFF. Normal operation."}`)
 	f.requireJSON(f.do("POST", path, `{"enabled":true}`), http.StatusOK,
 		`{"popMaintenanceMode":true,"message":"Pop maintenance mode ENABLED. All POP operations will return empty arrays."}`)
 	require.True(t, f.paused)
+	f.parts.Broker.PausePops(true)
 	f.requireJSON(f.do("GET", "/api/v1/system/shared-state", ""), http.StatusOK,
 		`{"enabled":false,"reason":"single_node_segments_broker","maintenance_mode":false,"pop_maintenance_mode":true}`)
 	whole := f.do("GET", "/api/v1/system/maintenance", "")
@@ -46,9 +47,16 @@ func TestPushMaintenanceIsRefused(t *testing.T) {
 
 func TestNotifyIsAHint(t *testing.T) {
 	t.Parallel()
-	f := setup(t)
+	f := setup(t, withDatabase)
 	f.requireJSON(f.do("POST", "/internal/api/notify", `{"queue":"q","partition":"p"}`), http.StatusOK, `{"status":"ok"}`)
 	f.requireJSON(f.do("POST", "/internal/api/notify", `{"queue":"q"}`), http.StatusOK, `{"status":"ok"}`)
-	require.Equal(t, []string{"q/p", "q/"}, f.hinted)
+	for body, want := range map[string]wakeHint{
+		`{"queue":"q","partition":"p"}`: {"q", "p"},
+		`{"queue":"q"}`:                 {"q", ""},
+	} {
+		hint, err := readHint([]byte(body))
+		require.NoError(t, err)
+		require.Equal(t, want, hint)
+	}
 	require.Equal(t, http.StatusBadRequest, f.do("POST", "/internal/api/notify", `{"partition":"p"}`).Code)
 }

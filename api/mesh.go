@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 )
 
@@ -66,9 +67,9 @@ type MeshPeer struct {
 }
 
 // showMesh is GET /api/v1/cluster/mesh.
-func (s *Server) showMesh(x *exchange) {
-	mesh := s.parts.Cluster.Mesh()
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+func (s *clusterHandlers) showMesh(x *web.Exchange) {
+	mesh := s.cluster.Mesh()
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"enabled":`, mesh.Enabled)
 		dst = appendField(dst, `,"self":{"name":`, mesh.Name)
 		dst = appendField(dst, `,"startId":`, mesh.StartID)

@@ -2,10 +2,10 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 
+	"waggle/api/internal/web"
 	"waggle/feature/admin"
 )
 
@@ -104,59 +104,52 @@ type MeshPing struct {
 	Error        string   `json:"error"`
 }
 
+// meshHandlers serves the members, keys and pings of the mesh.
+type meshHandlers struct {
+	mesh     Mesh
+	serverID string
+}
+
 // listMeshMembers is GET /api/v1/cluster/mesh/members.
-func (s *Server) listMeshMembers(x *exchange) {
-	members, err := s.parts.Mesh.MeshMembers(x.r.Context())
-	x.show(http.StatusOK, map[string]any{"self": s.settings.ServerID, "members": orEmpty(members)}, err)
+func (s *meshHandlers) listMeshMembers(x *web.Exchange) {
+	members, err := s.mesh.MeshMembers(x.Context())
+	x.Show(http.StatusOK, map[string]any{"self": s.serverID, "members": orEmpty(members)}, err)
 }
 
 // showMeshKeys is GET /api/v1/cluster/mesh/keys.
-func (s *Server) showMeshKeys(x *exchange) {
-	keys, err := s.parts.Mesh.MeshKeys(x.r.Context())
+func (s *meshHandlers) showMeshKeys(x *web.Exchange) {
+	keys, err := s.mesh.MeshKeys(x.Context())
 	keys.Keys, keys.Brokers = orEmpty(keys.Keys), orEmpty(keys.Brokers)
 	if keys.Rotation != nil {
 		keys.Rotation.WaitingFor = orEmpty(keys.Rotation.WaitingFor)
 	}
-	x.show(http.StatusOK, keys, err)
+	x.Show(http.StatusOK, keys, err)
 }
 
 // rotateMeshKey is POST /api/v1/system/cluster/mesh/keys/rotate. The leader does the work; the body is not read.
-func (s *Server) rotateMeshKey(x *exchange) {
-	started, err := s.parts.Mesh.RotateMeshKey(x.r.Context())
+func (s *meshHandlers) rotateMeshKey(x *web.Exchange) {
+	started, err := s.mesh.RotateMeshKey(x.Context())
 	var refused interface{ Refused() bool }
 	if errors.As(err, &refused) && refused.Refused() {
-		x.fail(http.StatusConflict, err.Error(), "rotation_refused")
+		x.Fail(http.StatusConflict, err.Error(), "rotation_refused")
 		return
 	}
-	x.show(http.StatusAccepted, map[string]any{"started": started}, err)
+	x.Show(http.StatusAccepted, map[string]any{"started": started}, err)
 }
 
 // pingMesh is GET /api/v1/cluster/mesh/ping.
-func (s *Server) pingMesh(x *exchange) {
-	name := parseQuery(x.r.URL.RawQuery).loose("name")
+func (s *meshHandlers) pingMesh(x *web.Exchange) {
+	name := parseQuery(x.R.URL.RawQuery).loose("name")
 	if err := checkName("name", name); err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	peers := s.parts.Mesh.PingMesh(x.r.Context(), name)
+	peers := s.mesh.PingMesh(x.Context(), name)
 	if name != "" && len(peers) == 0 {
-		x.fail(http.StatusNotFound, "no peer broker named "+name+" is known to this broker", "")
+		x.Fail(http.StatusNotFound, "no peer broker named "+name+" is known to this broker", "")
 		return
 	}
-	x.show(http.StatusOK, map[string]any{"from": s.settings.ServerID, "peers": orEmpty(peers)}, nil)
-}
-
-// show answers with a value as JSON, or the error of reading it.
-func (x *exchange) show(status int, value any, err error) {
-	var content []byte
-	if err == nil {
-		content, err = json.Marshal(value)
-	}
-	if err != nil {
-		x.failBroker("mesh not read", err)
-		return
-	}
-	x.json(status, content)
+	x.Show(http.StatusOK, map[string]any{"from": s.serverID, "peers": orEmpty(peers)}, nil)
 }
 
 func orEmpty[T any](list []T) []T {

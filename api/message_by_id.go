@@ -1,42 +1,37 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
-	"waggle/feature/admin"
 )
 
-// MessageFinder finds a message without its partition. It returns nil for one that the tenant does not have.
-type MessageFinder interface {
-	MessageByID(ctx context.Context, tenant, id uuid.UUID) (*admin.Message, error)
-}
-
-func (s *Server) messageByIDRoutes() []*route {
-	get := func(pattern string, handle handler) *route {
-		methods := map[string]handler{http.MethodGet: handle, http.MethodHead: handle}
-		return &route{pattern: pattern, scoped: true, noSlash: true, methods: methods}
+func (s *messageHandlers) messageByIDRoutes() []*web.Route {
+	get := func(pattern string, handle web.Handler) *web.Route {
+		methods := map[string]web.Handler{http.MethodGet: handle, http.MethodHead: handle}
+		return &web.Route{Pattern: pattern, Scoped: true, NoSlash: true, Methods: methods}
 	}
 
-	return []*route{
-		get("/api/v1/resources/messages", s.inTurn(s.searchMessages)),
+	return []*web.Route{
+		get("/api/v1/resources/messages", s.turns.Limit(s.searchMessages)),
 		get("/api/v1/resources/messages/:id", s.locateMessage),
-		get("/api/v1/status/message", s.inTurn(s.showMessageGroups)),
+		get("/api/v1/status/message", s.turns.Limit(s.showMessageGroups)),
 	}
 }
 
-func (s *Server) locateMessage(x *exchange) {
-	id, _ := uuid.Parse(x.names[0]) // no message has the nil ID
-	switch m, err := s.parts.Messages.MessageByID(x.r.Context(), x.tenant, id); {
+func (s *messageHandlers) locateMessage(x *web.Exchange) {
+	id, _ := uuid.Parse(x.Names[0]) // no message has the nil ID
+	switch m, err := s.reader.MessageByID(x.Context(), x.Tenant, id); {
 	case err != nil:
-		x.failBroker("message lookup failed", err)
+		x.FailBroker("message lookup failed", err)
 	case m == nil:
-		x.fail(http.StatusNotFound, "no retained message has this ID; find one that a timer or the spool stored by its transaction ID", "")
+		x.Fail(http.StatusNotFound,
+			"no retained message has this ID; find one that a timer or the spool stored by its transaction ID", "")
 	default:
-		x.answer(http.StatusOK, func(dst []byte) []byte {
+		x.Answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendField(appendField(dst, `{"queue":`, m.Queue), `,"partition":`, m.Partition)
 			return append(appendField(jsonwire.AppendUUID(append(dst, `,"partitionId":`...), m.PartitionID), `,"transactionId":`, m.TransactionID), '}')
 		})

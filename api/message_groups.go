@@ -1,42 +1,31 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"net/http"
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/feature/admin"
 )
 
-// MessageGroupReads is an optional part of MessageFinder. *admin.Reader implements it.
-type MessageGroupReads interface {
-	// MessageGroups returns the state of a message in its queue's groups, or nil if the tenant has no such message.
-	MessageGroups(ctx context.Context, tenant uuid.UUID, q admin.MessageGroupsQuery) (*admin.MessageGroups, error)
-}
-
 // showMessageGroups is GET /api/v1/status/message.
-func (s *Server) showMessageGroups(x *exchange) {
-	asked, err := readMessageGroupsQuery(parseQuery(x.r.URL.RawQuery))
+func (s *messageHandlers) showMessageGroups(x *web.Exchange) {
+	asked, err := readMessageGroupsQuery(parseQuery(x.R.URL.RawQuery))
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
-		return
-	}
-	reads, ok := s.parts.Messages.(MessageGroupReads)
-	if !ok {
-		noSuchRoute(x)
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	page, err := reads.MessageGroups(x.r.Context(), x.tenant, asked)
+	page, err := s.reader.MessageGroups(x.Context(), x.Tenant, asked)
 	switch {
 	case err != nil:
-		x.failBroker("read the states of a message failed", err)
+		x.FailBroker("read the states of a message failed", err)
 	case page == nil:
-		x.fail(http.StatusNotFound, "the partition has no retained message or dead letter with this ID", "")
+		x.Fail(http.StatusNotFound, "the partition has no retained message or dead letter with this ID", "")
 	default:
-		x.marshal(page, nil)
+		x.Marshal(page, nil)
 	}
 }
 

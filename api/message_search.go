@@ -1,49 +1,36 @@
 package api
 
 import (
-	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
-	"github.com/google/uuid"
-
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/feature/admin"
 )
-
-// MessageSearchReads is an optional part of MessageFinder. *admin.Reader implements it.
-type MessageSearchReads interface {
-	// SearchMessages scans a bounded part of the tenant's messages.
-	SearchMessages(ctx context.Context, tenant uuid.UUID, search admin.MessageSearch) (*admin.SearchResult, error)
-}
 
 // maxSearchTerm bounds each value that a search compares, in bytes.
 const maxSearchTerm = 4096
 
 // searchMessages is GET /api/v1/resources/messages.
-func (s *Server) searchMessages(x *exchange) {
-	search, err := readMessageSearch(parseQuery(x.r.URL.RawQuery))
+func (s *messageHandlers) searchMessages(x *web.Exchange) {
+	search, err := readMessageSearch(parseQuery(x.R.URL.RawQuery))
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
-		return
-	}
-	reads, ok := s.parts.Messages.(MessageSearchReads)
-	if !ok {
-		noSuchRoute(x)
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	result, err := reads.SearchMessages(x.r.Context(), x.tenant, search)
+	result, err := s.reader.SearchMessages(x.Context(), x.Tenant, search)
 	switch {
 	case errors.Is(err, admin.ErrBadAfter):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	case err != nil:
-		x.failBroker("search messages failed", err)
+		x.FailBroker("search messages failed", err)
 	default:
-		x.answer(http.StatusOK, func(dst []byte) []byte { return appendSearchResult(dst, result) })
+		x.Answer(http.StatusOK, func(dst []byte) []byte { return appendSearchResult(dst, result) })
 	}
 }
 

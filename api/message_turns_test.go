@@ -9,37 +9,40 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/fairshare"
+	"waggle/api/internal/web"
 )
 
-func TestMessageScansWaitForTheirTurn(t *testing.T) {
+// Somebody who looks at numbers must not keep others from their messages.
+func TestExpensiveReadsWaitForTheirTurn(t *testing.T) {
 	t.Parallel()
-	server := setup(t).server
-	recorder := &tenantRecorder{}
-	server.parts.Messages = recorder
-	server.router = newRouter(server.routes())
-
-	// reads reports whether a request reached the database.
-	reads := func(ctx context.Context, path string) bool {
-		recorder.tenants = nil
-		server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil))
-		return len(recorder.tenants) > 0
-	}
+	f := setup(t, withDatabase)
+	h := f.handlers()
+	f.server.router = web.NewRouter(h.routes())
 	gaveUp, cancel := context.WithCancel(t.Context())
 	cancel()
 
-	const turns = 2
-	for _, path := range []string{
-		"/api/v1/resources/messages?contains=x", "/api/v1/status/message?id=t&partitionId=" + uuid.NewString(),
-	} {
-		for range turns {
-			require.NoError(t, server.looks.Acquire(gaveUp, fairshare.Caller{}))
-		}
-		require.False(t, reads(gaveUp, path), path)
+	// waits reports whether a request waits for a turn. One whose client has left then gets no response.
+	waits := func(path string) bool {
+		w := httptest.NewRecorder()
+		f.server.ServeHTTP(w, httptest.NewRequestWithContext(gaveUp, http.MethodGet, path, nil))
+		return w.Body.Len() == 0
+	}
+	holdTurn := func(meanwhile func()) {
+		x, _ := f.exchange(http.MethodGet, "/")
+		h.turns.Limit(func(*web.Exchange) { meanwhile() })(x)
+	}
 
-		for range turns {
-			server.looks.Release()
-		}
-		require.True(t, reads(t.Context(), path), path)
+	for _, path := range []string{
+		"/api/v1/resources/queues", "/api/v1/resources/messages?contains=x",
+		"/api/v1/status/message?id=t&partitionId=" + uuid.NewString(),
+	} {
+		holdTurn(func() {
+			require.False(t, waits(path), "there are two at a time: %s", path)
+			holdTurn(func() {
+				require.True(t, waits(path), path)
+				require.Equal(t, http.StatusCreated, f.do(http.MethodPost, "/api/v1/push", noItems).Code)
+			})
+		})
+		require.Less(t, f.do(http.MethodGet, path, "").Code, http.StatusInternalServerError, path)
 	}
 }

@@ -9,7 +9,9 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
+	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/fault"
 	"waggle/feature/admin"
@@ -21,19 +23,26 @@ const (
 	messagesSince = time.Hour
 )
 
+// messageHandlers finds and shows stored messages.
+type messageHandlers struct {
+	broker *broker.Broker
+	reader *admin.Reader
+	turns  web.Turns
+}
+
 // listMessages is GET /api/v1/messages: newest first. total is how many there are on this page, as the contract has it.
-func (s *Server) listMessages(x *exchange) {
-	filter, err := readMessageFilter(parseQuery(x.r.URL.RawQuery), time.Now())
+func (s *messageHandlers) listMessages(x *web.Exchange) {
+	filter, err := readMessageFilter(parseQuery(x.R.URL.RawQuery), time.Now())
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	page, err := s.parts.Reads.Messages(x.r.Context(), x.tenant, filter)
+	page, err := s.reader.Messages(x.Context(), x.Tenant, filter)
 	if err != nil {
-		x.failBroker("list messages failed", err)
+		x.FailBroker("list messages failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendList(dst, `{"messages":`, page.Messages, appendListedMessage)
 		dst = append(dst, `,"mode":`...)
 		dst = appendMode(dst, page.Mode)
@@ -146,29 +155,29 @@ func appendInstant(dst []byte, before string, t time.Time) []byte {
 }
 
 // showMessage is GET /api/v1/messages/:partitionId/:transactionId.
-func (s *Server) showMessage(x *exchange) {
+func (s *messageHandlers) showMessage(x *web.Exchange) {
 	var message *admin.Message
-	id, transaction := x.messageNames()
+	id, transaction := messageNames(x)
 	partition, err := uuid.Parse(id)
 	if err == nil && len(transaction) <= maxTransactionID { // no other can exist
-		message, err = s.parts.Reads.Message(x.r.Context(), x.tenant, partition, transaction)
+		message, err = s.reader.Message(x.Context(), x.Tenant, partition, transaction)
 		switch {
 		case errors.Is(err, admin.ErrUndecodable):
-			s.logger.Error("a message cannot be decoded",
+			x.Logger().Error("a message cannot be decoded",
 				zap.String("code", "WG0509"), zap.String("partition", id), zap.String("transaction", transaction),
 				zap.Error(err))
-			x.failServer(admin.ErrUndecodable.Error(), fault.Cause{Reason: fault.Internal})
+			x.FailServer(admin.ErrUndecodable.Error(), fault.Cause{Reason: fault.Internal})
 			return
 		case err != nil:
-			x.failBroker("find message failed", err)
+			x.FailBroker("find message failed", err)
 			return
 		}
 	}
 	if message == nil {
-		x.fail(http.StatusNotFound, "Message not found", "")
+		x.Fail(http.StatusNotFound, "Message not found", "")
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, message) })
+	x.Answer(http.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, message) })
 }
 
 func appendMessageDetail(dst []byte, m *admin.Message) []byte {
@@ -207,13 +216,13 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 }
 
 // deleteMessage is DELETE /api/v1/messages/:partitionId/:transactionId: it removes the message's dead letters.
-func (s *Server) deleteMessage(x *exchange) {
-	id, transaction := x.messageNames()
+func (s *messageHandlers) deleteMessage(x *web.Exchange) {
+	id, transaction := messageNames(x)
 	var letters int64
 	if len(transaction) <= maxTransactionID {
 		var err error
-		if letters, err = s.parts.Broker.DeleteMessage(x.r.Context(), x.tenant, id, transaction); err != nil {
-			x.failBroker("delete message failed", err)
+		if letters, err = s.broker.DeleteMessage(x.Context(), x.Tenant, id, transaction); err != nil {
+			x.FailBroker("delete message failed", err)
 			return
 		}
 	}
@@ -221,7 +230,7 @@ func (s *Server) deleteMessage(x *exchange) {
 	if letters == 0 {
 		status = http.StatusNotFound
 	}
-	x.answer(status, func(dst []byte) []byte {
+	x.Answer(status, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"success":`, letters > 0)
 		dst = appendField(dst, `,"partitionId":`, id)
 		dst = appendField(dst, `,"transactionId":`, transaction)

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -58,7 +59,7 @@ func newMetrics(registerer prometheus.Registerer) (*metrics, error) {
 			Help: "Requests rejected by authentication or authorization, by reason.",
 		}, []string{"reason"}),
 	}
-	for _, reason := range auth.Reasons() {
+	for _, reason := range slices.Concat(auth.Reasons(), forbiddenReasons) {
 		m.refused.WithLabelValues(reason)
 	}
 	return m, errors.Join(registerer.Register(m.requests), registerer.Register(m.seconds), registerer.Register(m.inFlight),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"waggle/api/internal/web"
 	"waggle/feature/pushitem"
 )
 
@@ -34,7 +35,7 @@ func groupName(name string) string { return strings.ReplaceAll(name, "\x00", "\u
 
 // messageNames are the partition id and the transaction id of a path that names a message. Only the latter may hold
 // slashes.
-func (x *exchange) messageNames() (partition, transaction string) {
-	partition, transaction, _ = strings.Cut(x.names[0]+"/"+x.names[1], "/")
+func messageNames(x *web.Exchange) (partition, transaction string) {
+	partition, transaction, _ = strings.Cut(x.Names[0]+"/"+x.Names[1], "/")
 	return partition, transaction
 }

@@ -2,9 +2,11 @@ package api
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 )
 
@@ -129,4 +131,36 @@ func (o object) flag(name string, otherwise bool) (bool, error) {
 		return raw == "true", nil
 	}
 	return false, fmt.Errorf("%s must be true or false", name)
+}
+
+// bodyObject returns the fields of a body that must be a JSON object.
+func bodyObject(data []byte) (object, error) {
+	if err := jsonwire.Check(data); err != nil {
+		return nil, badBody(err)
+	}
+	fields, ok := objectOf(data)
+	if !ok {
+		return nil, errors.New("bad body: expected an object")
+	}
+	return fields, nil
+}
+
+// parseRequest reads the body and releases it, so parse must copy what it keeps. After false, the request is answered.
+func parseRequest[T any](x *web.Exchange, parse func(*web.Exchange, []byte) (T, error)) (parsed T, ok bool) {
+	b := x.ReadBody()
+	if b == nil {
+		return parsed, false
+	}
+
+	parsed, err := parse(x, b.Data)
+	b.Release()
+	if err != nil {
+		x.FailRequest(err)
+	}
+	return parsed, err == nil
+}
+
+// parseBody is parseRequest for a parser that needs only the body.
+func parseBody[T any](x *web.Exchange, parse func([]byte) (T, error)) (parsed T, ok bool) {
+	return parseRequest(x, func(_ *web.Exchange, data []byte) (T, error) { return parse(data) })
 }

@@ -7,52 +7,34 @@ import (
 	"math"
 	"net/http"
 
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
+	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/feature/admin"
 )
 
-// OpenMessageReads is an optional part of Reads. *admin.Reader implements it.
-type OpenMessageReads interface {
-	// OpenMessages lists the open messages of a group with key or message delivery.
-	OpenMessages(ctx context.Context, tenant uuid.UUID, q admin.OpenMessageQuery) (*admin.OpenMessagePage, error)
-}
-
-// OpenMessageActions is an optional part of Broker. Its methods return broker.ErrNotFound if the message is not open.
-type OpenMessageActions interface {
-	// RetryOpenMessage ends the message's retry delay.
-	RetryOpenMessage(ctx context.Context, message broker.OpenMessageRef) error
-	// DeadLetterOpenMessage dead-letters the message.
-	DeadLetterOpenMessage(ctx context.Context, message broker.OpenMessageRef) error
-}
-
 // listOpenMessages is GET /api/v1/consumer-groups/:group/queues/:queue/messages.
-func (s *Server) listOpenMessages(x *exchange) {
-	asked, err := readOpenMessageQuery(x.names[0], x.names[1], parseQuery(x.r.URL.RawQuery))
+func (s *groupHandlers) listOpenMessages(x *web.Exchange) {
+	asked, err := readOpenMessageQuery(x.Names[0], x.Names[1], parseQuery(x.R.URL.RawQuery))
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
-		return
-	}
-	reads, ok := s.parts.Reads.(OpenMessageReads)
-	if !ok {
-		noSuchRoute(x)
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	page, err := reads.OpenMessages(x.r.Context(), x.tenant, asked)
+	page, err := s.reader.OpenMessages(x.Context(), x.Tenant, asked)
 	switch {
 	case errors.Is(err, admin.ErrBadAfter):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	case errors.Is(err, admin.ErrNoGroup):
-		x.fail(http.StatusNotFound, err.Error(), "group_not_found")
+		x.Fail(http.StatusNotFound, err.Error(), "group_not_found")
 	case errors.Is(err, admin.ErrNoPartition):
-		x.fail(http.StatusNotFound, err.Error(), "partition_not_found")
+		x.Fail(http.StatusNotFound, err.Error(), "partition_not_found")
 	case err != nil:
-		x.failBroker("list open messages failed", err)
+		x.FailBroker("list open messages failed", err)
 	default:
-		x.marshal(page, nil)
+		x.Marshal(page, nil)
 	}
 }
 
@@ -78,56 +60,51 @@ func readOpenMessageQuery(group, queue string, q query) (admin.OpenMessageQuery,
 }
 
 // retryOpenMessage is POST /api/v1/consumer-groups/:group/queues/:queue/messages/retry.
-func (s *Server) retryOpenMessage(x *exchange) {
-	s.actOnOpenMessage(x, "retry", OpenMessageActions.RetryOpenMessage)
+func (s *groupHandlers) retryOpenMessage(x *web.Exchange) {
+	s.actOnOpenMessage(x, "retry", s.broker.RetryOpenMessage)
 }
 
 // deadLetterOpenMessage is POST /api/v1/consumer-groups/:group/queues/:queue/messages/dead-letter.
-func (s *Server) deadLetterOpenMessage(x *exchange) {
-	s.actOnOpenMessage(x, "dead-letter", OpenMessageActions.DeadLetterOpenMessage)
+func (s *groupHandlers) deadLetterOpenMessage(x *web.Exchange) {
+	s.actOnOpenMessage(x, "dead-letter", s.broker.DeadLetterOpenMessage)
 }
 
-type openMessageAction func(OpenMessageActions, context.Context, broker.OpenMessageRef) error
+type openMessageAction func(context.Context, broker.OpenMessageRef) error
 
-func (s *Server) actOnOpenMessage(x *exchange, name string, act openMessageAction) {
-	b := x.readBody()
+func (s *groupHandlers) actOnOpenMessage(x *web.Exchange, name string, act openMessageAction) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	message, err := readOpenMessageRef(x.names[0], x.names[1], b.data)
-	b.release()
+	message, err := readOpenMessageRef(x.Names[0], x.Names[1], b.Data)
+	b.Release()
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
-		return
-	}
-	actions, ok := s.parts.Broker.(OpenMessageActions)
-	if !ok {
-		noSuchRoute(x)
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	message.Tenant = x.tenant
-	err = act(actions, x.r.Context(), message)
+	message.Tenant = x.Tenant
+	err = act(x.Context(), message)
 	switch {
 	case errors.Is(err, broker.ErrNotFound):
 		text := fmt.Sprintf("the group has no open message at offset %d of partition %q: it may have been settled; "+
 			"run `waggle group messages` to list the open ones", message.Offset, message.Partition)
-		x.fail(http.StatusNotFound, text, "message_not_open")
+		x.Fail(http.StatusNotFound, text, "message_not_open")
 	case errors.Is(err, broker.ErrMessageLeased):
-		x.fail(http.StatusConflict, broker.ErrMessageLeased.Error(), "message_leased")
+		x.Fail(http.StatusConflict, broker.ErrMessageLeased.Error(), "message_leased")
 	case err != nil:
-		x.failBroker(name+" of an open message failed", err)
+		x.FailBroker(name+" of an open message failed", err)
 	default:
-		s.logger.Info("open message changed", zap.String("action", name), zap.Stringer("tenant", x.tenant),
+		x.Logger().Info("open message changed", zap.String("action", name), zap.Stringer("tenant", x.Tenant),
 			zap.String("queue", message.Queue), zap.String("group", message.Group),
 			zap.String("partition", message.Partition), zap.Int64("offset", message.Offset))
-		x.json(http.StatusOK, []byte(`{"success":true}`))
+		x.JSON(http.StatusOK, []byte(`{"success":true}`))
 	}
 }
 
 // readOpenMessageRef requires both fields: a default would select a message that the caller did not mean.
 func readOpenMessageRef(group, queue string, data []byte) (message broker.OpenMessageRef, err error) {
-	if err := checkJSON(data); err != nil {
+	if err := jsonwire.Check(data); err != nil {
 		return message, badBody(err)
 	}
 	fields, _ := objectOf(data)

@@ -5,7 +5,6 @@ import (
 	"embed"
 	"encoding/json"
 	"fmt"
-	"net/http"
 )
 
 var (
@@ -13,18 +12,23 @@ var (
 	//
 	//go:embed openapi.json
 	openAPIText []byte
-	// openAPIFeatures holds the paths and components of each optional feature.
+	// openAPIFeatures holds the paths and components of each feature.
 	//
 	//go:embed openapi
 	openAPIFeatures embed.FS
 )
 
-// openAPI returns the document for this build and the given features, on one line.
-func openAPI(version string, features ...string) ([]byte, error) {
+// openAPI returns the document for this build, on one line.
+func openAPI(version string) ([]byte, error) {
+	features, err := openAPIFeatures.ReadDir("openapi")
+	if err != nil {
+		return nil, fmt.Errorf("build OpenAPI document: %w", err)
+	}
+
 	quoted, _ := json.Marshal(version) // a string always encodes
 	parts := []json.RawMessage{openAPIText, fmt.Appendf(nil, `{"info":{"version":%s}}`, quoted)}
 	for _, feature := range features {
-		part, err := openAPIFeatures.ReadFile("openapi/" + feature + ".json")
+		part, err := openAPIFeatures.ReadFile("openapi/" + feature.Name())
 		if err != nil {
 			return nil, fmt.Errorf("build OpenAPI document: %w", err)
 		}
@@ -66,6 +70,3 @@ func mergeJSON(values []json.RawMessage) (json.RawMessage, error) {
 	}
 	return json.Marshal(merged)
 }
-
-// showOpenAPI is GET /api/v1/openapi.json.
-func (s *Server) showOpenAPI(x *exchange) { x.json(http.StatusOK, s.openAPI) }

@@ -13,11 +13,13 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/stretchr/testify/require"
+
+	"waggle/api/internal/web"
 )
 
 // description is the document as the tests of this package use it: every answer that any of them gets must stand in it.
 type description struct {
-	router   *router
+	router   *web.Router
 	document map[string]any
 
 	lock     sync.Mutex
@@ -27,11 +29,12 @@ type description struct {
 const describedAt = "openapi.json"
 
 var describe = sync.OnceValues(func() (*description, error) {
-	server, text, err := withAllFeatures()
+	text, err := openAPI("test")
 	if err != nil {
 		return nil, err
 	}
-	d := &description{router: newRouter(server.routes()), compiler: jsonschema.NewCompiler()}
+	routes := newHandlers(&Settings{}, &Parts{}, nil).routes()
+	d := &description{router: web.NewRouter(routes), compiler: jsonschema.NewCompiler()}
 	if err := json.Unmarshal(text, &d.document); err != nil {
 		return nil, err
 	}
@@ -108,11 +111,11 @@ func RequireDescribed(t testing.TB, method, target string, w *httptest.ResponseR
 	d, err := describe()
 	require.NoError(t, err)
 	path, _, _ := strings.Cut(target, "?")
-	r, handle, _ := d.router.find(method, path)
-	if handle == nil || r.stub || method == http.MethodHead {
+	r, handle, _ := d.router.Find(method, path)
+	if handle == nil || r.Stub || method == http.MethodHead {
 		return ""
 	}
-	path = documentPath(r.pattern)
+	path = documentPath(r.Pattern)
 	where := method + " " + path
 	response, at := d.response(method, path, w.Code)
 	require.NotNil(t, response, "%s may not answer %d: %s", where, w.Code, w.Body)

@@ -1,7 +1,8 @@
 package api_test
 
 import (
-	"net/http"
+	"encoding/json"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -79,7 +80,6 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(400, "GET", "/api/v1/status/versions", "/api/v1/status/versions?queue=bills&cursor=x", "")
 	check(404, "POST", "/api/v1/purge", "/api/v1/purge", `{"queue":"empty"}`)
 	check(200, "POST", "/api/v1/configure", "/api/v1/configure", `{"queue":"empty"}`)
-	check(409, "POST", "/api/v1/unmark", "/api/v1/unmark", `{"queue":"empty"}`) // the database is not finalized
 	check(200, "POST", "/api/v1/purge", "/api/v1/purge", `{"queue":"empty"}`)
 	check(404, "GET", "/api/v1/status/delivery", "/api/v1/status/delivery?queue=none", "")
 	check(404, "GET", "/api/v1/status/delivery", "/api/v1/status/delivery?queue=bills&partition=none", "")
@@ -88,8 +88,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	letters := plain(200, "GET", "/api/v1/dlq", "").(map[string]any)["messages"].([]any)
 	letter := letters[0].(map[string]any)["id"].(string)
 	plain(200, "POST", "/api/v1/dlq/replay", `{"queue":"bills","scope":"queue","dryRun":true}`)
-	check(409, "POST", "/api/v1/dlq/{id}/replay/group", "/api/v1/dlq/"+letter+"/replay/group", "")
 	check(200, "POST", "/api/v1/dlq/{id}/replay", "/api/v1/dlq/"+letter+"/replay", `{"scope":"queue"}`)
+	check(404, "POST", "/api/v1/dlq/{id}/replay/group", "/api/v1/dlq/"+letter+"/replay/group", "")
 	check(404, "POST", "/api/v1/dlq/{id}/replay", "/api/v1/dlq/"+letter+"/replay", "")
 	check(404, "POST", message+"/retry", "/api/v1/messages/"+partition+"/t-1/retry", "")
 	check(404, "DELETE", message, "/api/v1/messages/"+partition+"/t-1", "")
@@ -106,9 +106,6 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(200, "POST", group+"/subscription", "/api/v1/consumer-groups/ledger/subscription", `{"subscriptionTimestamp":"2001-01-01T00:00:00Z"}`)
 	check(200, "GET", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/bills", "")
 	check(404, "GET", group+"/queues/{queue}", "/api/v1/consumer-groups/clerks/queues/bills", "")
-	// The database is not finalized.
-	check(409, "PUT", group+"/queues/{queue}", "/api/v1/consumer-groups/clerks/queues/bills", `{"delivery":"key"}`)
-	check(409, "GET", "/api/v1/pop/queue/{queue}", "/api/v1/pop/queue/bills?consumerGroup=clerks&delivery=key", "")
 	plain(200, "POST", "/api/v1/ack/batch",
 		`{"acknowledgments":[`+item+`,"offset":0}],"consumerGroup":"ledger","pop":{"queue":"bills","batch":1}}`)
 	plain(200, "DELETE", "/api/v1/consumer-groups/lagging", "")
@@ -178,6 +175,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(200, "PUT", settings, jobs, `{"delivery":"key","maxInFlight":5}`)
 	plain(201, "POST", "/api/v1/push", `{"items":[{"queue":"jobs","partition":"p","key":"k","payload":1}]}`)
 	check(200, "GET", "/api/v1/pop/queue/{queue}", "/api/v1/pop/queue/jobs?consumerGroup=g&delivery=key", "")
+	check(409, "PUT", settings, jobs, `{"delivery":"partition"}`)
+	check(409, "GET", "/api/v1/pop/queue/{queue}", "/api/v1/pop/queue/jobs?consumerGroup=g&delivery=message", "")
 	check(200, "GET", settings+"/messages", jobs+"/messages", "")
 	const first = `{"partition":"p","offset":0}`
 	const search, states = "/api/v1/resources/messages", "/api/v1/status/message"
@@ -191,9 +190,21 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(200, "POST", settings+"/messages/dead-letter", jobs+"/messages/dead-letter", first)
 	check(404, "POST", settings+"/messages/retry", jobs+"/messages/retry", first)
 
-	// Nothing is described that was not asked for here, but what is no JSON.
-	for path, methods := range l.object(http.StatusOK, "GET", "/api/v1/openapi.json", "")["paths"].(map[string]any) {
-		for method := range methods.(map[string]any) {
+	requireCases(t, "openapi.json", checked)
+	requireCases(t, "openapi/message_by_id.json", checked)
+}
+
+// requireCases requires that each operation of a document was asked for, unless its response is no JSON.
+func requireCases(t *testing.T, file string, checked map[string]bool) {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	var document struct{ Paths map[string]map[string]any }
+	require.NoError(t, json.Unmarshal(text, &document))
+	require.NotEmpty(t, document.Paths)
+
+	for path, methods := range document.Paths {
+		for method := range methods {
 			require.True(t, checked[strings.ToUpper(method)+" "+path] || path == "/metrics/prometheus" || path == "/auth/login", "%s %s has no case", method, path)
 		}
 	}

@@ -87,13 +87,13 @@ func TestOpenAPIIsOneDocument(t *testing.T) {
 func TestOpenAPIKnowsEveryRoute(t *testing.T) {
 	t.Parallel()
 	served := map[string]bool{}
-	for _, r := range setup(t).server.routes() {
-		if r.stub {
+	for _, r := range setup(t).handlers().routes() {
+		if r.Stub {
 			continue
 		}
-		for method := range r.methods {
+		for method := range r.Methods {
 			if method != http.MethodHead {
-				served[method+" "+documentPath(r.pattern)] = true
+				served[method+" "+documentPath(r.Pattern)] = true
 			}
 		}
 	}
@@ -109,10 +109,10 @@ func TestOpenAPIKnowsEveryRoute(t *testing.T) {
 		}
 	}
 	require.Equal(t, slices.Sorted(maps.Keys(served)), slices.Sorted(maps.Keys(described)))
-	for _, r := range setup(t).server.routes() {
-		for method := range r.methods {
-			if said, known := scoped[method+" "+documentPath(r.pattern)]; known {
-				require.Equal(t, r.scoped, said, "the tenant of %s %s", method, r.pattern)
+	for _, r := range setup(t).handlers().routes() {
+		for method := range r.Methods {
+			if said, known := scoped[method+" "+documentPath(r.Pattern)]; known {
+				require.Equal(t, r.Scoped, said, "the tenant of %s %s", method, r.Pattern)
 			}
 		}
 	}

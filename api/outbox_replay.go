@@ -2,28 +2,16 @@ package api
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"net/http"
 
+	"waggle/api/internal/web"
 	"waggle/client"
-	"waggle/feature"
 	"waggle/internal/domain/audit"
 )
 
-// replayingConnectors are Connectors whose outboxes can relay sent rows again.
-type replayingConnectors interface {
-	// ReplayOutbox does one part of a replay. Its result has a cursor if more remains.
-	ReplayOutbox(ctx context.Context, outbox string, replay client.OutboxReplay) (client.OutboxReplayResult, error)
-}
-
 // replayOutbox refuses unknown fields, because a misspelled filter would replay too many rows.
-func (s *Server) replayOutbox(x *exchange, body []byte) error {
-	outboxes, ok := s.parts.Connectors.(replayingConnectors)
-	if !ok {
-		return feature.Refuse(http.StatusNotFound, "outbox_not_found", "this broker has no outbox that can be replayed")
-	}
-	if x.r.URL.RawQuery != "" {
+func (s *connectorHandlers) replayOutbox(x *web.Exchange, body []byte) error {
+	if x.R.URL.RawQuery != "" {
 		return connectorFamily.invalidf("bad_query", "a replay takes no query parameters; put them in the JSON body")
 	}
 	if _, err := connectorFamily.object(body); err != nil {
@@ -39,10 +27,10 @@ func (s *Server) replayOutbox(x *exchange, body []byte) error {
 		return connectorFamily.invalidf("bad_body", format, err)
 	}
 
-	result, err := outboxes.ReplayOutbox(x.r.Context(), x.names[0], replay)
+	result, err := s.connectors.ReplayOutbox(x.Context(), x.Names[0], replay)
 	if !replay.DryRun {
 		replay.Cursor = ""
-		x.recordOutbox("outbox.replay", result.Replayed, audit.Values{"selection": replay}, err)
+		recordOutbox(x, "outbox.replay", result.Replayed, audit.Values{"selection": replay}, err)
 	}
-	return x.result(result, err)
+	return answerResult(x, result, err)
 }

@@ -38,9 +38,8 @@ func newOutboxServer(t *testing.T) func(outbox, body string) (int, string) {
 	require.NoError(t, err)
 
 	registry := prometheus.NewRegistry()
-	server, err := api.New(api.Settings{}, api.Parts{
-		Connectors: connectors, Broker: struct{ api.Broker }{}, Reads: struct{ api.Reads }{},
-		Cluster: nobody{}, Mesh: nobody{}, Health: nobody{}, Maintenance: plane.Env.DB, Process: nobody{},
+	server, err := api.NewPartial(api.Settings{}, api.Parts{
+		Connectors: connectors, DataPlane: plane.Env.Broker, Health: nobody{},
 		Draining: func() bool { return false }, Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
 	})
 	require.NoError(t, err)

@@ -5,74 +5,86 @@ import (
 	"net/http"
 	"time"
 
-	"go.uber.org/zap"
-
+	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/longpoll"
 	"waggle/internal/domain/tally"
 )
 
-// The three forms of a pop.
-func (s *Server) popPinned(x *exchange) {
-	s.pop(x, broker.PopRequest{Queue: x.names[0], Partition: x.names[1], Pinned: true})
+// consumerHandlers serves pops, acks and lease extensions.
+type consumerHandlers struct {
+	plane       DataPlane
+	waits       *longpoll.Registry
+	auth        *auth.Verifier
+	strictQueen bool
+	popTimeout  time.Duration
 }
 
-func (s *Server) popQueue(x *exchange) { s.pop(x, broker.PopRequest{Queue: x.names[0]}) }
+// The three forms of a pop.
+func (s *consumerHandlers) popPinned(x *web.Exchange) {
+	s.pop(x, broker.PopRequest{Queue: x.Names[0], Partition: x.Names[1], Pinned: true})
+}
 
-func (s *Server) popDiscovery(x *exchange) { s.pop(x, broker.PopRequest{Discovery: true}) }
+func (s *consumerHandlers) popQueue(x *web.Exchange) { s.pop(x, broker.PopRequest{Queue: x.Names[0]}) }
+
+func (s *consumerHandlers) popDiscovery(x *web.Exchange) {
+	s.pop(x, broker.PopRequest{Discovery: true})
+}
 
 const (
 	defaultBatch      = 200
 	defaultPartitions = 1
 )
 
-func (s *Server) pop(x *exchange, request broker.PopRequest) {
-	request.Tenant, request.Consumer = x.tenant, x.consumer()
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func (s *consumerHandlers) pop(x *web.Exchange, request broker.PopRequest) {
+	request.Tenant, request.Consumer = x.Tenant, consumerOf(x)
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	refusal, err := s.readPop(x, &parameters, &request)
 	switch {
 	case err != nil:
-		x.text(http.StatusBadRequest, "Failed to deserialize query string: "+err.Error())
+		x.Text(http.StatusBadRequest, "Failed to deserialize query string: "+err.Error())
 		return
 	case refusal != "":
-		x.answer(http.StatusBadRequest, func(dst []byte) []byte {
+		x.Answer(http.StatusBadRequest, func(dst []byte) []byte {
 			dst = appendField(dst, `{"success":false,"error":`, refusal)
 			return append(dst, `,"messages":[]}`...)
 		})
 		return
-	case !x.mayPop(&request):
+	case !mayPop(x, &request):
 		return
 	}
-	release := x.registerWait(&request)
+	release := s.registerWait(x, &request)
 	if release == nil {
 		return
 	}
 	defer release()
 
-	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
-	x.setFilterVersion(&request)
+	answer, err := s.plane.Pop(x.Context(), request)
+	s.setFilterVersion(x, &request)
 	if answer != nil {
 		defer answer.Release()
 	}
-	ended := x.clientGone() || x.keyHasEnded()
+	ended := x.ClientGone() || x.KeyHasEnded()
 	if ended && !mayHaveConsumed(&request, answer, err) {
-		x.abandonPop(answer)
+		s.abandonPop(x, answer)
 		return
 	}
 
-	x.mustRespond()
-	x.describeWait(answer)
+	x.MustRespond()
+	describeWait(x, answer)
 	switch {
 	case err != nil:
-		x.failPop(err)
+		failPop(x, err)
 	case isEmptyPop(answer):
-		x.noContent()
+		x.NoContent()
 	case answer.Paused:
-		x.json(http.StatusOK, []byte(pausedPop))
-	case x.acceptsCompactPop(answer, nil) && !request.AutoAck:
-		x.writeCompactPop(answer, nil)
+		x.JSON(http.StatusOK, []byte(pausedPop))
+	case acceptsCompactPop(x, answer, nil) && !request.AutoAck:
+		writeCompactPop(x, answer, nil)
 	default:
-		x.writePop(&request, answer, nil)
+		writePop(x, &request, answer, nil)
 	}
 }
 
@@ -93,24 +105,24 @@ func isEmptyPop(answer *broker.PopAnswer) bool {
 }
 
 // abandonPop ends a request whose client has gone, and returns its messages, if any, without counting a delivery.
-func (x *exchange) abandonPop(answer *broker.PopAnswer) {
+func (s *consumerHandlers) abandonPop(x *web.Exchange, answer *broker.PopAnswer) {
 	if answer != nil {
-		x.server.parts.Broker.GiveBack(answer)
+		s.plane.GiveBack(answer)
 	}
-	x.noContent()
-	x.status = statusClientGone
+	x.NoContent()
+	x.Status = web.StatusClientGone
 }
 
-// consumer is who asks. Of several headers the last one counts: the nearest proxy has added it.
-func (x *exchange) consumer() broker.Consumer {
-	c := broker.Consumer{Address: x.r.RemoteAddr, Subject: x.producerSub}
-	if named := x.r.Header["X-Forwarded-For"]; len(named) > 0 {
+// consumerOf is who asks. Of several headers the last one counts: the nearest proxy has added it.
+func consumerOf(x *web.Exchange) broker.Consumer {
+	c := broker.Consumer{Address: x.R.RemoteAddr, Subject: x.ProducerSub}
+	if named := x.R.Header["X-Forwarded-For"]; len(named) > 0 {
 		c.ForwardedFor = named[len(named)-1]
 	}
-	if named := x.r.Header["User-Agent"]; len(named) > 0 {
+	if named := x.R.Header["User-Agent"]; len(named) > 0 {
 		c.UserAgent = named[0]
 	}
-	if named := x.r.Header[tally.NameHeader]; len(named) > 0 {
+	if named := x.R.Header[tally.NameHeader]; len(named) > 0 {
 		c.Name = named[0]
 	}
 	return c
@@ -118,12 +130,15 @@ func (x *exchange) consumer() broker.Consumer {
 
 // readPop fills request from the query string. err is about a parameter that does not parse, refusal about a request
 // that cannot be.
-func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequest) (refusal string, err error) {
+func (s *consumerHandlers) readPop(
+	x *web.Exchange, parameters *typed, request *broker.PopRequest,
+) (refusal string, err error) {
 	request.MaxBytes = parameters.number("maxBytes", 0)
 	request.Batch = parameters.number("batch", defaultBatch)
 	request.Partitions = parameters.number("partitions", defaultPartitions)
 	request.Wait = parameters.flag("wait")
-	request.Timeout = time.Duration(max(0, parameters.number("timeout", int(s.settings.PopTimeout.Milliseconds())))) * time.Millisecond
+	request.Timeout = time.Duration(max(0,
+		parameters.number("timeout", int(s.popTimeout.Milliseconds())))) * time.Millisecond
 	request.AutoAck = parameters.flag("autoAck")
 	request.LeaseSeconds = max(0, parameters.number("leaseSeconds", 0))
 	request.Group = groupName(parameters.text("consumerGroup"))
@@ -139,7 +154,7 @@ func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequ
 	if parameters.err != nil {
 		return "", parameters.err
 	}
-	if err := x.refusal(ignoredSubscription(request.SubscriptionMode, request.SubscriptionFrom)); err != nil {
+	if err := x.Refusal(ignoredSubscription(request.SubscriptionMode, request.SubscriptionFrom)); err != nil {
 		return err.Error(), nil
 	}
 	if request.Group == broker.QueueMode {
@@ -156,7 +171,7 @@ func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequ
 		return err.Error(), nil
 	}
 	if request.PerKey != 0 && request.Delivery != broker.PerKey {
-		if err := x.refusal(withoutEffect("perKey", "without delivery=key", "set that, or remove it")); err != nil {
+		if err := x.Refusal(web.WithoutEffect("perKey", "without delivery=key", "set that, or remove it")); err != nil {
 			return err.Error(), nil
 		}
 	}
@@ -193,46 +208,12 @@ func refuseConflation(request *broker.PopRequest) string {
 	return ""
 }
 
-// failBroker answers an error of the data plane in the words of the contract and logs what it was. An error that has words
-// of its own for clients has been logged where it arose, as often as an operator wants to read it.
-func (x *exchange) failBroker(text string, err error) {
-	if x.lacksGrant(err) {
-		return
-	}
-	x.failServer(x.brokerFailureText(text, err), err)
-}
-
-// brokerFailureText logs the error as failBroker describes, and returns the text for the client.
-func (x *exchange) brokerFailureText(text string, err error) string {
-	var explained interface{ ClientText() string }
-	if errors.As(err, &explained) {
-		return explained.ClientText()
-	}
-	x.server.logger.Warn(text, zap.String("code", "WG0508"), zap.String("route", x.pattern), zap.String("request_id", x.requestID()), zap.Error(err))
-	if unavailable(err) {
-		return "pool"
-	}
-	return text
-}
-
-// unavailable says whether err means that no connection to the database could be had.
-func unavailable(err error) bool {
-	var reason interface{ Unavailable() bool }
-	return errors.As(err, &reason) && reason.Unavailable()
-}
-
-// filterVersioner is the optional part of a Broker that knows the filters of groups without a query.
-type filterVersioner interface {
-	FilterVersion(request *broker.PopRequest) string
-}
-
 // setFilterVersion lets a worker notice that its group's filter has changed, even if the pop is empty.
-func (x *exchange) setFilterVersion(request *broker.PopRequest) {
-	filters, ok := x.server.parts.Broker.(filterVersioner)
-	if !ok || !x.acceptsCompact() {
+func (s *consumerHandlers) setFilterVersion(x *web.Exchange, request *broker.PopRequest) {
+	if !acceptsCompact(x) {
 		return
 	}
-	if version := filters.FilterVersion(request); version != "" {
-		x.w.Header().Set("Waggle-Filter-Version", version)
+	if version := s.plane.FilterVersion(request); version != "" {
+		x.W.Header().Set("Waggle-Filter-Version", version)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 )
@@ -19,11 +20,11 @@ const pausedPop = `{"messages":[],"paused":true,"conflation":true}`
 
 // writePop answers with messages. JSON payloads are copied as is. ackResults is the JSON array of the request's ack
 // results, or nil for a plain pop.
-func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer, ackResults []byte) {
-	b := takeBuffer()
-	defer b.release()
+func writePop(x *web.Exchange, request *broker.PopRequest, answer *broker.PopAnswer, ackResults []byte) {
+	b := web.TakeBuffer()
+	defer b.Release()
 
-	dst := b.data
+	dst := b.Data
 	if ackResults != nil {
 		dst = appendAckPopHead(dst, ackResults)
 	}
@@ -38,10 +39,10 @@ func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer
 			message := &part.Messages[j]
 			if len(dst)+len(message.Payload)+len(message.Metadata) > popPiece && !first {
 				if !begun {
-					x.begin(http.StatusOK, contentJSON, -1)
+					x.Begin(http.StatusOK, web.ContentJSON, -1)
 					begun = true
 				}
-				if x.write(dst) != nil {
+				if x.Write(dst) != nil {
 					return
 				}
 				dst = dst[:0]
@@ -56,7 +57,7 @@ func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer
 			}
 			dst = append(dst, place...)
 			attempt := part.AttemptOf(j)
-			if request.AutoAck && x.server.settings.StrictQueen {
+			if request.AutoAck && x.StrictQueen() {
 				attempt = 1
 			}
 			dst = append(strconv.AppendInt(dst, int64(attempt), 10), '}')
@@ -66,12 +67,12 @@ func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer
 	if ackResults != nil {
 		dst = append(dst, '}')
 	}
-	b.data = dst
+	b.Data = dst
 	if !begun {
-		x.json(http.StatusOK, dst)
+		x.JSON(http.StatusOK, dst)
 		return
 	}
-	_ = x.write(dst)
+	_ = x.Write(dst)
 }
 
 func appendPopHead(dst []byte, request *broker.PopRequest, answer *broker.PopAnswer) []byte {

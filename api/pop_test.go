@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 )
 
@@ -232,8 +233,8 @@ func TestAPoppedPayloadKeepsItsBytes(t *testing.T) {
 		answer.Group, answer.Parts[0].Partition = name+"g", name
 		answer.Parts[0].Messages[0] = broker.Message{Payload: payload, TransactionID: name, ProducerSub: name, CreatedAt: created}
 		dst := httptest.NewRecorder()
-		x := &exchange{server: f.server, w: dst, r: httptest.NewRequest("GET", "/", nil)}
-		x.writePop(&broker.PopRequest{Queue: name}, answer, nil)
+		x := f.server.env.NewExchange(dst, httptest.NewRequest("GET", "/", nil))
+		writePop(x, &broker.PopRequest{Queue: name}, answer, nil)
 		var got struct {
 			Queue, Partition, ConsumerGroup string
 			Messages                        []struct {
@@ -300,13 +301,13 @@ func BenchmarkWritePop(b *testing.B) {
 		})
 	}
 	d := &double{}
-	s := &Server{parts: Parts{Draining: func() bool { return d.draining }}}
+	env := &web.Env{Draining: func() bool { return d.draining }}
 	w := httptest.NewRecorder()
 	r := httptest.NewRequest("GET", "/", nil)
 	b.ReportAllocs()
 	for b.Loop() {
 		w.Body.Reset()
-		(&exchange{server: s, w: w, r: r}).writePop(&broker.PopRequest{Queue: "bills"}, answer, nil)
+		writePop(env.NewExchange(w, r), &broker.PopRequest{Queue: "bills"}, answer, nil)
 	}
 	b.SetBytes(int64(w.Body.Len()))
 }

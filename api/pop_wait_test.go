@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/api/auth"
+	"waggle/api/internal/web"
 	"waggle/internal/domain/longpoll"
 )
 
@@ -15,7 +16,7 @@ func TestOnlyItsTenantAndCredentialNameAWait(t *testing.T) {
 	t.Parallel()
 	keyOf := func(tenant byte, identity *auth.Identity, token string) longpoll.Key {
 		request := &http.Request{Header: http.Header{authorizationHeader: {token}}}
-		return (&exchange{tenant: uuid.UUID{tenant}, identity: identity, r: request}).waitKey("id")
+		return waitKey(&web.Exchange{Tenant: uuid.UUID{tenant}, Identity: identity, R: request}, "id")
 	}
 	worker := &auth.Identity{Subject: "worker"}
 	require.Equal(t, keyOf(1, worker, "old"), keyOf(1, worker, "refreshed"))

@@ -8,59 +8,38 @@ import (
 
 	"waggle/broker"
 	"waggle/feature/admin"
+	"waggle/internal/domain/jobinfo"
 )
 
-// Broker is the data plane. Its methods may be called from many requests at once.
-type Broker interface {
-	TraceWriter
-	GroupActions
-	DeadLetterActions
-
+// DataPlane moves messages. It is a *broker.Broker, or the spool in front of one. The baseline of `waggle bench` has
+// one that stores nothing. Its methods may be called from many requests at once.
+type DataPlane interface {
 	// Push answers every item at its index. It copies what it keeps of the payloads.
 	Push(ctx context.Context, tenant uuid.UUID, producerSub string, items []broker.PushItem) []broker.PushResult
+	// Transact does all operations or, with an error of type *broker.Rollback, none.
+	Transact(ctx context.Context, t broker.Transaction) ([]broker.OperationResult, error)
+	// Cycle commits one step of a stream. It returns broker.ErrNotFound for what is not the tenant's.
+	Cycle(ctx context.Context, c broker.Cycle) (broker.CycleAnswer, error)
+
 	// Pop answers nil without an error when there is nothing; with Wait it parks first.
 	Pop(ctx context.Context, request broker.PopRequest) (*broker.PopAnswer, error)
 	// GiveBack returns an answer of which no byte was sent, at once and without charge.
 	GiveBack(answer *broker.PopAnswer)
+	// FilterVersion returns a text that changes with the filter of a pop's group. It needs no query.
+	FilterVersion(request *broker.PopRequest) string
 	// Ack answers every item at its index.
 	Ack(ctx context.Context, tenant uuid.UUID, group string, items []broker.AckItem) []broker.AckResult
-	// Transact does all operations or, with an error of type *broker.Rollback, none.
-	Transact(ctx context.Context, t broker.Transaction) ([]broker.OperationResult, error)
-	// Replay makes a dead letter a message again; broker.ErrNoDeadLetter when there is none.
-	Replay(ctx context.Context, request broker.ReplayRequest) (broker.Replayed, error)
-	// RegisterStream, StreamState and Cycle serve streams; broker.ErrNotFound is for what is not the tenant's.
-	RegisterStream(ctx context.Context, q broker.StreamQuery, reset bool) (broker.StreamRegistration, error)
-	StreamState(ctx context.Context, request broker.StateRequest) ([]broker.StateRow, error)
-	Cycle(ctx context.Context, c broker.Cycle) (broker.CycleAnswer, error)
-	Extend(ctx context.Context, tenant uuid.UUID, lease string, seconds int) (broker.ExtendResult, error)
-	Configure(ctx context.Context, request broker.ConfigureRequest) (broker.ConfigureAnswer, error)
-	DeleteQueue(ctx context.Context, tenant uuid.UUID, queue string) (existed bool, err error)
-	// Consumers says how many pops of a group wait here for messages of a queue, and whether the group has popped from it
-	// here in the last minute.
-	Consumers(ctx context.Context, tenant uuid.UUID, queue, group string) (parked int, popped bool, err error)
-	// LeasedTo says who was given a lease here.
-	LeasedTo(lease uuid.UUID) (consumer broker.Consumer, known bool)
-	// PopsPaused tells whether pops are kept empty.
-	PopsPaused() bool
-	// HandleWake takes a hint that a queue, or a partition of it, may have something; without a tenant for all of them.
-	HandleWake(tenant *uuid.UUID, queue, partition string)
+	// AckAndPop lets acks and a pop share a transaction. Its results are valid whatever becomes of the pop.
+	AckAndPop(ctx context.Context, group string, items []broker.AckItem, request broker.PopRequest,
+	) ([]broker.AckResult, *broker.PopAnswer, error)
+	// ExtendJobs extends a lease, records the progress of its jobs, and finds those that were cancelled.
+	ExtendJobs(ctx context.Context, tenant uuid.UUID, lease string, seconds int, progress []jobinfo.Progress,
+	) (broker.ExtendResult, jobinfo.Renewal, error)
+
 	// Fetch reads logs by offset; release must be called once the answer has been written.
 	Fetch(ctx context.Context, request broker.FetchRequest) (answers []broker.Fetched, release func(), err error)
+	// Changed lists the partitions of queues that have been written to.
 	Changed(ctx context.Context, tenant uuid.UUID, entries []broker.ChangedEntry) (broker.Changes, error)
-}
-
-// Reads is the read side that people and dashboards use. *admin.Reader is it.
-type Reads interface {
-	StatisticsReads
-	TraceReads
-	GroupReads
-	MessageReads
-
-	Queues(ctx context.Context, tenant uuid.UUID) ([]admin.QueueSummary, error)
-	BriefQueues(ctx context.Context, tenant uuid.UUID, near string) ([]admin.QueueSummary, error)
-	// Queue answers nil without an error when there is no such queue.
-	Queue(ctx context.Context, tenant uuid.UUID, name string) (*admin.QueueDetail, error)
-	DeadLetters(ctx context.Context, tenant uuid.UUID, filter admin.DeadLetterFilter) ([]admin.DeadLetter, error)
 }
 
 // Cluster is what this broker knows of the others.

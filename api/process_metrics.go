@@ -1,5 +1,7 @@
 package api
 
+import "waggle/api/internal/web"
+
 import "time"
 
 // Process is what /metrics shows of this process.
@@ -19,8 +21,8 @@ type ProcessMetrics struct {
 }
 
 // showMetrics is GET /metrics: numbers for people and old dashboards. CPU times are microseconds.
-func (s *Server) showMetrics(x *exchange) {
-	m := s.parts.Process.ProcessMetrics()
+func (s *healthHandlers) showMetrics(x *web.Exchange) {
+	m := s.process.ProcessMetrics()
 	type totals struct {
 		Total int64   `json:"total"`
 		Rate  float64 `json:"rate"`
@@ -41,7 +43,7 @@ func (s *Server) showMetrics(x *exchange) {
 		User   int64 `json:"user"`
 		System int64 `json:"system"`
 	}
-	x.marshal(struct {
+	x.Marshal(struct {
 		Uptime   float64  `json:"uptime"`
 		Requests totals   `json:"requests"`
 		Messages totals   `json:"messages"`

@@ -17,16 +17,7 @@ import (
 	"waggle/internal/domain/payload"
 )
 
-// jsonSpace is the white space that may surround a JSON value.
-const jsonSpace = " \t\r\n"
-
 var compactPushOffer = []string{"1"}
-
-// isCompactPush reports whether the request has the compact encoding. Any other content type means JSON.
-func (x *exchange) isCompactPush() bool {
-	mediaType, _, _ := strings.Cut(x.r.Header.Get("Content-Type"), ";")
-	return strings.EqualFold(strings.TrimSpace(mediaType), compact.PushMediaType)
-}
 
 // decodeCompact is decode for the compact encoding; see docs/reference/compact.md.
 func (d *pushDecoder) decodeCompact(data []byte) ([]broker.PushItem, error) {
@@ -87,7 +78,7 @@ func (d *pushDecoder) compactItem(r *compact.Reader, ids *strings.Builder) (err 
 		return badBody(r.Err)
 	}
 	if item.Metadata.Encoding() == payload.Plain {
-		item.Payload = bytes.Trim(item.Payload, jsonSpace) // a JSON request cannot carry it either
+		item.Payload = bytes.Trim(item.Payload, jsonwire.Space) // a JSON request cannot carry it either
 	}
 
 	if err := pushitem.Check(&item); err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 )
@@ -89,11 +90,11 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 	var hasQueue, hasPartition bool
 	var metadata rawMetadata
 	var delayMs, deliverAt []byte
-	var seen seenKeys
+	var seen web.SeenKeys
 	at := len(d.items)
 	s.BeginObject()
 	for key, ok := s.NextKey(); ok; key, ok = s.NextKey() {
-		if seen.repeats(key) {
+		if seen.Repeats(key) {
 			d.irregular = true
 		}
 		switch string(key) {
@@ -133,7 +134,7 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 			metadata.payloadBase64 = s.Raw()
 		case "wire":
 			metadata.wire = s.Raw()
-			d.irregular = d.irregular || mayRepeatKey(metadata.wire)
+			d.irregular = d.irregular || web.MayRepeatKey(metadata.wire)
 		case "key":
 			metadata.key = s.Raw()
 		case "headers":

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/feature"
@@ -19,10 +20,7 @@ var errDelayOffline = fault.Cause{
 	Detail: "database unreachable, and a push with delayMs or deliverAt is never spooled; retry later",
 }
 
-const (
-	delayHeader      = "Waggle-Delayed-Push"
-	delayUnsupported = "a push with delayMs or deliverAt is not supported by this server: nothing was stored"
-)
+const delayHeader = "Waggle-Delayed-Push"
 
 // delayedItems are the items of a push or transaction that have a delay.
 type delayedItems struct {
@@ -84,34 +82,29 @@ func interleave[T any](rest, picked []T, indexes []int) []T {
 }
 
 // failPushBody responds to an error of the push decoder.
-func (x *exchange) failPushBody(err error) {
+func failPushBody(x *web.Exchange, err error) {
 	if refusal, refused := errors.AsType[*feature.Error](err); refused {
-		x.fail(refusal.Status, err.Error(), refusal.Code)
+		x.Fail(refusal.Status, err.Error(), refusal.Code)
 		return
 	}
-	x.fail(http.StatusBadRequest, err.Error(), "")
+	x.Fail(http.StatusBadRequest, err.Error(), "")
 }
 
 // pushNothing serves a push without items. Its header lets a client find out, without any risk, that no broker of the
 // cluster would ignore a delay.
-func (s *Server) pushNothing(x *exchange) {
-	if s.parts.Timers != nil {
-		x.w.Header().Set(delayHeader, "true")
+func (s *pushHandlers) pushNothing(x *web.Exchange) {
+	if s.timers != nil {
+		x.W.Header().Set(delayHeader, "true")
 	}
-	x.json(http.StatusCreated, []byte("[]"))
+	x.JSON(http.StatusCreated, []byte("[]"))
 }
 
 // pushDelayed serves a push that has delayed items. They go to the timers and so bypass the spool. The other items are
 // stored first, so that they neither wait for the timers nor fail with them.
-func (s *Server) pushDelayed(x *exchange, items []broker.PushItem, delayed *delayedItems) {
-	if s.parts.Timers == nil && s.parts.Spool == nil {
-		x.fail(http.StatusBadRequest, delayUnsupported, "")
-		return
-	}
-
+func (s *pushHandlers) pushDelayed(x *web.Exchange, items []broker.PushItem, delayed *delayedItems) {
 	var stored []broker.PushResult
 	if immediate := without(items, delayed.indexes); len(immediate) > 0 {
-		stored = s.parts.Broker.Push(x.r.Context(), x.tenant, x.producerSub, immediate)
+		stored = s.plane.Push(x.Context(), x.Tenant, x.ProducerSub, immediate)
 	}
 	others := make([]timer.PushResult, len(stored))
 	for i := range stored {
@@ -120,26 +113,26 @@ func (s *Server) pushDelayed(x *exchange, items []broker.PushItem, delayed *dela
 
 	scheduled := s.schedulePushes(x, delayed.pushes)
 	results := interleave(others, scheduled, delayed.indexes)
-	if x.acceptsCompact() && !slices.ContainsFunc(results, needsJSON) {
-		x.writeCompactDelayed(results)
+	if acceptsCompact(x) && !slices.ContainsFunc(results, needsJSON) {
+		writeCompactDelayed(x, results)
 		return
 	}
 
-	x.answer(s.pushStatus(stored), func(dst []byte) []byte {
+	x.Answer(s.pushStatus(stored), func(dst []byte) []byte {
 		dst = append(dst, '[')
 		for i := range results {
 			dst = appendSeparator(dst, i)
-			dst = x.appendPushResult(dst, i, items[i].Queue, &results[i].PushResult, results[i].TimerKey)
+			dst = appendPushResult(dst, i, items[i].Queue, &results[i].PushResult, results[i].TimerKey)
 		}
 		return append(dst, ']')
 	})
 }
 
-func (s *Server) schedulePushes(x *exchange, pushes []timer.Push) []timer.PushResult {
-	if s.parts.Timers == nil {
+func (s *pushHandlers) schedulePushes(x *web.Exchange, pushes []timer.Push) []timer.PushResult {
+	if s.timers == nil {
 		return timer.FailedPushes(pushes, errDelayOffline)
 	}
-	return s.parts.Timers.Push(x.r.Context(), x.tenant, x.producerSub, pushes)
+	return s.timers.Push(x.Context(), x.Tenant, x.ProducerSub, pushes)
 }
 
 // needsJSON reports whether the compact encoding cannot hold the result. It has a timer key only after "scheduled".
@@ -147,17 +140,17 @@ func needsJSON(result timer.PushResult) bool {
 	return result.Status == broker.Failed || result.Status == broker.Duplicate && result.TimerKey != ""
 }
 
-func (x *exchange) writeCompactDelayed(results []timer.PushResult) {
-	b := takeBuffer()
-	defer b.release()
+func writeCompactDelayed(x *web.Exchange, results []timer.PushResult) {
+	b := web.TakeBuffer()
+	defer b.Release()
 
 	for i := range results {
-		b.data = compact.AppendField(b.data, string(results[i].Status))
-		b.data = append(b.data, results[i].MessageID[:]...)
+		b.Data = compact.AppendField(b.Data, string(results[i].Status))
+		b.Data = append(b.Data, results[i].MessageID[:]...)
 		if results[i].Status == timer.PushScheduled {
-			b.data = compact.AppendField(b.data, results[i].TimerKey)
+			b.Data = compact.AppendField(b.Data, results[i].TimerKey)
 		}
 	}
-	x.begin(http.StatusCreated, contentCompact, len(b.data))
-	_ = x.write(b.data)
+	x.Begin(http.StatusCreated, contentCompact, len(b.Data))
+	_ = x.Write(b.Data)
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/api/jsonwire"
 )
 
 func TestDelayedItemsKeepTheirPlacesInAPush(t *testing.T) {
@@ -49,7 +51,7 @@ func FuzzDeliveryTime(f *testing.F) {
 	f.Add(`null`, `"0001-01-01T00:00:00Z"`)
 	f.Add(`null`, `"2020-01-01T00:00:00+02:00"`)
 	f.Fuzz(func(t *testing.T, delayMs, deliverAt string) {
-		if checkJSON([]byte(delayMs)) != nil || checkJSON([]byte(deliverAt)) != nil {
+		if jsonwire.Check([]byte(delayMs)) != nil || jsonwire.Check([]byte(deliverAt)) != nil {
 			return
 		}
 		delay, at, err := readDeliveryTime([]byte(delayMs), []byte(deliverAt))

@@ -14,9 +14,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
 	"pgregory.net/rapid"
 
 	"waggle/broker"
@@ -225,7 +223,7 @@ func TestLargeBodiesArriveWhole(t *testing.T) {
 		require.NoError(t, response.Body.Close())
 		require.True(t, bytes.Equal([]byte(payload), f.pushed[0].Payload))
 	}
-	require.Zero(t, f.server.bodyMemory.Used(), "body memory was not given back")
+	require.Zero(t, f.server.env.BodyMemory.Used(), "body memory was not given back")
 }
 
 func TestABodyThatBreaksOffIsABadBody(t *testing.T) {
@@ -240,7 +238,7 @@ func TestABodyThatBreaksOffIsABadBody(t *testing.T) {
 func TestMemoryOfBodiesIsBoundedOverAllRequests(t *testing.T) {
 	t.Parallel()
 	f := setup(t, func(f *fixture) { f.settings.BodyMemory = 200 << 10 })
-	others := f.server.bodyMemory.NewHold()
+	others := f.server.env.BodyMemory.NewHold()
 	require.True(t, others.TryResize(199<<10))
 	body := `{"items":[{"queue":"q","payload":"` + strings.Repeat("x", 10<<10) + `"}]}`
 
@@ -287,10 +285,9 @@ func BenchmarkPushRequest(b *testing.B) {
 	d := &double{push: func(_ context.Context, items []broker.PushItem) []broker.PushResult {
 		return make([]broker.PushResult, len(items))
 	}}
-	registry := prometheus.NewRegistry()
-	s, err := New(Settings{}, Parts{
-		Broker: unrecorded{d}, Reads: d, Cluster: d, Mesh: d, Health: d, Maintenance: d, Process: d, Draining: func() bool { return false }, Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
-	})
+	parts := d.parts()
+	parts.DataPlane = unrecorded{d}
+	s, err := NewPartial(Settings{}, parts)
 	require.NoError(b, err)
 	body := []byte(`{"items":[{"queue":"bench","partition":"p1","transactionId":"` + uuid.NewString() + `","payload":{"pad":"` + strings.Repeat("x", 240) + `"}}]}`)
 	reader := bytes.NewReader(body)

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"waggle/api/internal/web"
 )
 
 // query holds the parameters of a URL, decoded as forms are: + means space. Stray bytes become U+FFFD.
@@ -20,8 +22,8 @@ func parseQuery(raw string) query {
 			continue
 		}
 		key, value, _ := strings.Cut(pair, "=")
-		key = strings.ToValidUTF8(percentDecode(key, true), "\ufffd")
-		q[key] = append(q[key], strings.ToValidUTF8(percentDecode(value, true), "\ufffd"))
+		key = strings.ToValidUTF8(web.PercentDecode(key, true), "\ufffd")
+		q[key] = append(q[key], strings.ToValidUTF8(web.PercentDecode(value, true), "\ufffd"))
 	}
 	return q
 }
@@ -117,3 +119,6 @@ func (q query) looseNumber(name string, otherwise int) int {
 	}
 	return n
 }
+
+// keyword normalizes a value from a fixed list.
+func keyword(text string) string { return strings.ToLower(strings.TrimSpace(text)) }

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
@@ -15,19 +16,19 @@ import (
 
 // retryMessage is POST /api/v1/messages/:partitionId/:transactionId/retry: the newest dead letter of the message becomes a
 // message again. Only scope and restart of the body are read; earlier releases accept any body.
-func (s *Server) retryMessage(x *exchange) {
-	b := x.readBody()
+func (s *deadLetterHandlers) retryMessage(x *web.Exchange) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	request, err := readMessageReplay(b.data)
-	b.release()
+	request, err := readMessageReplay(b.Data)
+	b.Release()
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 
-	id, transaction := x.messageNames()
+	id, transaction := messageNames(x)
 	request.PartitionID, request.TransactionID = id, transaction
 	s.replay(x, request, func(dst []byte) []byte {
 		dst = appendField(dst, `{"success":false,"partitionId":`, id)
@@ -48,25 +49,25 @@ func readMessageReplay(data []byte) (request broker.ReplayRequest, err error) {
 }
 
 // replayDeadLetter is POST /api/v1/dlq/:id/replay; its body may name a scope, or another queue and partition.
-func (s *Server) replayDeadLetter(x *exchange) { s.replayByID(x, "") }
+func (s *deadLetterHandlers) replayDeadLetter(x *web.Exchange) { s.replayByID(x, "") }
 
 // replayForGroup is POST /api/v1/dlq/:id/replay/group. Brokers up to 0.3.0 ignore the field scope and would replay to
 // every group, but they refuse this route.
-func (s *Server) replayForGroup(x *exchange) { s.replayByID(x, broker.ScopeGroup) }
+func (s *deadLetterHandlers) replayForGroup(x *web.Exchange) { s.replayByID(x, broker.ScopeGroup) }
 
 // replayByID takes an empty scope if the body chooses it.
-func (s *Server) replayByID(x *exchange, scope broker.ReplayScope) {
-	b := x.readBody()
+func (s *deadLetterHandlers) replayByID(x *web.Exchange, scope broker.ReplayScope) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	request, err := readReplay(b.data, scope)
-	b.release()
+	request, err := readReplay(b.Data, scope)
+	b.Release()
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	request.ID = x.names[0]
+	request.ID = x.Names[0]
 	s.replay(x, request, func(dst []byte) []byte {
 		dst = appendField(dst, `{"success":false,"result":"gone","dlqId":`, request.ID)
 		return append(dst, `,"error":"Message not found","message":"There is no such dead letter, or it has been replayed or deleted"}`...)
@@ -129,40 +130,41 @@ func readScope(fields object, otherwise broker.ReplayScope) (broker.ReplayScope,
 	return scope, nil
 }
 
-func (s *Server) replay(x *exchange, request broker.ReplayRequest, gone func([]byte) []byte) {
-	request.Tenant = x.tenant
-	isQueenReplay := request.Scope == "" && s.settings.StrictQueen
+func (s *deadLetterHandlers) replay(x *web.Exchange, request broker.ReplayRequest, gone func([]byte) []byte) {
+	request.Tenant = x.Tenant
+	isQueenReplay := request.Scope == "" && x.StrictQueen()
 	if isQueenReplay {
 		request.Scope = broker.ScopeQueue
 	}
 
-	r, err := s.parts.Broker.Replay(x.r.Context(), request)
+	r, err := s.broker.Replay(x.Context(), request)
 	var rollback *broker.Rollback
 	switch {
 	case errors.Is(err, broker.ErrNoDeadLetter):
-		x.answer(http.StatusNotFound, gone)
+		x.Answer(http.StatusNotFound, gone)
 	case errors.As(err, &rollback):
 		// Both halves are one transaction: nothing is half done.
-		s.logger.Warn("replay failed", zap.String("code", "WG0511"), zap.String("request_id", x.requestID()), zap.Error(err))
+		x.Logger().Warn("replay failed", zap.String("code", "WG0511"), zap.String("request_id", x.RequestID()),
+			zap.Error(err))
 		status, code := http.StatusInternalServerError, ""
 		if refusesReplay(rollback) {
 			status, code = http.StatusConflict, rollback.Cause.Reason
 		}
-		x.answer(status, func(dst []byte) []byte {
+		x.Answer(status, func(dst []byte) []byte {
 			dst = append(dst, `{"success":false,"error":`...)
-			dst = appendCause(jsonwire.AppendString(dst, rollback.Text), rollback.Cause)
+			dst = web.AppendCause(jsonwire.AppendString(dst, rollback.Text), rollback.Cause)
 			dst = appendNonEmpty(dst, `,"code":`, code)
 			return append(dst, `,"dlqRowRemoved":false}`...)
 		})
 	case errors.As(err, new(*broker.InvalidOptionError)):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	case err != nil:
 		s.failReplay(x, err)
 	default:
 		if isQueenReplay {
 			r.Scope = "" // Queen's response has none
 		}
-		x.answer(http.StatusOK, func(dst []byte) []byte { return appendReplayed(dst, &r, &request) })
+		x.Answer(http.StatusOK, func(dst []byte) []byte { return appendReplayed(dst, &r, &request) })
 	}
 }
 
@@ -171,20 +173,20 @@ func refusesReplay(rollback *broker.Rollback) bool {
 	return rollback.Cause.Reason == fault.QueueFull || rollback.Cause.Reason == fault.MigrationRequired
 }
 
-func (s *Server) failReplay(x *exchange, err error) {
+func (s *deadLetterHandlers) failReplay(x *web.Exchange, err error) {
 	var rollback *broker.Rollback
 	switch {
 	case errors.As(err, &rollback) && refusesReplay(rollback):
 		cause := rollback.Cause
-		x.answerFailure(popFailure{status: http.StatusConflict, text: rollback.Text, code: cause.Reason, cause: cause})
+		x.AnswerFailure(web.Failure{Status: http.StatusConflict, Text: rollback.Text, Code: cause.Reason, Cause: cause})
 	case errors.As(err, new(*broker.InvalidOptionError)):
-		s.failConfigure(x, err)
+		failConfigure(x, err)
 	case errors.Is(err, broker.ErrReplayRefused):
-		x.fail(http.StatusConflict, err.Error(), "replay_refused")
+		x.Fail(http.StatusConflict, err.Error(), "replay_refused")
 	case broker.CauseOf(err).Reason == fault.MigrationRequired:
-		x.failPop(err)
+		failPop(x, err)
 	default:
-		x.failBroker("replay failed", err)
+		x.FailBroker("replay failed", err)
 	}
 }
 

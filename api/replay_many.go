@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature/admin"
 	"waggle/internal/domain/grant"
@@ -24,11 +24,6 @@ const maxErrorContains = 4096
 
 var bulkReplayFields = []string{
 	"queue", "consumerGroup", "errorContains", "from", "to", "limit", "scope", "dryRun", "task", "after", "restart",
-}
-
-// bulkReplayer is the optional part of a Broker that replays in bulk. Without it, the route returns 404.
-type bulkReplayer interface {
-	ReplayMany(ctx context.Context, request broker.ReplayManyRequest) (broker.ReplayCounts, error)
 }
 
 // bulkReplayResult is the response of a bulk replay.
@@ -44,44 +39,38 @@ type bulkReplayResult struct {
 }
 
 // replayMany is POST /api/v1/dlq/replay.
-func (s *Server) replayMany(x *exchange) {
-	b := x.readBody()
+func (s *deadLetterHandlers) replayMany(x *web.Exchange) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	request, err := readReplayMany(x.r.URL.RawQuery, b.data)
-	b.release()
+	request, err := readReplayMany(x.R.URL.RawQuery, b.Data)
+	b.Release()
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	if !x.may(grant.ToManage(request.Queue)) {
-		return
-	}
-	replayer, ok := s.parts.Broker.(bulkReplayer)
-	if !ok {
-		noSuchRoute(x)
+	if !x.May(grant.ToManage(request.Queue)) {
 		return
 	}
 
-	request.Tenant = x.tenant
-	result, err := s.replayBatch(x.r.Context(), replayer, request)
+	request.Tenant = x.Tenant
+	result, err := s.replayBatch(x, request)
 	switch {
 	case errors.Is(err, broker.ErrNotFound):
-		x.fail(http.StatusNotFound, "Queue not found", "queue_not_found")
+		x.Fail(http.StatusNotFound, "Queue not found", "queue_not_found")
 	case err != nil:
 		s.failReplay(x, err)
 	default:
-		x.marshal(result, nil)
+		x.Marshal(result, nil)
 	}
 }
 
 // replayBatch replays dead letters that had failed when the request began, by the database's clock.
-func (s *Server) replayBatch(
-	ctx context.Context, replayer bulkReplayer, request broker.ReplayManyRequest,
-) (bulkReplayResult, error) {
+func (s *deadLetterHandlers) replayBatch(x *web.Exchange, request broker.ReplayManyRequest) (bulkReplayResult, error) {
+	ctx := x.Context()
 	question := admin.DeliveryQuestion{Queue: request.Queue, Group: broker.QueueMode, Brief: true}
-	queue, err := s.parts.Reads.Delivery(ctx, request.Tenant, question)
+	queue, err := s.reader.Delivery(ctx, request.Tenant, question)
 	if err != nil {
 		return bulkReplayResult{}, err
 	}
@@ -92,9 +81,9 @@ func (s *Server) replayBatch(
 		request.To = now
 	}
 
-	counts, err := replayer.ReplayMany(ctx, request)
+	counts, err := s.broker.ReplayMany(ctx, request)
 	if counts.Replayed > 0 {
-		s.logger.Info("dead letters replayed", zap.Stringer("tenant", request.Tenant),
+		x.Logger().Info("dead letters replayed", zap.Stringer("tenant", request.Tenant),
 			zap.String("queue", request.Queue), zap.Stringp("group", request.Group),
 			zap.String("scope", string(request.Scope)), zap.Int("replayed", counts.Replayed))
 	}
@@ -107,7 +96,7 @@ func (s *Server) replayBatch(
 	default:
 		request.DryRun = true
 		var rest broker.ReplayCounts
-		rest, err = replayer.ReplayMany(ctx, request)
+		rest, err = s.broker.ReplayMany(ctx, request)
 		counts.Remaining = rest.Remaining
 	}
 	return bulkReplayResult{

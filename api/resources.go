@@ -6,25 +6,33 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
+	"waggle/broker"
 	"waggle/feature/admin"
 	"waggle/internal/domain/queuesize"
 )
 
+// queueHandlers describes, configures, purges and deletes queues.
+type queueHandlers struct {
+	broker *broker.Broker
+	reader *admin.Reader
+}
+
 // listQueues is GET /api/v1/resources/queues. Its parameter stats=cached changes nothing: the numbers are always those of
 // the last statistics pass.
-func (s *Server) listQueues(x *exchange) {
+func (s *queueHandlers) listQueues(x *web.Exchange) {
 	var queues []admin.QueueSummary
 	var err error
-	if query := parseQuery(x.r.URL.RawQuery); query.looseFlag("brief") {
-		queues, err = s.parts.Reads.BriefQueues(x.r.Context(), x.tenant, query.loose("near"))
+	if query := parseQuery(x.R.URL.RawQuery); query.looseFlag("brief") {
+		queues, err = s.reader.BriefQueues(x.Context(), x.Tenant, query.loose("near"))
 	} else {
-		queues, err = s.parts.Reads.Queues(x.r.Context(), x.tenant)
+		queues, err = s.reader.Queues(x.Context(), x.Tenant)
 	}
 	if err != nil {
-		x.failBroker("list queues failed", err)
+		x.FailBroker("list queues failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendList(dst, `{"queues":`, queues, appendQueueSummary)
 		return append(dst, '}')
 	})
@@ -50,12 +58,12 @@ func appendQueueSummary(dst []byte, queue *admin.QueueSummary) []byte {
 }
 
 // describeQueue is GET /api/v1/resources/queues/:queue.
-func (s *Server) describeQueue(x *exchange) {
+func (s *queueHandlers) describeQueue(x *web.Exchange) {
 	queue := s.namedQueue(x, "describe queue failed")
 	if queue == nil {
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte { return appendQueueDetail(dst, queue) })
+	x.Answer(http.StatusOK, func(dst []byte) []byte { return appendQueueDetail(dst, queue) })
 }
 
 func appendQueueDetail(dst []byte, queue *admin.QueueDetail) []byte {
@@ -116,19 +124,19 @@ func appendCount(dst []byte, before string, n int64) []byte {
 }
 
 // deleteQueue is DELETE /api/v1/resources/queues/:queue.
-func (s *Server) deleteQueue(x *exchange) {
-	name, existed := x.names[0], false
+func (s *queueHandlers) deleteQueue(x *web.Exchange) {
+	name, existed := x.Names[0], false
 	if checkName("queue", name) == nil {
 		var err error
-		if existed, err = s.parts.Broker.DeleteQueue(x.r.Context(), x.tenant, name); err != nil {
-			x.failBroker("delete failed", err)
+		if existed, err = s.broker.DeleteQueue(x.Context(), x.Tenant, name); err != nil {
+			x.FailBroker("delete failed", err)
 			return
 		}
 	}
 	if existed {
-		s.logger.Info("queue deleted", zap.Stringer("tenant", x.tenant), zap.String("queue", name))
+		x.Logger().Info("queue deleted", zap.Stringer("tenant", x.Tenant), zap.String("queue", name))
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"deleted":`, existed)
 		dst = appendField(dst, `,"queue":`, name)
 		dst = appendFlag(dst, `,"existed":`, existed)
@@ -140,17 +148,17 @@ func (s *Server) deleteQueue(x *exchange) {
 }
 
 // namedQueue reads the queue of the path. After nil, the request is answered.
-func (s *Server) namedQueue(x *exchange, failure string) (queue *admin.QueueDetail) {
+func (s *queueHandlers) namedQueue(x *web.Exchange, failure string) (queue *admin.QueueDetail) {
 	var err error
-	if name := x.names[0]; checkName("queue", name) == nil { // no other name can exist
-		queue, err = s.parts.Reads.Queue(x.r.Context(), x.tenant, name)
+	if name := x.Names[0]; checkName("queue", name) == nil { // no other name can exist
+		queue, err = s.reader.Queue(x.Context(), x.Tenant, name)
 	}
 	if err != nil {
-		x.failBroker(failure, err)
+		x.FailBroker(failure, err)
 		return nil
 	}
 	if queue == nil {
-		x.fail(http.StatusNotFound, "Queue not found", "")
+		x.Fail(http.StatusNotFound, "Queue not found", "")
 	}
 	return queue
 }

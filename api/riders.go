@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/feature"
@@ -26,8 +27,8 @@ type riders struct {
 }
 
 // readRiders validates and admits the riders, and adds them to the transaction.
-func (x *exchange) readRiders(body object, t *broker.Transaction) (r riders, err error) {
-	ctx, parts := x.r.Context(), &x.server.parts
+func (s *pushHandlers) readRiders(x *web.Exchange, body object, t *broker.Transaction) (r riders, err error) {
+	ctx := x.Context()
 	r.first = len(t.Operations)
 	if hasRider(body["kv"]) {
 		operations, err := readKVOperations(body["kv"], maxRiderOperations)
@@ -37,20 +38,20 @@ func (x *exchange) readRiders(body object, t *broker.Transaction) (r riders, err
 		if slices.ContainsFunc(operations, func(o kv.Operation) bool { return o.Kind == kv.GetPrefix }) {
 			return r, kvFamily.invalidf("get_prefix_not_allowed_in_transaction", "send getPrefix to /api/v1/kv")
 		}
-		if r.kv, err = parts.KV.Prepare(ctx, x.tenant, operations); err != nil {
+		if r.kv, err = s.kv.Prepare(ctx, x.Tenant, operations); err != nil {
 			return r, err
 		}
 		t.Riders = append(t.Riders, r.kv)
 	}
 	if hasRider(body["timers"]) {
-		operations, err := readTimerOperations(body["timers"], maxRiderOperations, x.server.settings.StrictQueen)
+		operations, err := readTimerOperations(body["timers"], maxRiderOperations, x.StrictQueen())
 		if err != nil {
 			return r, err
 		}
-		if err := x.authorizeTimers(operations); err != nil {
+		if err := authorizeTimers(x, operations); err != nil {
 			return r, err
 		}
-		if r.timers, err = parts.Timers.Prepare(ctx, x.tenant, x.producerSub, operations); err != nil {
+		if r.timers, err = s.timers.Prepare(ctx, x.Tenant, x.ProducerSub, operations); err != nil {
 			return r, err
 		}
 		t.Riders = append(t.Riders, r.timers)
@@ -79,13 +80,13 @@ func (r riders) rolledBack(err error) bool {
 }
 
 // failRiders responds to an error of readRiders or to a refusal.
-func (x *exchange) failRiders(call uuid.UUID, r riders, err error) {
+func failRiders(x *web.Exchange, call uuid.UUID, r riders, err error) {
 	var failed *kv.PreconditionError
 	var refusal *feature.Error
 	switch cause := broker.CauseOf(err); {
-	case x.lacksGrant(err), x.failUnreadable(cause):
+	case x.LacksGrant(err), x.FailUnreadable(cause):
 	case errors.As(err, &failed):
-		x.answer(http.StatusOK, func(dst []byte) []byte {
+		x.Answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendRollback(dst, call, &broker.Rollback{Reason: "kv_precondition", Text: err.Error()})
 			return append(appendPrecondition(dst, failed, r.first), '}')
 		})
@@ -97,12 +98,16 @@ func (x *exchange) failRiders(call uuid.UUID, r riders, err error) {
 		case http.StatusServiceUnavailable: // the message routes never send it
 			status = http.StatusForbidden
 		}
-		x.suggestRetry(status)
-		x.answerRollback(status, call, &broker.Rollback{Reason: reason, Text: cmp.Or(refusal.Reason, refusal.Code) + ": " + refusal.Detail})
+		x.SuggestRetry(status)
+		answerRollback(x, status, call, &broker.Rollback{
+			Reason: reason, Text: cmp.Or(refusal.Reason, refusal.Code) + ": " + refusal.Detail,
+		})
 	case !fault.Retryable(cause.Reason):
-		x.answerRollback(http.StatusOK, call, &broker.Rollback{Reason: broker.ReasonDatabase, Text: cause.Error(), Cause: cause})
+		answerRollback(x, http.StatusOK, call, &broker.Rollback{
+			Reason: broker.ReasonDatabase, Text: cause.Error(), Cause: cause,
+		})
 	default:
-		x.failBroker("transaction failed", broker.Unavailable(err))
+		x.FailBroker("transaction failed", broker.Unavailable(err))
 	}
 }
 

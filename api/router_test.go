@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"waggle/api/internal/web"
 )
 
 func TestPathsFindTheirRouteAndNames(t *testing.T) {
@@ -60,19 +62,19 @@ func TestPathsFindTheirRouteAndNames(t *testing.T) {
 		{"GET", "/api/v1/pop", "/api/v1/pop", nil},
 		{"POST", "/api/v1/ack/batch", "/api/v1/ack/batch", nil},
 	} {
-		found, handle, names := router.find(c.method, c.path)
-		require.Equal(t, c.pattern, found.pattern, c.path)
+		found, handle, names := router.Find(c.method, c.path)
+		require.Equal(t, c.pattern, found.Pattern, c.path)
 		require.NotNil(t, handle, c.path)
 		require.Equal(t, c.names, names, c.path)
 	}
 	for _, path := range []string{
 		"/", "/api", "/api/", "/api/v1", "/api/v1/", "/api/v1/push/", "/api/v1//push", "//api/v1/push", "/api/v1/PUSH", "/api/v1/pu%73h",
 		"/api/v1/pop/", "/api/v1/pop/queue", "/api/v1/pop/queue/", "/api/v1/pop/queue//partition/x", "/api/v1/lease//extend", "/api/v1/lease/x",
-		"/api/v1/resources", "/api/v1/resources/nothing", "/api/v1/timers", "/api/v1/queues/q/clear", "/api/v1/messages/t",
+		"/api/v1/resources", "/api/v1/resources/nothing", "/api/v1/queues/q/clear", "/api/v1/messages/t",
 		"/api/v1/stream/poll", "/streams/v1/other", "/metrics/other", "/index.html", "/health/", "*", "",
 	} {
-		found, handle, _ := router.find("GET", path)
-		require.Same(t, unmatched, found, path)
+		found, handle, _ := router.Find("GET", path)
+		require.Same(t, web.Unmatched, found, path)
 		require.Nil(t, handle)
 	}
 }
@@ -80,8 +82,8 @@ func TestPathsFindTheirRouteAndNames(t *testing.T) {
 func TestAPinnedPopNeedsBothNames(t *testing.T) {
 	t.Parallel()
 	router := setup(t).server.router
-	found, _, names := router.find("GET", "/api/v1/pop/queue/a/partition/")
-	require.Equal(t, unmatched, found, "%v", names)
+	found, _, names := router.Find("GET", "/api/v1/pop/queue/a/partition/")
+	require.Equal(t, web.Unmatched, found, "%v", names)
 }
 
 func TestEncodedNamesComeBackWhateverTheyAre(t *testing.T) {
@@ -91,8 +93,8 @@ func TestEncodedNamesComeBackWhateverTheyAre(t *testing.T) {
 		queue := rapid.StringN(1, -1, -1).Draw(t, "queue")
 		partition := rapid.StringN(1, -1, -1).Draw(t, "partition")
 		path := "/api/v1/pop/queue/" + url.PathEscape(queue) + "/partition/" + url.PathEscape(partition)
-		found, _, names := router.find("GET", path)
-		require.Equal(t, "/api/v1/pop/queue/:queue/partition/:partition", found.pattern)
+		found, _, names := router.Find("GET", path)
+		require.Equal(t, "/api/v1/pop/queue/:queue/partition/:partition", found.Pattern)
 		require.Equal(t, []string{queue, partition}, names)
 	})
 }
@@ -151,7 +153,7 @@ func TestNoContentIsBareOverTheWire(t *testing.T) {
 
 func TestUnknownPathsAndWrongMethods(t *testing.T) {
 	t.Parallel()
-	f := setup(t)
+	f := setup(t, withDatabase)
 	for _, c := range []struct{ method, target string }{
 		{"GET", "/"},
 		{"GET", "/index.html"},
@@ -163,8 +165,6 @@ func TestUnknownPathsAndWrongMethods(t *testing.T) {
 		{"GET", "/api/v1/status/queues/q/messages"},
 		{"POST", "/api/v1/stream/poll"},
 		{"GET", "/api/v1/messages/t"},
-		{"POST", "/api/v1/timers"},
-		{"POST", "/api/v1/kv"},
 		{"POST", "/streams/v1/other"},
 		{"OPTIONS", "/nothing"},
 	} {
@@ -212,6 +212,6 @@ func TestQueryStringsAreFormsAndPathsAreNot(t *testing.T) {
 		values := url.Values(rapid.MapOf(rapid.String(), rapid.SliceOfN(rapid.String(), 1, 3)).Draw(t, "values"))
 		require.Equal(t, map[string][]string(values), map[string][]string(parseQuery(values.Encode())))
 	})
-	require.Equal(t, "a+b", percentDecode("a+b", false))
-	require.Equal(t, strings.Repeat("é", 3), percentDecode(strings.Repeat("%c3%A9", 3), false))
+	require.Equal(t, "a+b", web.PercentDecode("a+b", false))
+	require.Equal(t, strings.Repeat("é", 3), web.PercentDecode(strings.Repeat("%c3%A9", 3), false))
 }

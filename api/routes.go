@@ -2,178 +2,209 @@ package api
 
 import (
 	"net/http"
-	"sync"
+	"slices"
+
+	"waggle/api/internal/web"
 )
 
-// inTurn keeps requests that may read for many seconds from taking all connections to the database. A turn ends when the answer begins: its
-// client may take his time.
-func (s *Server) inTurn(h handler) handler {
-	return func(x *exchange) {
-		if s.looks.Acquire(x.r.Context(), x.gateCaller()) != nil {
-			x.status = statusClientGone
-			return
-		}
-		x.looked = sync.OnceFunc(s.looks.Release)
-		defer x.looked()
-		h(x)
-	}
+// routes is everything this build serves. Routes of the contract that are not in it answer 404 no_such_route, which
+// clients know how to take.
+func (h *handlers) routes() []*web.Route {
+	return slices.Concat(
+		h.job.jobRoutes(), // first, because the routes of groups would take their paths for names with slashes
+		h.coreRoutes(),
+		h.statistics.activityRoutes(),
+		h.apiKey.apiKeyRoutes(),
+		h.audit.auditRoutes(),
+		h.backlog.backlogRoutes(),
+		h.connector.connectorRoutes(),
+		h.copy.copyRoutes(),
+		h.deadLetter.deadLetterRoutes(),
+		h.deadLetter.deadLetterSearchRoutes(),
+		h.declaration.declarationRoutes(),
+		h.ephemeral.ephemeralRoutes(),
+		h.flow.flowRoutes(),
+		h.freshness.freshnessRoutes(),
+		h.groupActivity.groupActivityRoutes(),
+		h.key.keyRoutes(),
+		h.kv.kvRoutes(),
+		h.message.messageByIDRoutes(),
+		h.schedule.scheduleRoutes(),
+		h.step.stepRoutes(),
+		h.task.taskRoutes(),
+		h.timer.timerRoutes(),
+		h.group.workerFilterRoutes(),
+	)
 }
 
-// routes is the table of everything this build serves. Routes of the contract that are not in it answer 404
-// no_such_route, which clients know how to take.
-func (s *Server) routes() []*route {
-	get := func(h handler) map[string]handler {
-		return map[string]handler{http.MethodGet: h, http.MethodHead: h}
+// coreRoutes are those that openapi.json describes. The others have their files in the folder openapi.
+func (h *handlers) coreRoutes() []*web.Route {
+	get := func(serve web.Handler) map[string]web.Handler {
+		return map[string]web.Handler{http.MethodGet: serve, http.MethodHead: serve}
 	}
 	// A pop changes the queue: it must not answer HEAD, whose sender sees no messages.
-	pop := func(h handler) map[string]handler { return map[string]handler{http.MethodGet: h} }
-	look := func(h handler) map[string]handler { return get(s.inTurn(h)) }
-	post := func(h handler) map[string]handler { return map[string]handler{http.MethodPost: h} }
+	pop := func(serve web.Handler) map[string]web.Handler { return map[string]web.Handler{http.MethodGet: serve} }
+	look := func(serve web.Handler) map[string]web.Handler { return get(h.turns.Limit(serve)) }
+	post := func(serve web.Handler) map[string]web.Handler { return map[string]web.Handler{http.MethodPost: serve} }
 
-	getOrPost := func(read, write handler) map[string]handler {
+	getOrPost := func(read, write web.Handler) map[string]web.Handler {
 		methods := get(read)
 		methods[http.MethodPost] = write
 		return methods
 	}
 
-	queue := look(s.describeQueue)
-	queue[http.MethodDelete] = s.deleteQueue
-	letters := look(s.listDeadLetters)
-	letters[http.MethodDelete] = s.deleteDeadLetters
-	message := get(s.showMessage)
-	message[http.MethodDelete] = s.deleteMessage
-	group := look(s.describeGroup)
-	group[http.MethodDelete] = s.deleteGroup
-	queueGroup := get(s.showGroupSettings)
-	queueGroup[http.MethodPut] = s.configureGroup
-	queueGroup[http.MethodDelete] = s.deleteQueueGroup
+	showOpenAPI := func(x *web.Exchange) { x.JSON(http.StatusOK, h.openAPI) }
+	queue := look(h.queue.describeQueue)
+	queue[http.MethodDelete] = h.queue.deleteQueue
+	letters := look(h.deadLetter.listDeadLetters)
+	letters[http.MethodDelete] = h.deadLetter.deleteDeadLetters
+	message := get(h.message.showMessage)
+	message[http.MethodDelete] = h.message.deleteMessage
+	group := look(h.group.describeGroup)
+	group[http.MethodDelete] = h.group.deleteGroup
+	queueGroup := get(h.group.showGroupSettings)
+	queueGroup[http.MethodPut] = h.group.configureGroup
+	queueGroup[http.MethodDelete] = h.group.deleteQueueGroup
 	// A group may be called like the route.
-	lagging := look(s.listLagging)
-	lagging[http.MethodDelete] = s.deleteGroupCalled("lagging")
+	lagging := look(h.group.listLagging)
+	lagging[http.MethodDelete] = h.group.deleteGroupCalled("lagging")
 	const openMessages = "/api/v1/consumer-groups/:group/queues/:queue/messages"
 
-	all := []*route{
-		{pattern: "/api/v1/push", scoped: true, methods: post(s.push)},
-		{pattern: "/api/v1/pop", scoped: true, methods: pop(s.popDiscovery)},
-		{pattern: "/api/v1/pop/queue/:queue/partition/:partition", scoped: true, methods: pop(s.popPinned)},
-		{pattern: "/api/v1/pop/queue/:queue", scoped: true, methods: pop(s.popQueue)},
-		{pattern: "/api/v1/pop/waits/:id/end", scoped: true, methods: post(s.endWait)},
-		{pattern: "/api/v1/ack", scoped: true, methods: post(s.ack)},
-		{pattern: "/api/v1/ack/batch", scoped: true, methods: post(s.ackBatch)},
-		{pattern: "/api/v1/transaction", scoped: true, methods: post(s.transaction)},
-		{pattern: "/api/v1/lease/:leaseId/extend", scoped: true, methods: post(s.extend)},
-		{pattern: "/api/v1/configure", scoped: true, methods: post(s.configure)},
-		{pattern: "/api/v1/purge", scoped: true, methods: post(s.purgeQueue)},
-		{pattern: "/api/v1/unmark", scoped: true, methods: post(s.unmarkQueue)},
+	return []*web.Route{
+		{Pattern: "/api/v1/push", Scoped: true, Methods: post(h.push.push)},
+		{Pattern: "/api/v1/pop", Scoped: true, Methods: pop(h.consumer.popDiscovery)},
+		{Pattern: "/api/v1/pop/queue/:queue/partition/:partition", Scoped: true, Methods: pop(h.consumer.popPinned)},
+		{Pattern: "/api/v1/pop/queue/:queue", Scoped: true, Methods: pop(h.consumer.popQueue)},
+		{Pattern: "/api/v1/pop/waits/:id/end", Scoped: true, Methods: post(h.consumer.endWait)},
+		{Pattern: "/api/v1/ack", Scoped: true, Methods: post(h.consumer.ack)},
+		{Pattern: "/api/v1/ack/batch", Scoped: true, Methods: post(h.consumer.ackBatch)},
+		{Pattern: "/api/v1/transaction", Scoped: true, Methods: post(h.push.transaction)},
+		{Pattern: "/api/v1/lease/:leaseId/extend", Scoped: true, Methods: post(h.consumer.extend)},
+		{Pattern: "/api/v1/configure", Scoped: true, Methods: post(h.queue.configure)},
+		{Pattern: "/api/v1/purge", Scoped: true, Methods: post(h.queue.purgeQueue)},
+		{Pattern: "/api/v1/unmark", Scoped: true, Methods: post(h.queue.unmarkQueue)},
 
-		{pattern: "/api/v1/resources/queues", scoped: true, methods: look(s.listQueues)},
-		{pattern: "/api/v1/resources/queues/:queue/depth", scoped: true, methods: look(s.showDepth)},
-		{pattern: "/api/v1/resources/queues/:queue", scoped: true, methods: queue},
-		{pattern: "/api/v1/resources/overview", scoped: true, methods: look(s.showOverview)},
-		{pattern: "/api/v1/resources/namespaces", scoped: true, methods: look(s.listNamespaces)},
-		{pattern: "/api/v1/resources/tasks", scoped: true, methods: look(s.listTasks)},
-		{pattern: "/api/v1/stats/refresh", methods: post(s.refreshStatistics)},
-		{pattern: "/api/v1/dlq", scoped: true, methods: letters},
-		{pattern: "/api/v1/messages", scoped: true, methods: look(s.listMessages)},
+		{Pattern: "/api/v1/resources/queues", Scoped: true, Methods: look(h.queue.listQueues)},
+		{Pattern: "/api/v1/resources/queues/:queue/depth", Scoped: true, Methods: look(h.group.showDepth)},
+		{Pattern: "/api/v1/resources/queues/:queue", Scoped: true, Methods: queue},
+		{Pattern: "/api/v1/resources/overview", Scoped: true, Methods: look(h.statistics.showOverview)},
+		{Pattern: "/api/v1/resources/namespaces", Scoped: true, Methods: look(h.statistics.listNamespaces)},
+		{Pattern: "/api/v1/resources/tasks", Scoped: true, Methods: look(h.statistics.listTasks)},
+		{Pattern: "/api/v1/stats/refresh", Methods: post(h.statistics.refreshStatistics)},
+		{Pattern: "/api/v1/dlq", Scoped: true, Methods: letters},
+		{Pattern: "/api/v1/messages", Scoped: true, Methods: look(h.message.listMessages)},
 		// Clients still carry methods for routes that have never been; names with slashes in them must not be seen there.
-		{pattern: "/api/v1/messages/:partitionId/:transactionId/dlq", stub: true, methods: post(noSuchRoute)},
-		{pattern: "/api/v1/status/queues/:queue/messages", stub: true, methods: get(noSuchRoute)},
-		{pattern: "/api/v1/status", methods: look(s.showStatus)},
-		{pattern: "/api/v1/status/queues", scoped: true, methods: look(s.listQueueStatus)},
-		{pattern: "/api/v1/status/queues/:queue", scoped: true, methods: look(s.describeQueueStatus)},
-		{pattern: "/api/v1/status/delivery", scoped: true, methods: look(s.showDelivery)},
-		{pattern: "/api/v1/status/paused", scoped: true, methods: look(s.showPaused)},
-		{pattern: "/api/v1/status/dead-letters", scoped: true, methods: look(s.showDeadLetterCounts)},
-		{pattern: "/api/v1/status/protocols", scoped: true, methods: look(s.showProtocols)},
-		{pattern: "/api/v1/status/versions", scoped: true, methods: look(s.showVersions)},
-		{pattern: "/api/v1/status/size", scoped: true, methods: look(s.showQueueSize)},
-		{pattern: "/api/v1/status/analytics", scoped: true, methods: look(s.showAnalytics)},
-		{pattern: "/api/v1/status/buffers", methods: get(s.showBuffers)},
-		{pattern: "/api/v1/analytics/queue-lag", scoped: true, methods: look(s.showQueueLag)},
-		{pattern: "/api/v1/analytics/queue-ops", scoped: true, methods: look(s.showQueueOps)},
-		{pattern: "/api/v1/analytics/queue-parked-replicas", scoped: true, methods: look(s.showParkedReplicas)},
-		{pattern: "/api/v1/analytics/retention", scoped: true, methods: look(s.showRetention)},
-		{pattern: "/api/v1/analytics/dlq-signatures", scoped: true, methods: look(s.showSignatures)},
-		{pattern: "/api/v1/analytics/workload", scoped: true, methods: look(s.showWorkload)},
-		{pattern: "/api/v1/analytics/partition-liveness", scoped: true, methods: look(s.showLiveness)},
-		{pattern: "/api/v1/analytics/system-metrics", methods: look(s.showSystemMetrics)},
-		{pattern: "/api/v1/analytics/worker-metrics", methods: look(s.showWorkerMetrics)},
-		{pattern: "/api/v1/analytics/postgres-stats", methods: look(s.showPostgres)},
-		{pattern: "/api/v1/messages/:partitionId/:transactionId/retry", scoped: true, methods: post(s.retryMessage)},
-		{pattern: "/api/v1/messages/:partitionId/:transactionId", scoped: true, methods: message},
+		{Pattern: "/api/v1/messages/:partitionId/:transactionId/dlq", Stub: true, Methods: post(web.NoSuchRoute)},
+		{Pattern: "/api/v1/status/queues/:queue/messages", Stub: true, Methods: get(web.NoSuchRoute)},
+		{Pattern: "/api/v1/status", Methods: look(h.statistics.showStatus)},
+		{Pattern: "/api/v1/status/queues", Scoped: true, Methods: look(h.statistics.listQueueStatus)},
+		{Pattern: "/api/v1/status/queues/:queue", Scoped: true, Methods: look(h.queue.describeQueueStatus)},
+		{Pattern: "/api/v1/status/delivery", Scoped: true, Methods: look(h.group.showDelivery)},
+		{Pattern: "/api/v1/status/paused", Scoped: true, Methods: look(h.statistics.showPaused)},
+		{Pattern: "/api/v1/status/dead-letters", Scoped: true, Methods: look(h.statistics.showDeadLetterCounts)},
+		{Pattern: "/api/v1/status/protocols", Scoped: true, Methods: look(h.group.showProtocols)},
+		{Pattern: "/api/v1/status/versions", Scoped: true, Methods: look(h.queue.showVersions)},
+		{Pattern: "/api/v1/status/size", Scoped: true, Methods: look(h.queue.showQueueSize)},
+		{Pattern: "/api/v1/status/analytics", Scoped: true, Methods: look(h.statistics.showAnalytics)},
+		{Pattern: "/api/v1/status/buffers", Methods: get(h.health.showBuffers)},
+		{Pattern: "/api/v1/analytics/queue-lag", Scoped: true, Methods: look(h.statistics.showQueueLag)},
+		{Pattern: "/api/v1/analytics/queue-ops", Scoped: true, Methods: look(h.statistics.showQueueOps)},
+		{
+			Pattern: "/api/v1/analytics/queue-parked-replicas", Scoped: true,
+			Methods: look(h.statistics.showParkedReplicas),
+		},
+		{Pattern: "/api/v1/analytics/retention", Scoped: true, Methods: look(h.statistics.showRetention)},
+		{Pattern: "/api/v1/analytics/dlq-signatures", Scoped: true, Methods: look(h.statistics.showSignatures)},
+		{Pattern: "/api/v1/analytics/workload", Scoped: true, Methods: look(h.statistics.showWorkload)},
+		{Pattern: "/api/v1/analytics/partition-liveness", Scoped: true, Methods: look(h.statistics.showLiveness)},
+		{Pattern: "/api/v1/analytics/system-metrics", Methods: look(h.statistics.showSystemMetrics)},
+		{Pattern: "/api/v1/analytics/worker-metrics", Methods: look(h.statistics.showWorkerMetrics)},
+		{Pattern: "/api/v1/analytics/postgres-stats", Methods: look(h.statistics.showPostgres)},
+		{
+			Pattern: "/api/v1/messages/:partitionId/:transactionId/retry", Scoped: true,
+			Methods: post(h.deadLetter.retryMessage),
+		},
+		{Pattern: "/api/v1/messages/:partitionId/:transactionId", Scoped: true, Methods: message},
 
-		{pattern: "/api/v1/dlq/replay", scoped: true, methods: post(s.replayMany)},
-		{pattern: "/api/v1/dlq/:id/replay", scoped: true, methods: post(s.replayDeadLetter)},
-		{pattern: "/api/v1/dlq/:id/replay/group", scoped: true, methods: post(s.replayForGroup)},
+		{Pattern: "/api/v1/dlq/replay", Scoped: true, Methods: post(h.deadLetter.replayMany)},
+		{Pattern: "/api/v1/dlq/:id/replay", Scoped: true, Methods: post(h.deadLetter.replayDeadLetter)},
+		{Pattern: "/api/v1/dlq/:id/replay/group", Scoped: true, Methods: post(h.deadLetter.replayForGroup)},
 
-		{pattern: "/streams/v1/queries", scoped: true, methods: post(s.registerStream)},
-		{pattern: "/streams/v1/state/get", scoped: true, methods: post(s.readState)},
-		{pattern: "/streams/v1/cycle", scoped: true, methods: post(s.cycle)},
+		{Pattern: "/streams/v1/queries", Scoped: true, Methods: post(h.stream.registerStream)},
+		{Pattern: "/streams/v1/state/get", Scoped: true, Methods: post(h.stream.readState)},
+		{Pattern: "/streams/v1/cycle", Scoped: true, Methods: post(h.stream.cycle)},
 
-		{pattern: "/api/v1/fetch", scoped: true, methods: post(s.fetch)},
-		{pattern: "/api/v1/partitions/changed", scoped: true, methods: post(s.changedPartitions)},
+		{Pattern: "/api/v1/fetch", Scoped: true, Methods: post(h.fetch.fetch)},
+		{Pattern: "/api/v1/partitions/changed", Scoped: true, Methods: post(h.fetch.changedPartitions)},
 
-		{pattern: "/api/v1/system/maintenance", methods: getOrPost(s.showMaintenance, s.setMaintenance)},
-		{pattern: "/api/v1/system/maintenance/pop", methods: getOrPost(s.showPopMaintenance, s.setPopMaintenance)},
-		{pattern: "/api/v1/system/spool", methods: get(s.showSpool)},
-		{pattern: "/api/v1/system/spool/replay", methods: post(s.replaySpool)},
-		{pattern: "/api/v1/system/spool/forget", methods: post(s.forgetSpool)},
-		{pattern: "/api/v1/cluster/orphaned-spools", methods: get(s.listOrphanedSpools)},
-		{pattern: "/api/v1/system/shared-state", methods: get(s.showSharedState)},
-		{pattern: "/internal/api/notify", methods: post(s.notify)},
-		{pattern: "/internal/api/shared-state/stats", methods: get(s.showExchange)},
-		{pattern: "/internal/api/inter-instance/stats", methods: get(s.showExchange)},
-		{pattern: "/api/v1/consumer-groups", scoped: true, methods: look(s.listGroups)},
-		{pattern: "/api/v1/consumer-groups/lagging", scoped: true, methods: lagging},
-		{pattern: "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", scoped: true, methods: post(s.seekPartition)},
-		{pattern: "/api/v1/consumer-groups/:group/queues/:queue/seek", scoped: true, methods: post(s.seekQueue)},
-		{pattern: openMessages, scoped: true, methods: look(s.listOpenMessages)},
-		{pattern: openMessages + "/retry", scoped: true, methods: post(s.retryOpenMessage)},
-		{pattern: openMessages + "/dead-letter", scoped: true, methods: post(s.deadLetterOpenMessage)},
-		{pattern: "/api/v1/consumer-groups/:group/subscription", scoped: true, methods: post(s.resubscribe)},
-		{pattern: "/api/v1/consumer-groups/:group/queues/:queue", scoped: true, methods: queueGroup},
-		{pattern: "/api/v1/consumer-groups/:group", scoped: true, methods: group},
+		{
+			Pattern: "/api/v1/system/maintenance",
+			Methods: getOrPost(h.maintenance.showMaintenance, h.spool.setMaintenance),
+		},
+		{
+			Pattern: "/api/v1/system/maintenance/pop",
+			Methods: getOrPost(h.maintenance.showPopMaintenance, h.maintenance.setPopMaintenance),
+		},
+		{Pattern: "/api/v1/system/spool", Methods: get(h.spool.showSpool)},
+		{Pattern: "/api/v1/system/spool/replay", Methods: post(h.spool.replaySpool)},
+		{Pattern: "/api/v1/system/spool/forget", Methods: post(h.spool.forgetSpool)},
+		{Pattern: "/api/v1/cluster/orphaned-spools", Methods: get(h.spool.listOrphanedSpools)},
+		{Pattern: "/api/v1/system/shared-state", Methods: get(h.sharedState.showSharedState)},
+		{Pattern: "/internal/api/notify", Methods: post(h.sharedState.notify)},
+		{Pattern: "/internal/api/shared-state/stats", Methods: get(h.sharedState.showExchange)},
+		{Pattern: "/internal/api/inter-instance/stats", Methods: get(h.sharedState.showExchange)},
+		{Pattern: "/api/v1/consumer-groups", Scoped: true, Methods: look(h.group.listGroups)},
+		{Pattern: "/api/v1/consumer-groups/lagging", Scoped: true, Methods: lagging},
+		{
+			Pattern: "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", Scoped: true,
+			Methods: post(h.group.seekPartition),
+		},
+		{Pattern: "/api/v1/consumer-groups/:group/queues/:queue/seek", Scoped: true, Methods: post(h.group.seekQueue)},
+		{Pattern: openMessages, Scoped: true, Methods: look(h.group.listOpenMessages)},
+		{Pattern: openMessages + "/retry", Scoped: true, Methods: post(h.group.retryOpenMessage)},
+		{Pattern: openMessages + "/dead-letter", Scoped: true, Methods: post(h.group.deadLetterOpenMessage)},
+		{Pattern: "/api/v1/consumer-groups/:group/subscription", Scoped: true, Methods: post(h.group.resubscribe)},
+		{Pattern: "/api/v1/consumer-groups/:group/queues/:queue", Scoped: true, Methods: queueGroup},
+		{Pattern: "/api/v1/consumer-groups/:group", Scoped: true, Methods: group},
 
-		{pattern: "/api/v1/traces", scoped: true, methods: post(s.writeTrace)},
-		{pattern: "/api/v1/traces/names", scoped: true, methods: look(s.listTraceNames)},
-		{pattern: "/api/v1/traces/by-name/:traceName", scoped: true, methods: look(s.listTracesByName)},
-		{pattern: "/api/v1/traces/:partitionId/:transactionId", scoped: true, methods: look(s.listTraces)},
+		{Pattern: "/api/v1/traces", Scoped: true, Methods: post(h.trace.writeTrace)},
+		{Pattern: "/api/v1/traces/names", Scoped: true, Methods: look(h.trace.listTraceNames)},
+		{Pattern: "/api/v1/traces/by-name/:traceName", Scoped: true, Methods: look(h.trace.listTracesByName)},
+		{Pattern: "/api/v1/traces/:partitionId/:transactionId", Scoped: true, Methods: look(h.trace.listTraces)},
 
-		{pattern: "/auth/me", neutral: true, methods: get(s.showIdentity)},
-		{pattern: "/auth/login", neutral: true, methods: get(s.showLogin)},
-		{pattern: "/auth/logout", neutral: true, methods: post(s.logout)},
+		{Pattern: "/auth/me", Neutral: true, Methods: get(h.identity.showIdentity)},
+		{Pattern: "/auth/login", Neutral: true, Methods: get(h.identity.showLogin)},
+		{Pattern: "/auth/logout", Neutral: true, Methods: post(h.identity.logout)},
 
-		{pattern: "/api/v1/openapi.json", neutral: true, methods: get(s.showOpenAPI)},
-		{pattern: "/api/v1/cluster", methods: get(s.showCluster)},
-		{pattern: "/api/v1/cluster/leader", methods: get(s.showLeader)},
-		{pattern: "/api/v1/cluster/mesh", methods: get(s.showMesh)},
-		{pattern: "/api/v1/cluster/schema", methods: get(s.showSchema)},
-		{pattern: "/api/v1/cluster/mesh/members", methods: get(s.listMeshMembers)},
-		{pattern: "/api/v1/cluster/mesh/keys", methods: get(s.showMeshKeys)},
-		{pattern: "/api/v1/cluster/mesh/ping", methods: get(s.pingMesh)},
-		{pattern: "/api/v1/system/cluster/leader/step-down", formerly: "/api/v1/cluster/leader/step-down", methods: post(s.stepDown)},
-		{pattern: "/api/v1/system/cluster/leader/jobs/:job/run", formerly: "/api/v1/cluster/leader/jobs/:job/run", methods: post(s.runJob)},
-		{pattern: "/api/v1/system/cluster/leader/jobs/:job", formerly: "/api/v1/cluster/leader/jobs/:job", methods: post(s.switchJob)},
-		{pattern: "/api/v1/system/cluster/mesh/keys/rotate", formerly: "/api/v1/cluster/mesh/keys/rotate", methods: post(s.rotateMeshKey)},
-		{pattern: "/health", probe: true, methods: get(s.health)},
-		{pattern: "/health/live", probe: true, methods: get(s.live)},
-		{pattern: "/health/ready", probe: true, methods: get(s.ready)},
-		{pattern: "/status", neutral: true, methods: get(s.statusPage)},
-		{pattern: "/metrics", methods: get(s.showMetrics)},
-		{pattern: "/metrics/prometheus", methods: get(s.prometheus)},
+		{Pattern: "/api/v1/openapi.json", Neutral: true, Methods: get(showOpenAPI)},
+		{Pattern: "/api/v1/cluster", Methods: get(h.cluster.showCluster)},
+		{Pattern: "/api/v1/cluster/leader", Methods: get(h.cluster.showLeader)},
+		{Pattern: "/api/v1/cluster/mesh", Methods: get(h.cluster.showMesh)},
+		{Pattern: "/api/v1/cluster/schema", Methods: get(h.cluster.showSchema)},
+		{Pattern: "/api/v1/cluster/mesh/members", Methods: get(h.mesh.listMeshMembers)},
+		{Pattern: "/api/v1/cluster/mesh/keys", Methods: get(h.mesh.showMeshKeys)},
+		{Pattern: "/api/v1/cluster/mesh/ping", Methods: get(h.mesh.pingMesh)},
+		{
+			Pattern: "/api/v1/system/cluster/leader/step-down", Formerly: "/api/v1/cluster/leader/step-down",
+			Methods: post(h.cluster.stepDown),
+		},
+		{
+			Pattern: "/api/v1/system/cluster/leader/jobs/:job/run", Formerly: "/api/v1/cluster/leader/jobs/:job/run",
+			Methods: post(h.cluster.runJob),
+		},
+		{
+			Pattern: "/api/v1/system/cluster/leader/jobs/:job", Formerly: "/api/v1/cluster/leader/jobs/:job",
+			Methods: post(h.cluster.switchJob),
+		},
+		{
+			Pattern: "/api/v1/system/cluster/mesh/keys/rotate", Formerly: "/api/v1/cluster/mesh/keys/rotate",
+			Methods: post(h.mesh.rotateMeshKey),
+		},
+		{Pattern: "/health", Probe: true, Methods: get(h.health.showHealth)},
+		{Pattern: "/health/live", Probe: true, Methods: get(h.health.live)},
+		{Pattern: "/health/ready", Probe: true, Methods: get(h.health.ready)},
+		{Pattern: "/status", Neutral: true, Methods: get(h.health.statusPage)},
+		{Pattern: "/metrics", Methods: get(h.health.showMetrics)},
+		{Pattern: "/metrics/prometheus", Methods: get(h.health.prometheus)},
 	}
-	for name, routes := range s.features() {
-		if name == "jobs" { // the routes of groups would take their paths for names with slashes
-			all = append(routes, all...)
-			continue
-		}
-		all = append(all, routes...)
-	}
-	for _, r := range all {
-		s.refuseBodies(r)
-		s.settleChanges(r)
-		s.auditChanges(r)
-		s.shareFairly(r)
-	}
-	return all
 }

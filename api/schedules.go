@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature/cron"
 )
@@ -24,16 +25,21 @@ var scheduleFields = []string{
 	"lastManualAt",
 }
 
-func (s *Server) scheduleRoutes() []*route {
+// scheduleHandlers manages schedules.
+type scheduleHandlers struct {
+	schedules *cron.Service
+}
+
+func (s *scheduleHandlers) scheduleRoutes() []*web.Route {
 	named := func(handle featureHandler) featureHandler {
-		return func(x *exchange, body []byte) error {
-			if name := x.names[0]; len(name) > maxScheduleName || checkName("name", name) != nil {
+		return func(x *web.Exchange, body []byte) error {
+			if name := x.Names[0]; len(name) > maxScheduleName || checkName("name", name) != nil {
 				return scheduleFamily.invalidf("bad_name", "name must be at most %d bytes of UTF-8 without control characters", maxScheduleName)
 			}
 			return handle(x, body)
 		}
 	}
-	return []*route{
+	return []*web.Route{
 		scheduleFamily.route("/api/v1/schedules", featureMethods{http.MethodGet: s.listSchedules}),
 		scheduleFamily.route("/api/v1/schedules/:name/run", featureMethods{http.MethodPost: named(s.runSchedule)}),
 		scheduleFamily.route("/api/v1/schedules/:name", featureMethods{
@@ -42,20 +48,20 @@ func (s *Server) scheduleRoutes() []*route {
 	}
 }
 
-func (s *Server) putSchedule(x *exchange, body []byte) error {
+func (s *scheduleHandlers) putSchedule(x *web.Exchange, body []byte) error {
 	fields, err := scheduleFamily.object(body)
 	if err != nil {
 		return err
 	}
-	d, err := readSchedule(x.names[0], fields)
+	d, err := readSchedule(x.Names[0], fields)
 	if err != nil {
 		return scheduleFamily.invalid("bad_body", err)
 	}
-	schedule, err := s.parts.Schedules.Put(x.r.Context(), x.tenant, x.producerSub, d)
+	schedule, err := s.schedules.Put(x.Context(), x.Tenant, x.ProducerSub, d)
 	if err != nil {
 		return err
 	}
-	return x.answerSchedule(schedule, d.Message)
+	return answerSchedule(x, schedule, d.Message)
 }
 
 func readSchedule(name string, fields object) (d cron.Definition, err error) {
@@ -78,16 +84,16 @@ func readSchedule(name string, fields object) (d cron.Definition, err error) {
 	return d, err
 }
 
-func (s *Server) showSchedule(x *exchange, _ []byte) error {
-	schedule, message, err := s.parts.Schedules.Get(x.r.Context(), x.tenant, x.names[0])
+func (s *scheduleHandlers) showSchedule(x *web.Exchange, _ []byte) error {
+	schedule, message, err := s.schedules.Get(x.Context(), x.Tenant, x.Names[0])
 	if err != nil {
 		return err
 	}
-	return x.answerSchedule(schedule, message)
+	return answerSchedule(x, schedule, message)
 }
 
-func (x *exchange) answerSchedule(schedule *cron.Schedule, message broker.PushItem) error {
-	return x.ok(func(dst []byte) []byte {
+func answerSchedule(x *web.Exchange, schedule *cron.Schedule, message broker.PushItem) error {
+	return x.OK(func(dst []byte) []byte {
 		dst = appendMetadata(appendSchedule(append(dst, '{'), schedule), message.Metadata)
 		dst = appendData(append(dst, `,"payload":`...), message.Metadata, message.Payload)
 		return append(dst, '}')
@@ -109,17 +115,18 @@ func appendSchedule(dst []byte, s *cron.Schedule) []byte {
 	return appendTime(appendTime(dst, `,"nextAt":`, s.NextAt), `,"lastAt":`, s.LastAt)
 }
 
-func (s *Server) listSchedules(x *exchange, _ []byte) error {
-	q := parseQuery(x.r.URL.RawQuery)
+func (s *scheduleHandlers) listSchedules(x *web.Exchange, _ []byte) error {
+	q := parseQuery(x.R.URL.RawQuery)
 	after := q.loose("after")
 	if err := checkName("after", after); err != nil {
 		return scheduleFamily.invalid("bad_name", err)
 	}
-	schedules, truncated, err := s.parts.Schedules.List(x.r.Context(), x.tenant, after, clampPage(q.looseNumber("limit", maxFeaturePage)))
+	schedules, truncated,
+		err := s.schedules.List(x.Context(), x.Tenant, after, clampPage(q.looseNumber("limit", maxFeaturePage)))
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		dst = appendObjects(dst, `{"schedules":`, len(schedules), func(dst []byte, i int) []byte {
 			after = schedules[i].Name
 			return appendSchedule(dst, schedules[i])
@@ -128,20 +135,20 @@ func (s *Server) listSchedules(x *exchange, _ []byte) error {
 	})
 }
 
-func (s *Server) deleteSchedule(x *exchange, _ []byte) error {
-	existed, err := s.parts.Schedules.Delete(x.r.Context(), x.tenant, x.names[0])
+func (s *scheduleHandlers) deleteSchedule(x *web.Exchange, _ []byte) error {
+	existed, err := s.schedules.Delete(x.Context(), x.Tenant, x.Names[0])
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
-		return append(appendFlag(appendField(dst, `{"name":`, x.names[0]), `,"deleted":`, existed), '}')
+	return x.OK(func(dst []byte) []byte {
+		return append(appendFlag(appendField(dst, `{"name":`, x.Names[0]), `,"deleted":`, existed), '}')
 	})
 }
 
-func (s *Server) runSchedule(x *exchange, _ []byte) error {
-	result, err := s.parts.Schedules.RunNow(x.r.Context(), x.tenant, x.producerSub, x.names[0])
+func (s *scheduleHandlers) runSchedule(x *web.Exchange, _ []byte) error {
+	result, err := s.schedules.RunNow(x.Context(), x.Tenant, x.ProducerSub, x.Names[0])
 	if err != nil {
 		return err
 	}
-	return x.answerTimerResult(result)
+	return answerTimerResult(x, result)
 }

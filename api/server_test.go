@@ -16,7 +16,9 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
+	"waggle/feature/ephemeral"
 )
 
 // counter sums up the series of a family that carry the label value.
@@ -41,8 +43,10 @@ func (f *fixture) counter(family, label, value string) (sum float64) {
 
 func TestNewNeedsAllItsParts(t *testing.T) {
 	t.Parallel()
-	_, err := New(Settings{}, Parts{})
-	require.Error(t, err)
+	_, err := NewPartial(Settings{}, Parts{})
+	require.ErrorIs(t, err, errMissingPart)
+	_, err = New(Settings{}, new(double).parts())
+	require.ErrorIs(t, err, errMissingPart)
 }
 
 func TestTenancyByHeader(t *testing.T) {
@@ -56,11 +60,6 @@ func TestTenancyByHeader(t *testing.T) {
 		{"POST", "/api/v1/ack", `{"transactionId":"t"}`},
 		{"POST", "/api/v1/ack/batch", `{"acknowledgments":[{}]}`},
 		{"POST", "/api/v1/lease/l/extend", ""},
-		{"POST", "/api/v1/configure", `{"queue":"q"}`},
-		{"DELETE", "/api/v1/resources/queues/q", ""},
-		{"GET", "/api/v1/resources/queues", ""},
-		{"GET", "/api/v1/resources/queues/q", ""},
-		{"GET", "/api/v1/dlq", ""},
 	}
 	off, on := setup(t), setup(t, func(f *fixture) { f.settings.Tenancy = true })
 	for _, c := range calls {
@@ -135,14 +134,23 @@ func TestClusterAndLeader(t *testing.T) {
 	f.requireJSON(f.do("GET", "/api/v1/cluster/schema", ""), http.StatusInternalServerError, `{"error":"schema not read","reason":"internal"}`)
 }
 
+// noMembers is an ephemeral cluster without brokers.
+type noMembers struct{ ephemeral.Cluster }
+
+func (noMembers) Members() ephemeral.Members { return nil }
+
 func TestWhatBrokersToldEachOther(t *testing.T) {
 	t.Parallel()
-	f := setup(t, func(f *fixture) { f.settings.ServerID = "b1" })
+	f := setup(t, withDatabase, func(f *fixture) {
+		f.settings.ServerID = "b1"
+		f.parts.Ephemeral = &ephemeral.Service{Cluster: noMembers{}}
+	})
 	for _, path := range []string{"/internal/api/shared-state/stats", "/internal/api/inter-instance/stats"} {
-		f.exchanged, f.paused = nil, true
+		f.exchanged = nil
+		f.parts.Broker.PausePops(true)
 		f.requireJSON(f.do("GET", path, ""), http.StatusOK, `{"server_id":"b1","enabled":false,"running":false,"reason":"no_peers","peer_count":0,"peers":[],`+
 			`"maintenance_mode":false,"pop_maintenance_mode":true}`)
-		f.paused = false
+		f.parts.Broker.PausePops(false)
 		f.exchanged = &Exchange{
 			Port: 7946, Peers: []string{"10.0.0.2:7946", "10.0.0.3:7946"}, Alive: 2, Dead: 1, Sent: 11, Received: 12, Dropped: 13,
 			BadSignatures: 14, BadHandshakes: 15,
@@ -152,9 +160,7 @@ func TestWhatBrokersToldEachOther(t *testing.T) {
 			`"messages_dropped":13,"signature_failures":14,"handshake_failures":15,"sequence_rejections":0,"enabled":true,"running":true,`+
 			`"maintenance_mode":false,"pop_maintenance_mode":false}`)
 	}
-	for _, path := range []string{"/api/v1/kv", "/api/v1/timers", "/api/v1/ephemeral/push", "/api/v1/system/kv-timers", "/api/v1/system/ephemeral", "/api/v1/locks"} {
-		f.requireJSON(f.do("POST", path, "{}"), http.StatusNotFound, noRoute)
-	}
+	f.requireJSON(f.do("POST", "/api/v1/locks", "{}"), http.StatusNotFound, noRoute)
 }
 
 // failing is a collector whose values cannot be had.
@@ -239,12 +245,13 @@ func TestAPanicIsOne500AndALogLine(t *testing.T) {
 func TestAPanicAfterTheFirstByteCutsTheAnswer(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
-	f.server.router.static["/half"] = &route{pattern: "/half", methods: map[string]handler{"GET": func(x *exchange) {
-		x.begin(http.StatusOK, contentJSON, -1)
-		_ = x.write([]byte("{"))
-		_ = http.NewResponseController(x.w).Flush()
+	half := func(x *web.Exchange) {
+		x.Begin(http.StatusOK, web.ContentJSON, -1)
+		_ = x.Write([]byte("{"))
+		_ = http.NewResponseController(x.W).Flush()
 		panic("boom")
-	}}}
+	}
+	f.server.router = web.NewRouter([]*web.Route{{Pattern: "/half", Methods: map[string]web.Handler{"GET": half}}})
 	server := httptest.NewServer(f.server)
 	defer server.Close()
 	response, err := server.Client().Get(server.URL + "/half")

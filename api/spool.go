@@ -2,11 +2,11 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/feature/spool"
 	"waggle/internal/domain/audit"
 )
@@ -26,46 +26,44 @@ const (
 	noSpool            = "this broker has no spool: start it with --spool-dir, or use /api/v1/system/maintenance/pop to pause consumers"
 )
 
-func (s *Server) spoolStatus() spool.Status {
-	if s.parts.Spool == nil {
+// spoolHandlers controls this broker's spool, which may be nil, and lists the orphaned ones.
+type spoolHandlers struct {
+	cluster       Cluster
+	spool         Spool
+	spoolRegistry SpoolRegistry
+	serverID      string
+}
+
+// spoolStatus returns a healthy status for a broker without a spool.
+func spoolStatus(disk Spool) spool.Status {
+	if disk == nil {
 		return spool.Status{Healthy: true}
 	}
-	return s.parts.Spool.Status()
+	return disk.Status()
 }
 
-// appendSpool adds the "spool" field to an open object, if there is a spool. File names and reasons are left to showSpool.
-func (s *Server) appendSpool(dst []byte) []byte {
-	if s.parts.Spool == nil {
-		return dst
+func (s *spoolHandlers) requireSpool(x *web.Exchange) bool {
+	if s.spool == nil {
+		x.Fail(http.StatusNotImplemented, noSpool, "not_implemented")
 	}
-	status := s.parts.Spool.Status()
-	status.Kept = nil
-	encoded, _ := json.Marshal(status) // only numbers and booleans
-	return append(append(dst, `,"spool":`...), encoded...)
-}
-
-func (x *exchange) requireSpool() bool {
-	if x.server.parts.Spool == nil {
-		x.fail(http.StatusNotImplemented, noSpool, "not_implemented")
-	}
-	return x.server.parts.Spool != nil
+	return s.spool != nil
 }
 
 // setMaintenance is POST /api/v1/system/maintenance.
-func (s *Server) setMaintenance(x *exchange) {
-	on, ok := x.readEnabled()
-	if !ok || !x.requireSpool() {
+func (s *spoolHandlers) setMaintenance(x *web.Exchange) {
+	on, ok := readEnabled(x)
+	if !ok || !s.requireSpool(x) {
 		return
 	}
-	if err := s.parts.Spool.SetPushMaintenance(x.r.Context(), on); err != nil {
-		x.failBroker("maintenance not switched", err)
+	if err := s.spool.SetPushMaintenance(x.Context(), on); err != nil {
+		x.FailBroker("maintenance not switched", err)
 		return
 	}
-	status, message := s.spoolStatus(), pushMaintenanceOff
+	status, message := spoolStatus(s.spool), pushMaintenanceOff
 	if on {
 		message = pushMaintenanceOn
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendBuffered(appendFlag(dst, `{"maintenanceMode":`, on), status)
 		return append(appendNonEmpty(dst, `,"message":`, message), '}')
 	})
@@ -76,32 +74,33 @@ func appendBuffered(dst []byte, status spool.Status) []byte {
 }
 
 // showSpool is GET /api/v1/system/spool.
-func (s *Server) showSpool(x *exchange) {
-	if x.requireSpool() {
-		x.marshal(s.spoolStatus(), nil)
+func (s *spoolHandlers) showSpool(x *web.Exchange) {
+	if s.requireSpool(x) {
+		x.Marshal(spoolStatus(s.spool), nil)
 	}
 }
 
 // replaySpool is POST /api/v1/system/spool/replay. It does not wait for the replay.
-func (s *Server) replaySpool(x *exchange) {
+func (s *spoolHandlers) replaySpool(x *web.Exchange) {
 	var cluster uuid.UUID
-	if text := parseQuery(x.r.URL.RawQuery).loose("clusterId"); text != "" && cluster.UnmarshalText([]byte(text)) != nil {
-		x.fail(http.StatusBadRequest, "clusterId must be a UUID, as shown by `waggle spool status`", "")
+	if text := parseQuery(x.R.URL.RawQuery).loose("clusterId"); text != "" &&
+		cluster.UnmarshalText([]byte(text)) != nil {
+		x.Fail(http.StatusBadRequest, "clusterId must be a UUID, as shown by `waggle spool status`", "")
 		return
 	}
-	if !x.requireSpool() {
+	if !s.requireSpool(x) {
 		return
 	}
 
-	kept := s.spoolStatus().KeptFiles
-	err := s.parts.Spool.Retry(x.r.Context(), cluster)
+	kept := spoolStatus(s.spool).KeptFiles
+	err := s.spool.Retry(x.Context(), cluster)
 	if kept > 0 || cluster != uuid.Nil { // both take effect even if the scan fails
 		details := audit.Values{"files": kept, "clusterId": cluster}
-		x.record(audit.Change{Cluster: true, Action: "spool.replay", Target: s.settings.ServerID, Details: details})
+		recordChange(x, audit.Change{Cluster: true, Action: "spool.replay", Target: s.serverID, Details: details})
 	}
 	if err != nil {
-		x.failBroker("spool directory scan failed", err)
+		x.FailBroker("spool directory scan failed", err)
 		return
 	}
-	x.marshal(s.spoolStatus(), nil)
+	x.Marshal(spoolStatus(s.spool), nil)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/feature/spool"
 	"waggle/internal/domain/audit"
 )
@@ -17,35 +18,32 @@ type SpoolRegistry interface {
 	UnregisterSpool(ctx context.Context, id uuid.UUID) error
 }
 
-func (s *Server) orphanedSpools(x *exchange) (orphans []spool.Registration, ok bool) {
-	if s.parts.SpoolRegistry == nil {
-		return []spool.Registration{}, true
-	}
+func (s *spoolHandlers) orphanedSpools(x *web.Exchange) (orphans []spool.Registration, ok bool) {
 	var alive []string
-	for _, m := range s.parts.Cluster.View().Members {
+	for _, m := range s.cluster.View().Members {
 		if m.State == "alive" {
 			alive = append(alive, m.StartID)
 		}
 	}
-	orphans, err := s.parts.SpoolRegistry.OrphanedSpools(x.r.Context(), alive)
+	orphans, err := s.spoolRegistry.OrphanedSpools(x.Context(), alive)
 	if err != nil {
-		x.failBroker("cannot list orphaned spools", err)
+		x.FailBroker("cannot list orphaned spools", err)
 	}
 	return orphans, err == nil
 }
 
 // listOrphanedSpools is GET /api/v1/cluster/orphaned-spools.
-func (s *Server) listOrphanedSpools(x *exchange) {
+func (s *spoolHandlers) listOrphanedSpools(x *web.Exchange) {
 	if orphans, ok := s.orphanedSpools(x); ok {
-		x.marshal(orphans, nil)
+		x.Marshal(orphans, nil)
 	}
 }
 
 // forgetSpool is POST /api/v1/system/spool/forget.
-func (s *Server) forgetSpool(x *exchange) {
-	id, err := uuid.Parse(parseQuery(x.r.URL.RawQuery).loose("id"))
+func (s *spoolHandlers) forgetSpool(x *web.Exchange) {
+	id, err := uuid.Parse(parseQuery(x.R.URL.RawQuery).loose("id"))
 	if err != nil {
-		x.fail(http.StatusBadRequest, "id must be a UUID, as shown by `waggle spool status`", "")
+		x.Fail(http.StatusBadRequest, "id must be a UUID, as shown by `waggle spool status`", "")
 		return
 	}
 	orphans, ok := s.orphanedSpools(x)
@@ -54,11 +52,11 @@ func (s *Server) forgetSpool(x *exchange) {
 	}
 	at := slices.IndexFunc(orphans, func(d spool.Registration) bool { return d.ID == id })
 	if at < 0 {
-		x.fail(http.StatusNotFound, "no orphaned spool has this id: see `waggle spool status`", "")
-	} else if err := s.parts.SpoolRegistry.UnregisterSpool(x.r.Context(), id); err != nil {
-		x.failBroker("cannot forget the spool", err)
+		x.Fail(http.StatusNotFound, "no orphaned spool has this id: see `waggle spool status`", "")
+	} else if err := s.spoolRegistry.UnregisterSpool(x.Context(), id); err != nil {
+		x.FailBroker("cannot forget the spool", err)
 	} else {
-		x.record(audit.Change{Cluster: true, Action: "spool.forget", Target: id.String(), Old: orphans[at]})
-		x.marshal(orphans[at], nil)
+		recordChange(x, audit.Change{Cluster: true, Action: "spool.forget", Target: id.String(), Old: orphans[at]})
+		x.Marshal(orphans[at], nil)
 	}
 }

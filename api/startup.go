@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/fault"
 )
@@ -89,8 +90,8 @@ func (s *Startup) explain(object []byte) []byte {
 }
 
 func answerEarly(w http.ResponseWriter, status int, body []byte) {
-	w.Header()["Content-Type"] = contentJSON
-	w.Header()["Cache-Control"] = noStore
+	w.Header()["Content-Type"] = web.ContentJSON
+	w.Header()["Cache-Control"] = web.NoStore
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // nobody is told of a client that is gone
 }

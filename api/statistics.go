@@ -1,29 +1,22 @@
 package api
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/feature/admin"
 )
 
-// marshal answers 200 with a value whose fields stand in the contract's order, or the error of reading it.
-func (x *exchange) marshal(value any, err error) {
-	var content []byte
-	if err == nil {
-		content, err = json.Marshal(value)
-	}
-	if err != nil {
-		x.failBroker("statistics not read", err)
-		return
-	}
-	x.json(http.StatusOK, content)
+// statisticsHandlers serves sums and history.
+type statisticsHandlers struct {
+	reader *admin.Reader
+	turns  web.Turns
 }
 
-// window reads from and to, or answers 400. Without them it is the span up to now.
-func (x *exchange) window(q query, span time.Duration) (admin.Window, bool) {
+// readWindow reads from and to, or answers 400. Without them it is the span up to now.
+func readWindow(x *web.Exchange, q query, span time.Duration) (admin.Window, bool) {
 	now := time.Now()
 	from, to := now.Add(-span), now
 	for name, at := range map[string]*time.Time{"from": &from, "to": &to} {
@@ -33,7 +26,7 @@ func (x *exchange) window(q query, span time.Duration) (admin.Window, bool) {
 		}
 		read, err := readTimestamp(name, text)
 		if err != nil {
-			x.fail(http.StatusBadRequest, err.Error(), "")
+			x.Fail(http.StatusBadRequest, err.Error(), "")
 			return admin.Window{}, false
 		}
 		*at = read
@@ -44,8 +37,8 @@ func (x *exchange) window(q query, span time.Duration) (admin.Window, bool) {
 	return admin.NewWindow(from, to), true
 }
 
-// seriesFilter reads queue, namespace and task, or answers 400; scoped routes see their tenant only.
-func (x *exchange) seriesFilter(q query, scoped bool) (f admin.SeriesFilter, ok bool) {
+// readSeriesFilter reads queue, namespace and task, or answers 400; scoped routes see their tenant only.
+func readSeriesFilter(x *web.Exchange, q query, scoped bool) (f admin.SeriesFilter, ok bool) {
 	for _, field := range [...]struct {
 		name string
 		to   **string
@@ -55,30 +48,32 @@ func (x *exchange) seriesFilter(q query, scoped bool) (f admin.SeriesFilter, ok 
 			continue
 		}
 		if err := checkName(field.name, text); err != nil {
-			x.fail(http.StatusBadRequest, err.Error(), "")
+			x.Fail(http.StatusBadRequest, err.Error(), "")
 			return f, false
 		}
 		*field.to = &text
 	}
 	if scoped {
-		tenant := x.tenant
+		tenant := x.Tenant
 		f.Tenant = &tenant
 	}
 	return f, true
 }
 
-// read is the common part of the routes that show a window of the tenant's numbers.
-func (x *exchange) read(span time.Duration, show func(w admin.Window, f admin.SeriesFilter, q query)) {
-	x.readSeries(span, true, show)
+// readStatistics is the common part of the routes that show a window of the tenant's numbers.
+func readStatistics(x *web.Exchange, span time.Duration, show func(w admin.Window, f admin.SeriesFilter, q query)) {
+	readSeries(x, span, true, show)
 }
 
-func (x *exchange) readSeries(span time.Duration, scoped bool, show func(w admin.Window, f admin.SeriesFilter, q query)) {
-	q := parseQuery(x.r.URL.RawQuery)
-	w, ok := x.window(q, span)
+func readSeries(
+	x *web.Exchange, span time.Duration, scoped bool, show func(w admin.Window, f admin.SeriesFilter, q query),
+) {
+	q := parseQuery(x.R.URL.RawQuery)
+	w, ok := readWindow(x, q, span)
 	if !ok {
 		return
 	}
-	if f, ok := x.seriesFilter(q, scoped); ok {
+	if f, ok := readSeriesFilter(x, q, scoped); ok {
 		show(w, f, q)
 	}
 }
@@ -89,8 +84,8 @@ const (
 )
 
 // showOverview is GET /api/v1/resources/overview.
-func (s *Server) showOverview(x *exchange) {
-	x.marshal(s.parts.Reads.Overview(x.r.Context(), x.tenant))
+func (s *statisticsHandlers) showOverview(x *web.Exchange) {
+	x.Marshal(s.reader.Overview(x.Context(), x.Tenant))
 }
 
 type labelMessages struct {
@@ -108,13 +103,13 @@ type labelSummary struct {
 }
 
 // listNamespaces is GET /api/v1/resources/namespaces.
-func (s *Server) listNamespaces(x *exchange) { s.listLabels(x, "namespaces") }
+func (s *statisticsHandlers) listNamespaces(x *web.Exchange) { s.listLabels(x, "namespaces") }
 
 // listTasks is GET /api/v1/resources/tasks.
-func (s *Server) listTasks(x *exchange) { s.listLabels(x, "tasks") }
+func (s *statisticsHandlers) listTasks(x *web.Exchange) { s.listLabels(x, "tasks") }
 
-func (s *Server) listLabels(x *exchange, kind string) {
-	labels, err := s.parts.Reads.Labels(x.r.Context(), x.tenant, kind == "tasks")
+func (s *statisticsHandlers) listLabels(x *web.Exchange, kind string) {
+	labels, err := s.reader.Labels(x.Context(), x.Tenant, kind == "tasks")
 	out := make([]labelSummary, len(labels))
 	for i, l := range labels {
 		out[i] = labelSummary{Queues: l.Queues, Partitions: l.Partitions, Messages: labelMessages{l.Total, l.Pending}}
@@ -124,106 +119,96 @@ func (s *Server) listLabels(x *exchange, kind string) {
 			out[i].Namespace = &l.Name
 		}
 	}
-	x.marshal(map[string][]labelSummary{kind: out}, err)
+	x.Marshal(map[string][]labelSummary{kind: out}, err)
 }
 
 // refreshStatistics is POST /api/v1/stats/refresh; its body means nothing.
-func (s *Server) refreshStatistics(x *exchange) { x.marshal(s.parts.Reads.Refresh(x.r.Context())) }
+func (s *statisticsHandlers) refreshStatistics(x *web.Exchange) {
+	x.Marshal(s.reader.Refresh(x.Context()))
+}
 
 // showStatus is GET /api/v1/status, of the whole cluster.
-func (s *Server) showStatus(x *exchange) {
-	x.readSeries(lastHour, false, func(w admin.Window, f admin.SeriesFilter, _ query) {
-		x.marshal(s.parts.Reads.Status(x.r.Context(), w, f))
+func (s *statisticsHandlers) showStatus(x *web.Exchange) {
+	readSeries(x, lastHour, false, func(w admin.Window, f admin.SeriesFilter, _ query) {
+		x.Marshal(s.reader.Status(x.Context(), w, f))
 	})
 }
 
 // listQueueStatus is GET /api/v1/status/queues.
-func (s *Server) listQueueStatus(x *exchange) {
-	x.read(lastHour, func(_ admin.Window, f admin.SeriesFilter, q query) {
+func (s *statisticsHandlers) listQueueStatus(x *web.Exchange) {
+	readStatistics(x, lastHour, func(_ admin.Window, f admin.SeriesFilter, q query) {
 		limit, offset := min(q.looseNumber("limit", 100), maxPage), q.looseNumber("offset", 0)
-		queues, err := s.parts.Reads.QueueStatuses(x.r.Context(), x.tenant, f, limit, offset)
+		queues, err := s.reader.QueueStatuses(x.Context(), x.Tenant, f, limit, offset)
 		type pagination struct {
 			Limit  int `json:"limit"`
 			Offset int `json:"offset"`
 		}
-		x.marshal(struct {
+		x.Marshal(struct {
 			Queues     []admin.QueueStatus `json:"queues"`
 			Pagination pagination          `json:"pagination"`
 		}{queues, pagination{limit, offset}}, err)
 	})
 }
 
-// showBuffers is GET /api/v1/status/buffers.
-func (s *Server) showBuffers(x *exchange) {
-	ctx, cancel := context.WithTimeout(x.r.Context(), s.settings.HealthTimeout)
-	defer cancel()
-	healthy := s.parts.Health.Database(ctx) == nil
-	x.answer(http.StatusOK, func(dst []byte) []byte {
-		status := s.spoolStatus()
-		dst = appendCount(appendCount(dst, `{"pending":`, status.PendingMessages), `,"failed":`, status.FailedMessages)
-		return append(appendFlag(dst, `,"dbHealthy":`, healthy), `,"worker":0}`...)
-	})
-}
-
 // showAnalytics is GET /api/v1/status/analytics.
-func (s *Server) showAnalytics(x *exchange) {
-	x.read(lastDay, func(w admin.Window, f admin.SeriesFilter, q query) {
+func (s *statisticsHandlers) showAnalytics(x *web.Exchange) {
+	readStatistics(x, lastDay, func(w admin.Window, f admin.SeriesFilter, q query) {
 		interval := q.loose("interval")
 		if interval == "" {
 			interval = "hour"
 		}
 		if admin.Intervals[interval] == 0 {
-			x.fail(http.StatusBadRequest, "interval must be minute, hour or day", "")
+			x.Fail(http.StatusBadRequest, "interval must be minute, hour or day", "")
 			return
 		}
-		x.marshal(s.parts.Reads.Analytics(x.r.Context(), w, f, interval))
+		x.Marshal(s.reader.Analytics(x.Context(), w, f, interval))
 	})
 }
 
-func (s *Server) showQueueLag(x *exchange) {
-	x.read(lastHour, func(w admin.Window, f admin.SeriesFilter, _ query) {
-		x.marshal(s.parts.Reads.QueueLag(x.r.Context(), w, f))
+func (s *statisticsHandlers) showQueueLag(x *web.Exchange) {
+	readStatistics(x, lastHour, func(w admin.Window, f admin.SeriesFilter, _ query) {
+		x.Marshal(s.reader.QueueLag(x.Context(), w, f))
 	})
 }
 
-func (s *Server) showQueueOps(x *exchange) {
-	x.read(lastHour, func(w admin.Window, f admin.SeriesFilter, _ query) {
-		x.marshal(s.parts.Reads.QueueOps(x.r.Context(), w, f))
+func (s *statisticsHandlers) showQueueOps(x *web.Exchange) {
+	readStatistics(x, lastHour, func(w admin.Window, f admin.SeriesFilter, _ query) {
+		x.Marshal(s.reader.QueueOps(x.Context(), w, f))
 	})
 }
 
-func (s *Server) showParkedReplicas(x *exchange) {
-	x.read(lastHour, func(w admin.Window, f admin.SeriesFilter, _ query) {
-		x.marshal(s.parts.Reads.ParkedReplicas(x.r.Context(), w, f))
+func (s *statisticsHandlers) showParkedReplicas(x *web.Exchange) {
+	readStatistics(x, lastHour, func(w admin.Window, f admin.SeriesFilter, _ query) {
+		x.Marshal(s.reader.ParkedReplicas(x.Context(), w, f))
 	})
 }
 
 // showRetention is GET /api/v1/analytics/retention.
-func (s *Server) showRetention(x *exchange) {
-	x.read(lastHour, func(w admin.Window, f admin.SeriesFilter, q query) {
+func (s *statisticsHandlers) showRetention(x *web.Exchange) {
+	readStatistics(x, lastHour, func(w admin.Window, f admin.SeriesFilter, q query) {
 		var key func(*admin.CountedQueue) string
 		if by := q.loose("groupBy"); by != "" {
 			if key = admin.GroupKeys[by]; key == nil {
-				x.fail(http.StatusBadRequest, "bad groupBy", "")
+				x.Fail(http.StatusBadRequest, "bad groupBy", "")
 				return
 			}
 		}
-		x.marshal(s.parts.Reads.Retention(x.r.Context(), w, f, key))
+		x.Marshal(s.reader.Retention(x.Context(), w, f, key))
 	})
 }
 
 // showWorkload is GET /api/v1/analytics/workload.
-func (s *Server) showWorkload(x *exchange) {
-	x.read(lastHour, func(w admin.Window, f admin.SeriesFilter, q query) {
+func (s *statisticsHandlers) showWorkload(x *web.Exchange) {
+	readStatistics(x, lastHour, func(w admin.Window, f admin.SeriesFilter, q query) {
 		by := q.loose("groupBy")
 		if by == "" {
 			by = "queue"
 		}
 		if admin.GroupKeys[by] == nil {
-			x.fail(http.StatusBadRequest, "bad groupBy", "")
+			x.Fail(http.StatusBadRequest, "bad groupBy", "")
 			return
 		}
-		x.marshal(s.parts.Reads.Workload(x.r.Context(), w, f, by))
+		x.Marshal(s.reader.Workload(x.Context(), w, f, by))
 	})
 }
 
@@ -233,44 +218,44 @@ const (
 )
 
 // showLiveness is GET /api/v1/analytics/partition-liveness.
-func (s *Server) showLiveness(x *exchange) {
-	q := parseQuery(x.r.URL.RawQuery)
+func (s *statisticsHandlers) showLiveness(x *web.Exchange) {
+	q := parseQuery(x.R.URL.RawQuery)
 	limit := max(min(q.looseNumber("limit", defaultLiveness), maxLiveness), 1)
-	x.marshal(s.parts.Reads.Liveness(x.r.Context(), x.tenant, limit))
+	x.Marshal(s.reader.Liveness(x.Context(), x.Tenant, limit))
 }
 
-func (s *Server) showSystemMetrics(x *exchange) {
-	x.read(lastHour, func(w admin.Window, _ admin.SeriesFilter, _ query) {
-		x.marshal(s.parts.Reads.SystemMetrics(x.r.Context(), w))
+func (s *statisticsHandlers) showSystemMetrics(x *web.Exchange) {
+	readStatistics(x, lastHour, func(w admin.Window, _ admin.SeriesFilter, _ query) {
+		x.Marshal(s.reader.SystemMetrics(x.Context(), w))
 	})
 }
 
-func (s *Server) showWorkerMetrics(x *exchange) {
-	x.readSeries(lastHour, false, func(w admin.Window, f admin.SeriesFilter, _ query) {
-		x.marshal(s.parts.Reads.WorkerMetrics(x.r.Context(), w, f))
+func (s *statisticsHandlers) showWorkerMetrics(x *web.Exchange) {
+	readSeries(x, lastHour, false, func(w admin.Window, f admin.SeriesFilter, _ query) {
+		x.Marshal(s.reader.WorkerMetrics(x.Context(), w, f))
 	})
 }
 
 const defaultSignatures = 200
 
 // showSignatures is GET /api/v1/analytics/dlq-signatures.
-func (s *Server) showSignatures(x *exchange) {
-	q := parseQuery(x.r.URL.RawQuery)
+func (s *statisticsHandlers) showSignatures(x *web.Exchange) {
+	q := parseQuery(x.R.URL.RawQuery)
 	queue := q.loose("queue")
 	if queue == "" {
-		x.fail(http.StatusBadRequest, "queue required", "")
+		x.Fail(http.StatusBadRequest, "queue required", "")
 		return
 	}
 	if err := checkName("queue", queue); err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
 	limit := max(min(q.looseNumber("limit", defaultSignatures), 1000), 1)
-	x.marshal(s.parts.Reads.DeadLetterSignatures(x.r.Context(), x.tenant, queue, limit))
+	x.Marshal(s.reader.DeadLetterSignatures(x.Context(), x.Tenant, queue, limit))
 }
 
 // showPostgres is GET /api/v1/analytics/postgres-stats.
-func (s *Server) showPostgres(x *exchange) {
-	object, err := s.parts.Reads.PostgresStats(x.r.Context())
-	x.marshal(json.RawMessage(object), err)
+func (s *statisticsHandlers) showPostgres(x *web.Exchange) {
+	object, err := s.reader.PostgresStats(x.Context())
+	x.Marshal(json.RawMessage(object), err)
 }

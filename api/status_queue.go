@@ -1,17 +1,18 @@
 package api
 
 import (
+	"waggle/api/internal/web"
 	"waggle/feature/admin"
 )
 
 // describeQueueStatus is GET /api/v1/status/queues/:queue. includePartitions is accepted and changes nothing.
-func (s *Server) describeQueueStatus(x *exchange) {
+func (s *queueHandlers) describeQueueStatus(x *web.Exchange) {
 	queue := s.namedQueue(x, "status of queue not read")
 	if queue == nil {
 		return
 	}
 	config, err := queue.Config()
-	x.marshal(newQueueStatus(queue, config), err)
+	x.Marshal(newQueueStatus(queue, config), err)
 }
 
 type statusCounts struct {

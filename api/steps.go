@@ -8,24 +8,30 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/feature/job"
 	"waggle/feature/step"
 	"waggle/internal/domain/stepinfo"
 )
 
 var (
-	stepFields = fieldSet{of: "a step", names: []string{
+	stepFields = fieldSet{Of: "a step", Names: []string{
 		"leaseId", "partitionId", "offset", "idempotencyKey", "name", "kind", "value", "durationMs", "timeoutMs",
 		"detach",
 	}}
 	suspensionFields = fieldSet{
-		of: "a suspension", names: []string{"leaseId", "partitionId", "offset", "idempotencyKey", "name"},
+		Of: "a suspension", Names: []string{"leaseId", "partitionId", "offset", "idempotencyKey", "name"},
 	}
-	signalFields = fieldSet{of: "a signal", names: []string{"app", "name", "value", "requestId"}}
+	signalFields = fieldSet{Of: "a signal", Names: []string{"app", "name", "value", "requestId"}}
 )
 
-func (s *Server) stepRoutes() []*route {
-	return []*route{
+// stepHandlers serves steps and signals.
+type stepHandlers struct {
+	steps *step.Service
+}
+
+func (s *stepHandlers) stepRoutes() []*web.Route {
+	return []*web.Route{
 		taskRoute("/api/v1/tasks/steps", s.listSteps, s.storeStep),
 		taskRoute("/api/v1/tasks/steps/batch", nil, s.serveStepBatch),
 		taskRoute("/api/v1/tasks/suspend", nil, s.suspendJob),
@@ -34,48 +40,48 @@ func (s *Server) stepRoutes() []*route {
 }
 
 // listSteps is GET /api/v1/tasks/steps.
-func (s *Server) listSteps(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func (s *stepHandlers) listSteps(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	queue := parameters.text("queue")
 	key, err := parseIdempotencyKey(parameters.text("idempotencyKey"))
 	if err := errors.Join(parameters.err, checkName("queue", queue), err); err != nil {
 		return nil, job.Invalid("%v", err)
 	}
 
-	steps, err := s.parts.Steps.Read(ctx, x.tenant, queue, key)
+	steps, err := s.steps.Read(ctx, x.Tenant, queue, key)
 	return struct {
 		Steps []stepinfo.Step `json:"steps"`
 	}{steps}, err
 }
 
 // storeStep is POST /api/v1/tasks/steps.
-func (s *Server) storeStep(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *stepHandlers) storeStep(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	r := stepFields.readBodyFields(body)
-	holder := r.holder(x.tenant)
+	holder := r.holder(x.Tenant)
 	request := r.stepRequest()
 	if r.err != nil {
 		return nil, job.Invalid("%v", r.err)
 	}
-	return s.parts.Steps.Store(ctx, holder, request)
+	return s.steps.Store(ctx, holder, request)
 }
 
 // suspendJob is POST /api/v1/tasks/suspend.
-func (s *Server) suspendJob(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *stepHandlers) suspendJob(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	r := suspensionFields.readBodyFields(body)
-	holder := r.holder(x.tenant)
+	holder := r.holder(x.Tenant)
 	wait := r.stepName()
 	if r.err != nil {
 		return nil, job.Invalid("%v", r.err)
 	}
 
-	suspended, err := s.parts.Steps.Suspend(ctx, holder, wait)
+	suspended, err := s.steps.Suspend(ctx, holder, wait)
 	return struct {
 		Suspended bool `json:"suspended"`
 	}{suspended}, err
 }
 
 // sendSignal is POST /api/v1/tasks/signal.
-func (s *Server) sendSignal(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *stepHandlers) sendSignal(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	r := signalFields.readBodyFields(body)
 	signal := step.Signal{
 		App: r.taskName("app"), Name: r.stepName(), Value: r.stepValue(), Request: r.text("requestId", ""),
@@ -87,7 +93,7 @@ func (s *Server) sendSignal(ctx context.Context, x *exchange, body []byte) (any,
 		return nil, job.Invalid("%v", r.err)
 	}
 
-	duplicate, err := s.parts.Steps.Send(ctx, x.tenant, signal)
+	duplicate, err := s.steps.Send(ctx, x.Tenant, signal)
 	return struct {
 		Duplicate bool `json:"duplicate"`
 	}{duplicate}, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/feature/job"
 	"waggle/feature/step"
 	"waggle/internal/domain/stepinfo"
@@ -20,8 +21,8 @@ const (
 )
 
 var (
-	stepBatchFields = fieldSet{of: "a batch of steps", names: []string{"reads", "steps"}}
-	stepReadFields  = fieldSet{of: "a read of steps", names: []string{"queue", "idempotencyKey"}}
+	stepBatchFields = fieldSet{Of: "a batch of steps", Names: []string{"reads", "steps"}}
+	stepReadFields  = fieldSet{Of: "a read of steps", Names: []string{"queue", "idempotencyKey"}}
 )
 
 // stepReads has the queue and the idempotency key of each job.
@@ -57,8 +58,8 @@ func (b *stepBatch) fits(steps ...stepinfo.Step) bool {
 }
 
 // serveStepBatch is POST /api/v1/tasks/steps/batch. Its steps are stored side by side, so they share rounds.
-func (s *Server) serveStepBatch(ctx context.Context, x *exchange, body []byte) (any, error) {
-	reads, writes, err := readStepBatch(x.tenant, body)
+func (s *stepHandlers) serveStepBatch(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
+	reads, writes, err := readStepBatch(x.Tenant, body)
 	if err != nil {
 		return nil, err
 	}
@@ -67,25 +68,25 @@ func (s *Server) serveStepBatch(ctx context.Context, x *exchange, body []byte) (
 	var writers sync.WaitGroup
 	for i, write := range writes {
 		writers.Go(func() {
-			stored, err := s.parts.Steps.Store(ctx, write.holder, write.request)
+			stored, err := s.steps.Store(ctx, write.holder, write.request)
 			if err == nil && batch.fits(stored) {
 				batch.Steps[i] = &stored
 			}
 		})
 	}
 
-	s.readSteps(ctx, x.tenant, reads, batch)
+	s.readSteps(ctx, x.Tenant, reads, batch)
 	writers.Wait()
 	return batch, nil
 }
 
 // readSteps sets the reads of the response.
-func (s *Server) readSteps(ctx context.Context, tenant uuid.UUID, reads stepReads, batch *stepBatch) {
+func (s *stepHandlers) readSteps(ctx context.Context, tenant uuid.UUID, reads stepReads, batch *stepBatch) {
 	batch.Reads = make([]*[]stepinfo.Step, len(reads.keys))
 	if len(reads.keys) == 0 {
 		return
 	}
-	without, err := s.parts.Steps.WithoutSteps(ctx, tenant, reads.queues, reads.keys)
+	without, err := s.steps.WithoutSteps(ctx, tenant, reads.queues, reads.keys)
 	if err != nil {
 		return
 	}
@@ -95,7 +96,7 @@ func (s *Server) readSteps(ctx context.Context, tenant uuid.UUID, reads stepRead
 			batch.Reads[i] = &[]stepinfo.Step{}
 			continue
 		}
-		steps, err := s.parts.Steps.Read(ctx, tenant, reads.queues[i], key)
+		steps, err := s.steps.Read(ctx, tenant, reads.queues[i], key)
 		if err == nil && batch.fits(steps...) {
 			batch.Reads[i] = &steps
 		}

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/internal/domain/grant"
@@ -21,16 +22,22 @@ const (
 	maxStateKey  = 1024
 )
 
-// readFields reads a body that is an object, or answers 400. The fields are good until the body is released.
-func (x *exchange) readFields() (*body, object) {
-	b := x.readBody()
+// streamHandlers serves the queries, state and cycles of streams.
+type streamHandlers struct {
+	plane  DataPlane
+	broker *broker.Broker
+}
+
+// readBodyObject reads a body that is an object, or answers 400. The fields are good until the body is released.
+func readBodyObject(x *web.Exchange) (*web.Body, object) {
+	b := x.ReadBody()
 	if b == nil {
 		return nil, nil
 	}
-	fields, err := bodyObject(b.data)
+	fields, err := bodyObject(b.Data)
 	if err != nil {
-		b.release()
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		b.Release()
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return nil, nil
 	}
 	return b, fields
@@ -49,38 +56,38 @@ func (o object) needText(name string) (string, error) {
 }
 
 // registerStream is POST /streams/v1/queries.
-func (s *Server) registerStream(x *exchange) {
-	b, fields := x.readFields()
+func (s *streamHandlers) registerStream(x *web.Exchange) {
+	b, fields := readBodyObject(x)
 	if b == nil {
 		return
 	}
-	defer b.release()
+	defer b.Release()
 	q, reset, err := readStreamQuery(fields)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	if !x.may(grant.ToConsume(q.SourceQueue, grant.EveryGroup)) {
+	if !x.May(grant.ToConsume(q.SourceQueue, grant.EveryGroup)) {
 		return
 	}
-	q.Tenant = x.tenant
-	r, err := s.parts.Broker.RegisterStream(x.r.Context(), q, reset)
+	q.Tenant = x.Tenant
+	r, err := s.broker.RegisterStream(x.Context(), q, reset)
 	switch {
 	case errors.Is(err, broker.ErrLimit):
-		x.answer(http.StatusForbidden, func(dst []byte) []byte {
+		x.Answer(http.StatusForbidden, func(dst []byte) []byte {
 			dst = append(dst, `{"success":false,"denied":true,"error":`...)
 			return append(jsonwire.AppendString(dst, err.Error()), '}')
 		})
 		return
 	case err != nil:
-		x.failBroker("register failed", err)
+		x.FailBroker("register failed", err)
 		return
 	}
 	status := http.StatusOK
 	if r.Conflict {
 		status = http.StatusConflict
 	}
-	x.answer(status, func(dst []byte) []byte {
+	x.Answer(status, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"success":`, !r.Conflict)
 		if r.Conflict {
 			const mismatch = "config_hash mismatch: query %q is registered with a different configuration"
@@ -120,28 +127,28 @@ func readStreamQuery(fields object) (q broker.StreamQuery, reset bool, err error
 }
 
 // readState is POST /streams/v1/state/get.
-func (s *Server) readState(x *exchange) {
-	b, fields := x.readFields()
+func (s *streamHandlers) readState(x *web.Exchange) {
+	b, fields := readBodyObject(x)
 	if b == nil {
 		return
 	}
 	request, err := readStateRequest(fields)
-	b.release()
+	b.Release()
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	request.Tenant = x.tenant
-	rows, err := s.parts.Broker.StreamState(x.r.Context(), request)
+	request.Tenant = x.Tenant
+	rows, err := s.broker.StreamState(x.Context(), request)
 	switch {
 	case errors.Is(err, broker.ErrNotFound):
-		x.fail(http.StatusNotFound, "not found", "")
+		x.Fail(http.StatusNotFound, "not found", "")
 	case errors.Is(err, broker.ErrStateTooLarge):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	case err != nil:
-		x.failBroker("state not read", err)
+		x.FailBroker("state not read", err)
 	default:
-		x.answer(http.StatusOK, func(dst []byte) []byte {
+		x.Answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendObjects(dst, `{"success":true,"rows":`, len(rows), func(dst []byte, i int) []byte {
 				row := &rows[i]
 				dst = appendField(dst, `"key":`, row.Key)
@@ -185,38 +192,38 @@ func readStateRequest(fields object) (r broker.StateRequest, err error) {
 }
 
 // cycle is POST /streams/v1/cycle. A cycle that was rolled back is an answer of status 200 like one that was committed.
-func (s *Server) cycle(x *exchange) {
-	b, fields := x.readFields()
+func (s *streamHandlers) cycle(x *web.Exchange) {
+	b, fields := readBodyObject(x)
 	if b == nil {
 		return
 	}
 	// Payloads and values are cut from the body, so it is kept until they are stored.
-	defer b.release()
-	c, err := x.readCycle(fields)
+	defer b.Release()
+	c, err := readCycle(x, fields)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	if !x.mayPush(c.Pushes) {
+	if !mayPush(x, c.Pushes) {
 		return
 	}
-	c.Tenant, c.ProducerSub = x.tenant, x.producerSub
-	answer, err := s.parts.Broker.Cycle(x.r.Context(), c)
+	c.Tenant, c.ProducerSub = x.Tenant, x.ProducerSub
+	answer, err := s.plane.Cycle(x.Context(), c)
 	var rollback *broker.Rollback
 	switch {
 	case errors.Is(err, broker.ErrNotFound):
-		x.fail(http.StatusNotFound, "not found", "")
+		x.Fail(http.StatusNotFound, "not found", "")
 	case errors.As(err, &rollback):
-		s.logger.Debug("cycle rolled back", zap.String("request_id", x.requestID()), zap.Error(err))
-		x.answer(http.StatusOK, func(dst []byte) []byte {
+		x.Logger().Debug("cycle rolled back", zap.String("request_id", x.RequestID()), zap.Error(err))
+		x.Answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendCycleHead(dst, false, &c)
 			dst = append(dst, `,"error":`...)
-			return append(appendCause(jsonwire.AppendString(dst, rollback.Text), rollback.Cause), '}')
+			return append(web.AppendCause(jsonwire.AppendString(dst, rollback.Text), rollback.Cause), '}')
 		})
 	case err != nil:
-		x.failBroker("cycle failed", err)
+		x.FailBroker("cycle failed", err)
 	default:
-		x.answer(http.StatusOK, func(dst []byte) []byte { return appendCycleAnswer(dst, &c, &answer) })
+		x.Answer(http.StatusOK, func(dst []byte) []byte { return appendCycleAnswer(dst, &c, &answer) })
 	}
 }
 
@@ -249,7 +256,7 @@ func appendCycleAnswer(dst []byte, c *broker.Cycle, answer *broker.CycleAnswer) 
 	return append(appendFlag(dst, `,"lease_released":`, answer.LeaseReleased), `,"dlq":false}}`...)
 }
 
-func (x *exchange) readCycle(fields object) (c broker.Cycle, err error) {
+func readCycle(x *web.Exchange, fields object) (c broker.Cycle, err error) {
 	if err := cycleFields.check(fields); err != nil {
 		return c, err
 	}
@@ -285,9 +292,9 @@ func (x *exchange) readCycle(fields object) (c broker.Cycle, err error) {
 			return err
 		}
 		if queue := string(item["queue"]); queue == "" || queue == "null" || queue == `""` {
-			return x.refusal(&ignoredError{problem: "queue is missing", remedy: "set it, or leave the item out"})
+			return x.Refusal(&web.IgnoredError{Problem: "queue is missing", Remedy: "set it, or leave the item out"})
 		}
-		if err := x.refusal(ignoredData(item)); err != nil {
+		if err := x.Refusal(ignoredData(item)); err != nil {
 			return err
 		}
 		read, err := readBundleItem(item)
@@ -299,16 +306,16 @@ func (x *exchange) readCycle(fields object) (c broker.Cycle, err error) {
 	if err != nil {
 		return c, err
 	}
-	c.Ack, err = x.readCycleAck(fields["ack"])
+	c.Ack, err = readCycleAck(x, fields["ack"])
 	if err != nil || c.Ack == nil {
 		return c, err
 	}
 
-	c.Ack.OnlyCounted = isAbsent(fields["release_lease"]) && !x.server.settings.StrictQueen
+	c.Ack.OnlyCounted = isAbsent(fields["release_lease"]) && !x.StrictQueen()
 	if !c.Ack.OK && len(c.State)+len(c.Pushes) > 0 {
-		return c, x.refusal(&ignoredError{
-			problem: "ack.status delivers the batch again, which would repeat state_ops and push_items",
-			remedy:  "leave them out, or complete the batch",
+		return c, x.Refusal(&web.IgnoredError{
+			Problem: "ack.status delivers the batch again, which would repeat state_ops and push_items",
+			Remedy:  "leave them out, or complete the batch",
 		})
 	}
 	return c, nil
@@ -366,7 +373,7 @@ func readStateOp(fields object) (op broker.StateOp, err error) {
 	return op, fmt.Errorf("type is %q, it must be upsert or delete", *kind)
 }
 
-func (x *exchange) readCycleAck(raw json.RawMessage) (*broker.CycleAck, error) {
+func readCycleAck(x *web.Exchange, raw json.RawMessage) (*broker.CycleAck, error) {
 	if raw == nil || string(raw) == "null" {
 		return nil, nil
 	}
@@ -391,7 +398,7 @@ func (x *exchange) readCycleAck(raw json.RawMessage) (*broker.CycleAck, error) {
 	}
 	if status != nil {
 		outcome, ignored := ackStatus(*status)
-		if err := x.refusal(ignored); err != nil {
+		if err := x.Refusal(ignored); err != nil {
 			return nil, fmt.Errorf("ack.%w", err)
 		}
 		ack.OK = outcome == broker.AckCompleted

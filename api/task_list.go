@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"waggle/api/internal/web"
 	"waggle/client"
 	"waggle/feature/groupstats"
 	"waggle/feature/job"
@@ -14,29 +15,29 @@ import (
 )
 
 // taskReportRoute returns a route whose reads are expensive.
-func (s *Server) taskReportRoute(pattern string, get taskHandler) *route {
+func (s *taskHandlers) taskReportRoute(pattern string, get taskHandler) *web.Route {
 	r := taskRoute(pattern, get, nil)
-	r.methods[http.MethodGet] = s.inTurn(r.methods[http.MethodGet])
-	r.methods[http.MethodHead] = r.methods[http.MethodGet]
+	r.Methods[http.MethodGet] = s.turns.Limit(r.Methods[http.MethodGet])
+	r.Methods[http.MethodHead] = r.Methods[http.MethodGet]
 	return r
 }
 
 // listAppTasks is GET /api/v1/tasks.
-func (s *Server) listAppTasks(ctx context.Context, x *exchange, _ []byte) (any, error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func (s *taskHandlers) listAppTasks(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	q := client.TaskQuery{App: parameters.text("app"), Since: parameters.instant("since")}
 
 	err := errors.Join(parameters.err, checkOptionalTaskName("app", q.App))
 	if err != nil {
 		return nil, job.Invalid("%v", err)
 	}
-	return s.parts.Tasks.Stats.List(ctx, x.tenant, q)
+	return s.tasks.Stats.List(ctx, x.Tenant, q)
 }
 
 // showTaskActivity is GET /api/v1/tasks/activity.
-func (s *Server) showTaskActivity(ctx context.Context, x *exchange, _ []byte) (any, error) {
+func (s *taskHandlers) showTaskActivity(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
 	const maxMinutes = int(groupstats.MaxSpan / time.Minute)
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	q := client.TaskActivityQuery{App: parameters.text("app"), Task: parameters.text("task")}
 	minutes := parameters.number("minutes", 60)
 
@@ -49,7 +50,7 @@ func (s *Server) showTaskActivity(ctx context.Context, x *exchange, _ []byte) (a
 	}
 
 	q.Span = time.Duration(minutes) * time.Minute
-	return s.parts.Tasks.Stats.Activity(ctx, x.tenant, q)
+	return s.tasks.Stats.Activity(ctx, x.Tenant, q)
 }
 
 func checkOptionalTaskName(field, name string) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"waggle/api/internal/web"
 	"waggle/feature"
 	"waggle/feature/job"
 	"waggle/feature/taskregistry"
@@ -20,14 +21,14 @@ const (
 )
 
 var (
-	registrationFields   = fieldSet{of: "a registration", names: []string{"app", "worker", "tasks", "renew", "stopped"}}
-	registeredTaskFields = fieldSet{of: "a task", names: []string{"name", "limit"}}
-	taskLimitFields      = fieldSet{of: "a limit", names: []string{"concurrency", "rate", "by"}}
-	taskPauseFields      = fieldSet{of: "a pause", names: []string{"app", "task", "paused"}}
+	registrationFields   = fieldSet{Of: "a registration", Names: []string{"app", "worker", "tasks", "renew", "stopped"}}
+	registeredTaskFields = fieldSet{Of: "a task", Names: []string{"name", "limit"}}
+	taskLimitFields      = fieldSet{Of: "a limit", Names: []string{"concurrency", "rate", "by"}}
+	taskPauseFields      = fieldSet{Of: "a pause", Names: []string{"app", "task", "paused"}}
 )
 
 // registerWorker is POST /api/v1/tasks/register.
-func (s *Server) registerWorker(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *taskHandlers) registerWorker(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	if len(body) > maxRegistration {
 		return nil, feature.TooLarge("the registration", maxRegistration)
 	}
@@ -37,16 +38,16 @@ func (s *Server) registerWorker(ctx context.Context, x *exchange, body []byte) (
 	}
 
 	var declared taskinfo.Set
-	if digests := x.r.URL.Query().Get("scheduleDigests"); digests != "" {
+	if digests := x.R.URL.Query().Get("scheduleDigests"); digests != "" {
 		declared, err = taskinfo.ParseSet(digests)
 		if err != nil {
 			return nil, job.Invalid("scheduleDigests %v", err)
 		}
 	}
 
-	registration.Tenant = x.tenant
-	registration.Sender = tally.Sender(tally.WithSender(ctx, x.r, x.producerSub))
-	registered, err := s.parts.Tasks.Register(ctx, registration, declared)
+	registration.Tenant = x.Tenant
+	registration.Sender = tally.Sender(tally.WithSender(ctx, x.R, x.ProducerSub))
+	registered, err := s.tasks.Register(ctx, registration, declared)
 	return struct {
 		Routed   bool     `json:"routed"`
 		Warnings []string `json:"warnings"`
@@ -111,7 +112,7 @@ func (r *fieldReader) taskLimit() taskinfo.Limit {
 }
 
 // pauseTask is POST /api/v1/tasks/pause.
-func (s *Server) pauseTask(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *taskHandlers) pauseTask(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	r := taskPauseFields.readBodyFields(body)
 	app, task, paused := r.taskName("app"), r.taskName("task"), r.flag("paused")
 	if isAbsent(r.object["paused"]) {
@@ -121,7 +122,7 @@ func (s *Server) pauseTask(ctx context.Context, x *exchange, body []byte) (any, 
 		return nil, job.Invalid("%v", r.err)
 	}
 
-	warnings, err := s.parts.Tasks.Registry.SetPaused(ctx, x.tenant, app, task, paused)
+	warnings, err := s.tasks.Registry.SetPaused(ctx, x.Tenant, app, task, paused)
 	return struct {
 		Paused   bool     `json:"paused"`
 		Warnings []string `json:"warnings"`

@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
+	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/client"
 	"waggle/fault"
@@ -31,20 +33,26 @@ const (
 )
 
 var (
-	appFields          = fieldSet{of: "an app", names: []string{"app", "schedules"}}
+	appFields          = fieldSet{Of: "an app", Names: []string{"app", "schedules"}}
 	taskScheduleFields = fieldSet{
-		of:    "a schedule",
-		names: []string{"task", "cron", "timezone", "priority", "catchUp", "noOverlap"},
+		Of:    "a schedule",
+		Names: []string{"task", "cron", "timezone", "priority", "catchUp", "noOverlap"},
 	}
-	taskCancelFields = fieldSet{of: "a cancellation", names: []string{"job"}}
+	taskCancelFields = fieldSet{Of: "a cancellation", Names: []string{"job"}}
 	uniqueJobFields  = fieldSet{
-		of:    "a unique job",
-		names: []string{"queue", "key", "headers", "payload", "unique", "transactionId", "delayMs", "debounceMs"},
+		Of:    "a unique job",
+		Names: []string{"queue", "key", "headers", "payload", "unique", "transactionId", "delayMs", "debounceMs"},
 	}
 )
 
-func (s *Server) taskRoutes() []*route {
-	return []*route{
+// taskHandlers serves apps, their tasks and their workers.
+type taskHandlers struct {
+	tasks *task.Service
+	turns web.Turns
+}
+
+func (s *taskHandlers) taskRoutes() []*web.Route {
+	return []*web.Route{
 		taskRoute("/api/v1/tasks/declare", nil, s.declareApp),
 		taskRoute("/api/v1/tasks/submit", nil, s.submitUnique),
 		taskRoute("/api/v1/tasks/cancel", nil, s.cancelTask),
@@ -56,59 +64,63 @@ func (s *Server) taskRoutes() []*route {
 }
 
 // taskHandler returns the response of a route of tasks or flows. The body is valid until it returns.
-type taskHandler func(ctx context.Context, x *exchange, body []byte) (response any, err error)
+type taskHandler func(ctx context.Context, x *web.Exchange, body []byte) (response any, err error)
 
 // taskRoute returns a route with the methods whose handlers are not nil.
-func taskRoute(pattern string, get, post taskHandler) *route {
-	r := &route{pattern: pattern, scoped: true, noSlash: true, methods: map[string]handler{}}
+func taskRoute(pattern string, get, post taskHandler) *web.Route {
+	r := &web.Route{Pattern: pattern, Scoped: true, NoSlash: true, Methods: map[string]web.Handler{}}
 	if get != nil {
-		r.methods[http.MethodGet] = func(x *exchange) { x.answerTask(get(x.r.Context(), x, nil)) }
-		r.methods[http.MethodHead] = r.methods[http.MethodGet]
+		r.Methods[http.MethodGet] = func(x *web.Exchange) {
+			response, err := get(x.Context(), x, nil)
+			answerTask(x, response, err)
+		}
+		r.Methods[http.MethodHead] = r.Methods[http.MethodGet]
 	}
 	if post != nil {
-		r.methods[http.MethodPost] = post.serve
+		r.Methods[http.MethodPost] = post.serve
 	}
 	return r
 }
 
 // serve makes the write-only role a produce grant, so that it changes no settings and only its own jobs.
-func (handle taskHandler) serve(x *exchange) {
-	b := x.readBody()
+func (handle taskHandler) serve(x *web.Exchange) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	defer b.release()
+	defer b.Release()
 
-	ctx := x.r.Context()
-	if x.writeOnly {
-		ctx = grant.With(ctx, x.identity.Grants.Plus(grant.Produce))
+	ctx := x.Context()
+	if x.WriteOnly {
+		ctx = grant.With(ctx, x.Identity.Grants.Plus(grant.Produce))
 	}
-	x.answerTask(handle(ctx, x, b.data))
+	response, err := handle(ctx, x, b.Data)
+	answerTask(x, response, err)
 }
 
 // taskRefusals has the statuses of the failures that another broker would repeat.
 var taskRefusals = map[string]int{fault.QueueFull: http.StatusConflict, fault.TenantLimit: http.StatusForbidden}
 
-func (x *exchange) answerTask(response any, err error) {
+func answerTask(x *web.Exchange, response any, err error) {
 	if err == nil {
-		x.marshal(response, nil)
+		x.Marshal(response, nil)
 		return
 	}
 
 	cause := broker.CauseOf(err)
 	status, isRefusal := taskRefusals[cause.Reason]
 	switch {
-	case x.lacksGrant(err):
+	case x.LacksGrant(err):
 	case isRefusal:
-		x.answerFailure(popFailure{status: status, text: cause.Error(), code: cause.Reason, cause: cause})
+		x.AnswerFailure(web.Failure{Status: status, Text: cause.Error(), Code: cause.Reason, Cause: cause})
 	default:
-		x.failJob("request failed", err)
+		failJob(x, "request failed", err)
 	}
 }
 
 // readBodyFields returns a reader of a body, which has noted invalid JSON and unknown fields.
 func (f *fieldSet) readBodyFields(body []byte) *fieldReader {
-	if err := checkJSON(body); err != nil {
+	if err := jsonwire.Check(body); err != nil {
 		return &fieldReader{err: badBody(err)}
 	}
 	return f.readFields(body)
@@ -118,7 +130,7 @@ func (f *fieldSet) readBodyFields(body []byte) *fieldReader {
 func (f *fieldSet) readFields(raw []byte) *fieldReader {
 	fields, isObject := objectOf(raw)
 	if !isObject {
-		return &fieldReader{err: fmt.Errorf("%s must be a JSON object", f.of)}
+		return &fieldReader{err: fmt.Errorf("%s must be a JSON object", f.Of)}
 	}
 	return &fieldReader{object: fields, err: f.check(fields)}
 }
@@ -150,12 +162,12 @@ func (r *fieldReader) message() broker.PushItem {
 	return message
 }
 
-func (x *exchange) taskCaller() task.Caller {
-	return task.Caller{Tenant: x.tenant, Subject: x.producerSub}
+func taskCaller(x *web.Exchange) task.Caller {
+	return task.Caller{Tenant: x.Tenant, Subject: x.ProducerSub}
 }
 
 // declareApp is POST /api/v1/tasks/declare.
-func (s *Server) declareApp(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *taskHandlers) declareApp(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	r := appFields.readBodyFields(body)
 	app := r.name("app")
 	var schedules []client.TaskSchedule
@@ -174,19 +186,19 @@ func (s *Server) declareApp(ctx context.Context, x *exchange, body []byte) (any,
 		return nil, job.Invalid("%v", r.err)
 	}
 
-	warnings, err := s.parts.Tasks.Declare(ctx, x.taskCaller(), app, schedules)
+	warnings, err := s.tasks.Declare(ctx, taskCaller(x), app, schedules)
 	return struct {
 		Warnings []string `json:"warnings"`
 	}{warnings}, err
 }
 
 // submitUnique is POST /api/v1/tasks/submit.
-func (s *Server) submitUnique(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *taskHandlers) submitUnique(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	unique, err := readUnique(body)
 	if err != nil {
 		return nil, job.Invalid("%v", err)
 	}
-	submitted, err := s.parts.Tasks.Submit(ctx, x.taskCaller(), unique)
+	submitted, err := s.tasks.Submit(ctx, taskCaller(x), unique)
 	if err != nil {
 		return nil, err
 	}
@@ -227,7 +239,7 @@ func readUnique(body []byte) (task.Unique, error) {
 }
 
 // cancelTask is POST /api/v1/tasks/cancel.
-func (s *Server) cancelTask(ctx context.Context, x *exchange, body []byte) (any, error) {
+func (s *taskHandlers) cancelTask(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	r := taskCancelFields.readBodyFields(body)
 	text := r.text("job", "")
 	if r.err != nil {
@@ -238,8 +250,8 @@ func (s *Server) cancelTask(ctx context.Context, x *exchange, body []byte) (any,
 		return nil, job.Invalid("job: %v", err)
 	}
 
-	name.Tenant = x.tenant
-	state, err := s.parts.Tasks.Cancel(ctx, x.producerSub, name)
+	name.Tenant = x.Tenant
+	state, err := s.tasks.Cancel(ctx, x.ProducerSub, name)
 	return struct {
 		State jobinfo.State `json:"state"`
 	}{state}, err

@@ -1,106 +1,71 @@
 package api
 
 import (
-	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"waggle/feature/admin"
 )
 
-// tenantRecorder implements the optional readers and the purger. It records the tenant of each call.
-type tenantRecorder struct{ tenants []uuid.UUID }
-
-func (r *tenantRecorder) record(tenant uuid.UUID) error {
-	r.tenants = append(r.tenants, tenant)
-	return nil
-}
-
-func (r *tenantRecorder) PurgeQueue(_ context.Context, tenant uuid.UUID, _ string) (int64, error) {
-	return 0, r.record(tenant)
-}
-
-func (r *tenantRecorder) Versions(_ context.Context, tenant uuid.UUID, _, _ string) (*admin.VersionPage, error) {
-	return nil, r.record(tenant)
-}
-
-func (r *tenantRecorder) DeadLetter(_ context.Context, tenant uuid.UUID, _ int64) (*admin.DeadLetter, error) {
-	return nil, r.record(tenant)
-}
-
-func (r *tenantRecorder) DeleteDeadLetter(_ context.Context, tenant uuid.UUID, _ int64) (*admin.DeadLetter, error) {
-	return nil, r.record(tenant)
-}
-
-func (r *tenantRecorder) MessageByID(_ context.Context, tenant, _ uuid.UUID) (*admin.Message, error) {
-	return nil, r.record(tenant)
-}
-
-func (r *tenantRecorder) Totals(_ context.Context, tenant uuid.UUID) (admin.Totals, error) {
-	return admin.Totals{}, r.record(tenant)
-}
-
-func (r *tenantRecorder) Activity(
-	_ context.Context, _ admin.Window, filter admin.SeriesFilter, _ []string,
-) ([]admin.ActivityPoint, error) {
-	if filter.Tenant == nil {
-		return nil, nil
-	}
-	return nil, r.record(*filter.Tenant)
-}
-
-func (r *tenantRecorder) SearchMessages(
-	_ context.Context, tenant uuid.UUID, _ admin.MessageSearch,
-) (*admin.SearchResult, error) {
-	return &admin.SearchResult{}, r.record(tenant)
-}
-
-func (r *tenantRecorder) MessageGroups(
-	_ context.Context, tenant uuid.UUID, _ admin.MessageGroupsQuery,
-) (*admin.MessageGroups, error) {
-	return nil, r.record(tenant)
-}
-
-func TestOptionalRoutesUseTheTenantOfTheToken(t *testing.T) {
+func TestManagementRoutesUseTheTenantOfTheToken(t *testing.T) {
 	t.Parallel()
-	server := setup(t, withTenantClaim).server
-	recorder := &tenantRecorder{}
-	server.parts.Purger = recorder
-	server.parts.Versions = recorder
-	server.parts.DeadLetters = recorder
-	server.parts.Messages = recorder
-	server.parts.Activity = recorder
-	server.router = newRouter(server.routes())
-
-	// send returns the tenants that the request reached.
-	send := func(role, method, path, body string) []uuid.UUID {
-		recorder.tenants = nil
-		r := httptest.NewRequest(method, "/api/v1/"+path, strings.NewReader(body))
-		r.Header.Set(authorizationHeader, tenantToken(t, role, ownTenant))
-		server.ServeHTTP(httptest.NewRecorder(), r)
-		return recorder.tenants
+	f := setup(t, withTenantClaim, withStoredMessages)
+	send := func(tenant, role, request string) *httptest.ResponseRecorder {
+		parts := append(strings.SplitN(request, " ", 3), "")
+		return f.do(parts[0], "/api/v1/"+parts[1], parts[2], authorizationHeader, tenantToken(t, role, tenant))
 	}
+	own := func(request string) string { return send(ownTenant, "admin", request).Body.String() }
 
-	for _, c := range []struct{ method, path, body, allowed, refused string }{
-		{"POST", "purge", `{"queue":"q"}`, "admin", "read-write"},
-		{"GET", "status/versions?queue=q", "", "read-only", "write-only"},
-		{"GET", "dlq/1", "", "read-only", "write-only"},
-		{"DELETE", "dlq/1", "", "read-write", "read-only"},
-		{"GET", "resources/messages/" + uuid.NewString(), "", "read-only", "write-only"},
-		{"GET", "resources/messages?key=k", "", "read-only", "write-only"},
-		{"GET", "status/message?id=t&partitionId=" + uuid.NewString(), "", "read-only", "write-only"},
-		{"GET", "resources/totals", "", "read-only", "write-only"},
-		{"GET", "analytics/activity", "", "read-only", "write-only"},
+	own(`POST configure {"queue":"q","options":{"retryLimit":0}}`)
+	own(`POST push {"items":[{"queue":"q","transactionId":"t","key":"k","payload":1},{"queue":"q","payload":2}]}`)
+	var popped struct {
+		Messages []struct{ ID, PartitionID, LeaseID string }
+	}
+	require.NoError(t, json.Unmarshal([]byte(own("GET pop/queue/q?batch=1")), &popped))
+	m := popped.Messages[0]
+	const failure = `POST ack {"transactionId":"t","partitionId":%q,"leaseId":%q,"status":"dlq"}`
+	require.Contains(t, own(fmt.Sprintf(failure, m.PartitionID, m.LeaseID)), `"dlq":true`)
+	_, err := f.parts.Reader.Refresh(t.Context())
+	require.NoError(t, err)
+	_, err = f.db.Pool().Exec(t.Context(),
+		`insert into waggle.queue_metric (minutes, bucket, queue_id, broker, push_messages)
+		select 1, date_trunc('minute', now() - interval '5 minutes'), id, '', 7 from waggle.queue`)
+	require.NoError(t, err)
+
+	// shows is a part of the response that only the owner gets.
+	for _, c := range []struct{ request, allowed, refused, shows string }{
+		{"GET resources/queues", "read-only", "write-only", `"name":"q"`},
+		{"GET resources/queues/q", "read-only", "write-only", `"name":"q"`},
+		{"GET status/versions?queue=q", "read-only", "write-only", `"versions"`},
+		{"GET dlq", "read-only", "write-only", `"transactionId":"t"`},
+		{"GET dlq/1", "read-only", "write-only", `"transactionId":"t"`},
+		{"GET resources/messages/" + m.ID, "read-only", "write-only", `"transactionId":"t"`},
+		{"GET resources/messages?key=k", "read-only", "write-only", `"transactionId":"t"`},
+		{"GET status/message?id=t&partitionId=" + m.PartitionID, "read-only", "write-only", `"groups"`},
+		{"GET resources/totals", "read-only", "write-only", `"queues":1`},
+		{"GET analytics/activity", "read-only", "write-only", `"pushed":7`},
+		{"DELETE dlq/1", "read-write", "read-only", `"transactionId":"t"`},
+		{`POST purge {"queue":"q"}`, "admin", "read-write", `"purged":2`},
+		{"DELETE resources/queues/q", "admin", "read-write", `"deleted":true`},
 	} {
-		want := []uuid.UUID{uuid.MustParse(ownTenant)}
-		require.Equal(t, want, send(c.allowed, c.method, c.path, c.body), "%s %s", c.method, c.path)
-		require.Empty(t, send(c.refused, c.method, c.path, c.body), "%s %s", c.method, c.path)
+		require.Equal(t, http.StatusForbidden, send(ownTenant, c.refused, c.request).Code, c.request)
+		require.NotContains(t, send(foreignTenant, c.allowed, c.request).Body.String(), c.shows, c.request)
+		assert.Contains(t, send(ownTenant, c.allowed, c.request).Body.String(), c.shows, c.request)
+	}
+}
+
+func TestAPurgeIsRefusedWithATrailingSlashOrAFilter(t *testing.T) {
+	t.Parallel()
+	f := setup(t, withTenantClaim)
+	purge := func(role, path, body string) int {
+		return f.do("POST", path, body, authorizationHeader, tenantToken(t, role, ownTenant)).Code
 	}
 
-	require.Empty(t, send("read-write", "POST", "purge/", `{"queue":"q"}`), "a trailing slash needs the same role")
-	require.Empty(t, send("admin", "POST", "purge", `{"queue":"q","partition":"p"}`), "a filter must not be ignored")
+	require.Contains(t, []int{403, 404}, purge("read-write", "/api/v1/purge/", `{"queue":"q"}`))
+	require.Equal(t, http.StatusBadRequest, purge("admin", "/api/v1/purge", `{"queue":"q","partition":"p"}`))
 }

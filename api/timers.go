@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/feature"
@@ -17,8 +18,13 @@ import (
 
 const maxTimerPrefix, maxTimerQueues = 128, 100
 
-func (s *Server) timerRoutes() []*route {
-	return []*route{
+// timerHandlers sets, shows and cancels timers.
+type timerHandlers struct {
+	timers *timer.Service
+}
+
+func (s *timerHandlers) timerRoutes() []*web.Route {
+	return []*web.Route{
 		timerFamily.route("/api/v1/timers", featureMethods{http.MethodPost: s.runTimers}),
 		timerFamily.route("/api/v1/timers/:queue/:timerKey", featureMethods{http.MethodGet: s.showTimer, http.MethodDelete: s.cancelTimer}),
 		timerFamily.route("/api/v1/timers/:queue", featureMethods{http.MethodGet: s.listTimers}),
@@ -26,24 +32,24 @@ func (s *Server) timerRoutes() []*route {
 	}
 }
 
-func (s *Server) runTimers(x *exchange, body []byte) error {
-	operations, err := readTimerOperations(body, maxTimerOperations, s.settings.StrictQueen)
+func (s *timerHandlers) runTimers(x *web.Exchange, body []byte) error {
+	operations, err := readTimerOperations(body, maxTimerOperations, x.StrictQueen())
 	if err != nil {
 		return err
 	}
 
-	if err := x.authorizeTimers(operations); err != nil {
+	if err := authorizeTimers(x, operations); err != nil {
 		return err
 	}
 
-	results, err := s.parts.Timers.Do(x.r.Context(), x.tenant, x.producerSub, operations)
+	results, err := s.timers.Do(x.Context(), x.Tenant, x.ProducerSub, operations)
 	if errors.Is(err, timer.ErrDisabled) && slices.ContainsFunc(operations, func(o timer.Operation) bool { return o.Cancel }) {
-		x.w.Header().Set("X-Queen-Timers-Hint", "send cancels in a request of their own")
+		x.W.Header().Set("X-Queen-Timers-Hint", "send cancels in a request of their own")
 	}
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		return append(appendObjects(dst, `{"results":`, len(results), func(dst []byte, i int) []byte { return appendTimerResult(dst, &results[i]) }), '}')
 	})
 }
@@ -71,64 +77,64 @@ func appendTimer(dst []byte, t *timer.Timer) []byte {
 	return appendTime(appendTime(dst, `,"createdAt":`, &t.CreatedAt), `,"updatedAt":`, &t.UpdatedAt)
 }
 
-func (x *exchange) timerID(field, key string) (timer.ID, error) {
-	err := cmp.Or(checkName("queue", x.names[0]), checkName(field, key))
-	return timer.ID{Tenant: x.tenant, Queue: x.names[0], Key: key}, timerFamily.invalid("bad_name", err)
+func readTimerID(x *web.Exchange, field, key string) (timer.ID, error) {
+	err := cmp.Or(checkName("queue", x.Names[0]), checkName(field, key))
+	return timer.ID{Tenant: x.Tenant, Queue: x.Names[0], Key: key}, timerFamily.invalid("bad_name", err)
 }
 
-func (s *Server) cancelTimer(x *exchange, _ []byte) error {
-	id, err := x.timerID("timerKey", x.names[1])
+func (s *timerHandlers) cancelTimer(x *web.Exchange, _ []byte) error {
+	id, err := readTimerID(x, "timerKey", x.Names[1])
 	if err != nil {
 		return err
 	}
-	message := broker.PushItem{Queue: id.Queue, TransactionID: parseQuery(x.r.URL.RawQuery).loose("txn")}
+	message := broker.PushItem{Queue: id.Queue, TransactionID: parseQuery(x.R.URL.RawQuery).loose("txn")}
 	cancel := []timer.Operation{{Cancel: true, Key: id.Key, Message: message}}
-	if err := x.authorizeTimers(cancel); err != nil {
+	if err := authorizeTimers(x, cancel); err != nil {
 		return err
 	}
-	results, err := s.parts.Timers.Do(x.r.Context(), x.tenant, x.producerSub, cancel)
+	results, err := s.timers.Do(x.Context(), x.Tenant, x.ProducerSub, cancel)
 	if err != nil {
 		return err
 	}
-	return x.answerTimerResult(&results[0])
+	return answerTimerResult(x, &results[0])
 }
 
-func (x *exchange) answerTimerResult(r *timer.Result) error {
-	return x.ok(func(dst []byte) []byte { return append(appendTimerResult(append(dst, '{'), r), '}') })
+func answerTimerResult(x *web.Exchange, r *timer.Result) error {
+	return x.OK(func(dst []byte) []byte { return append(appendTimerResult(append(dst, '{'), r), '}') })
 }
 
-func (s *Server) showTimer(x *exchange, _ []byte) error {
-	id, err := x.timerID("timerKey", x.names[1])
+func (s *timerHandlers) showTimer(x *web.Exchange, _ []byte) error {
+	id, err := readTimerID(x, "timerKey", x.Names[1])
 	if err != nil {
 		return err
 	}
-	ownOnly := !x.access.Allows(grant.ToInspect(id.Queue))
+	ownOnly := !x.Access.Allows(grant.ToInspect(id.Queue))
 	// Without a subject, the caller would also own the timers that were stored without authentication.
-	hasOwn := x.producerSub != "" && x.access.Allows(grant.ToProduce(id.Queue))
+	hasOwn := x.ProducerSub != "" && x.Access.Allows(grant.ToProduce(id.Queue))
 	if ownOnly && !hasOwn {
-		return x.access.Check(grant.ToInspect(id.Queue))
+		return x.Access.Check(grant.ToInspect(id.Queue))
 	}
-	t, err := s.parts.Timers.Get(x.r.Context(), id)
+	t, err := s.timers.Get(x.Context(), id)
 	if err != nil {
 		return err
 	}
-	if t == nil || ownOnly && string(t.ProducerSub) != x.producerSub {
-		x.json(http.StatusOK, []byte(`{"found":false}`))
+	if t == nil || ownOnly && string(t.ProducerSub) != x.ProducerSub {
+		x.JSON(http.StatusOK, []byte(`{"found":false}`))
 		return nil
 	}
-	message, err := s.parts.Timers.Unpack(t)
+	message, err := s.timers.Unpack(t)
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		dst = appendMetadata(appendTimer(append(dst, `{"found":true,`...), t), message.Metadata)
 		data := payload.JSON(message.Metadata.Encoding(), message.Payload)
 		return append(base64.StdEncoding.AppendEncode(append(dst, `,"payload":"`...), data), `"}`...)
 	})
 }
 
-func (s *Server) listTimers(x *exchange, _ []byte) error {
-	q := parseQuery(x.r.URL.RawQuery)
+func (s *timerHandlers) listTimers(x *web.Exchange, _ []byte) error {
+	q := parseQuery(x.R.URL.RawQuery)
 	switch mode := keyword(q.loose("mode")); {
 	case mode == "count":
 		return s.countTimers(x, q)
@@ -137,7 +143,7 @@ func (s *Server) listTimers(x *exchange, _ []byte) error {
 	case q["prefix"] != nil:
 		return feature.Refuse(http.StatusBadRequest, "timers_count_mode_required", "prefix needs mode=count; use after to start a list")
 	}
-	after, err := x.timerID("after", q.loose("after"))
+	after, err := readTimerID(x, "after", q.loose("after"))
 	if err != nil {
 		return err
 	}
@@ -145,11 +151,12 @@ func (s *Server) listTimers(x *exchange, _ []byte) error {
 	if state != "" && state != "dead" {
 		return timerFamily.invalidf("bad_state", "state must be dead, or be omitted")
 	}
-	timers, truncated, err := s.parts.Timers.List(x.r.Context(), after, clampPage(q.looseNumber("limit", defaultPage)), state == "dead")
+	timers, truncated,
+		err := s.timers.List(x.Context(), after, clampPage(q.looseNumber("limit", defaultPage)), state == "dead")
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		dst = appendObjects(dst, `{"rows":`, len(timers), func(dst []byte, i int) []byte {
 			after = timers[i].ID
 			return appendTimer(dst, timers[i])
@@ -158,17 +165,18 @@ func (s *Server) listTimers(x *exchange, _ []byte) error {
 	})
 }
 
-func (s *Server) listTimerQueues(x *exchange, _ []byte) error {
-	q := parseQuery(x.r.URL.RawQuery)
-	after := timer.ID{Tenant: x.tenant, Queue: q.loose("after")}
+func (s *timerHandlers) listTimerQueues(x *web.Exchange, _ []byte) error {
+	q := parseQuery(x.R.URL.RawQuery)
+	after := timer.ID{Tenant: x.Tenant, Queue: q.loose("after")}
 	if err := checkName("after", after.Queue); err != nil {
 		return timerFamily.invalid("bad_name", err)
 	}
-	summary, err := s.parts.Timers.Summarize(x.r.Context(), after, min(clampPage(q.looseNumber("limit", defaultPage)), maxTimerQueues))
+	summary, err := s.timers.Summarize(x.Context(), after,
+		min(clampPage(q.looseNumber("limit", defaultPage)), maxTimerQueues))
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte {
+	return x.OK(func(dst []byte) []byte {
 		dst = appendObjects(dst, `{"rows":`, len(summary.Queues), func(dst []byte, i int) []byte {
 			queue := &summary.Queues[i]
 			after.Queue = queue.Name
@@ -179,8 +187,8 @@ func (s *Server) listTimerQueues(x *exchange, _ []byte) error {
 	})
 }
 
-func (s *Server) countTimers(x *exchange, q query) error {
-	prefix, err := x.timerID("prefix", q.loose("prefix"))
+func (s *timerHandlers) countTimers(x *web.Exchange, q query) error {
+	prefix, err := readTimerID(x, "prefix", q.loose("prefix"))
 	switch {
 	case err != nil:
 		return err
@@ -191,9 +199,9 @@ func (s *Server) countTimers(x *exchange, q query) error {
 	case q["after"] != nil || q["limit"] != nil:
 		return feature.Refuse(http.StatusBadRequest, "timers_count_no_paging", "remove after and limit: mode=count has no pages")
 	}
-	count, err := s.parts.Timers.Count(x.r.Context(), prefix)
+	count, err := s.timers.Count(x.Context(), prefix)
 	if err != nil {
 		return err
 	}
-	return x.ok(func(dst []byte) []byte { return append(appendCount(dst, `{"count":`, count), '}') })
+	return x.OK(func(dst []byte) []byte { return append(appendCount(dst, `{"count":`, count), '}') })
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"waggle/api/jsonwire"
 	"waggle/feature"
 	"waggle/feature/timer"
 	"waggle/internal/domain/payload"
@@ -138,7 +139,7 @@ func readTimerPayload(o *timer.Operation, raw []byte, strictQueen bool) (err err
 	}
 	plain, err := timer.Payload(o.Message.Payload, o.Zstd)
 	if o.Size = len(plain); err == nil {
-		err = checkJSON(plain)
+		err = jsonwire.Check(plain)
 	}
 	if err != nil {
 		return timerFamily.invalid("bad_payload", fmt.Errorf("payload does not decode to a JSON value: %w", err))

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/feature/admin"
@@ -23,31 +24,38 @@ const (
 	maxPage = 10_000
 )
 
+// traceHandlers stores and lists what clients say of messages.
+type traceHandlers struct {
+	broker *broker.Broker
+	reader *admin.Reader
+}
+
 // writeTrace is POST /api/v1/traces.
-func (s *Server) writeTrace(x *exchange) {
-	b := x.readBody()
+func (s *traceHandlers) writeTrace(x *web.Exchange) {
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
-	defer b.release()
-	request, err := readTrace(b.data)
+	defer b.Release()
+	request, err := readTrace(b.Data)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
-	request.Tenant = x.tenant
-	id, err := s.parts.Broker.Trace(x.r.Context(), request)
+	request.Tenant = x.Tenant
+	id, err := s.broker.Trace(x.Context(), request)
 	switch {
-	case x.lacksGrant(err):
+	case x.LacksGrant(err):
 	case errors.Is(err, broker.ErrNoMessage):
-		x.answer(http.StatusNotFound, func(dst []byte) []byte {
+		x.Answer(http.StatusNotFound, func(dst []byte) []byte {
 			return append(dst, `{"success":false,"error":"Message not found"}`...)
 		})
 	case err != nil:
-		s.logger.Warn("trace failed", zap.String("code", "WG0510"), zap.String("request_id", x.requestID()), zap.Error(err))
-		x.failServer(failureText("trace failed", err), err)
+		x.Logger().Warn("trace failed", zap.String("code", "WG0510"), zap.String("request_id", x.RequestID()),
+			zap.Error(err))
+		x.FailServer(web.FailureText("trace failed", err), err)
 	default:
-		x.answer(http.StatusCreated, func(dst []byte) []byte {
+		x.Answer(http.StatusCreated, func(dst []byte) []byte {
 			dst = append(dst, `{"success":true,"traceId":`...)
 			return append(jsonwire.AppendUUID(dst, id), '}')
 		})
@@ -137,16 +145,16 @@ func scanTexts(scanner *jsonwire.Scanner) []string {
 }
 
 // listTraces is GET /api/v1/traces/:partitionId/:transactionId.
-func (s *Server) listTraces(x *exchange) {
+func (s *traceHandlers) listTraces(x *web.Exchange) {
 	var traces []admin.Trace
-	id, transaction := x.messageNames()
+	id, transaction := messageNames(x)
 	if partition, err := uuid.Parse(id); err == nil && len(transaction) <= maxTransactionID {
-		if traces, err = s.parts.Reads.Traces(x.r.Context(), x.tenant, partition, transaction); err != nil {
-			x.failBroker("list traces failed", err)
+		if traces, err = s.reader.Traces(x.Context(), x.Tenant, partition, transaction); err != nil {
+			x.FailBroker("list traces failed", err)
 			return
 		}
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"traces":[`...)
 		for i := range traces {
 			dst = appendSeparator(dst, i)
@@ -157,18 +165,18 @@ func (s *Server) listTraces(x *exchange) {
 }
 
 // listTracesByName is GET /api/v1/traces/by-name/:traceName.
-func (s *Server) listTracesByName(x *exchange) {
+func (s *traceHandlers) listTracesByName(x *web.Exchange) {
 	limit, offset := page(x, defaultTraces)
 	var traces []admin.Trace
 	var total int64
-	if len(x.names[0]) <= maxName { // no longer name can exist
+	if len(x.Names[0]) <= maxName { // no longer name can exist
 		var err error
-		if traces, total, err = s.parts.Reads.TracesNamed(x.r.Context(), x.tenant, x.names[0], limit, offset); err != nil {
-			x.failBroker("list traces failed", err)
+		if traces, total, err = s.reader.TracesNamed(x.Context(), x.Tenant, x.Names[0], limit, offset); err != nil {
+			x.FailBroker("list traces failed", err)
 			return
 		}
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"traces":[`...)
 		for i := range traces {
 			dst = appendSeparator(dst, i)
@@ -184,14 +192,14 @@ func (s *Server) listTracesByName(x *exchange) {
 }
 
 // listTraceNames is GET /api/v1/traces/names.
-func (s *Server) listTraceNames(x *exchange) {
+func (s *traceHandlers) listTraceNames(x *web.Exchange) {
 	limit, offset := page(x, defaultTraceNames)
-	names, total, err := s.parts.Reads.TraceNames(x.r.Context(), x.tenant, limit, offset)
+	names, total, err := s.reader.TraceNames(x.Context(), x.Tenant, limit, offset)
 	if err != nil {
-		x.failBroker("list trace names failed", err)
+		x.FailBroker("list trace names failed", err)
 		return
 	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
+	x.Answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendObjects(dst, `{"trace_names":`, len(names), func(dst []byte, i int) []byte {
 			dst = appendField(dst, `"trace_name":`, names[i].Name)
 			dst = appendCount(dst, `,"trace_count":`, names[i].Traces)
@@ -203,8 +211,8 @@ func (s *Server) listTraceNames(x *exchange) {
 }
 
 // page reads limit and offset of a management route.
-func page(x *exchange, otherwise int) (limit, offset int) {
-	q := parseQuery(x.r.URL.RawQuery)
+func page(x *web.Exchange, otherwise int) (limit, offset int) {
+	q := parseQuery(x.R.URL.RawQuery)
 	return min(q.looseNumber("limit", otherwise), maxPage), q.looseNumber("offset", 0)
 }
 

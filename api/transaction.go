@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
@@ -24,57 +25,57 @@ const maxOperations = 10_000
 const reasonBadRequest = "bad_request"
 
 // transaction is POST /api/v1/transaction. A rollback is an answer of status 200 like a commit.
-func (s *Server) transaction(x *exchange) {
+func (s *pushHandlers) transaction(x *web.Exchange) {
 	call := newCallID()
-	b := x.readBody()
+	b := x.ReadBody()
 	if b == nil {
 		return
 	}
 	// Payloads are cut from the body, so it is kept until they are stored.
-	defer b.release()
-	if err := checkJSON(b.data); err != nil {
-		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
+	defer b.Release()
+	if err := jsonwire.Check(b.Data); err != nil {
+		x.Fail(http.StatusBadRequest, badBody(err).Error(), "")
 		return
 	}
-	body, _ := objectOf(b.data)
-	t, err := x.readTransaction(body)
+	body, _ := objectOf(b.Data)
+	t, err := readTransaction(x, body)
 	if errors.As(err, new(*feature.Error)) {
-		x.failRiders(call, riders{}, err)
+		failRiders(x, call, riders{}, err)
 		return
 	}
 	if err != nil {
-		x.answerRollback(http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
+		answerRollback(x, http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
 		return
 	}
 	for _, operation := range t.Operations {
-		if operation.Push != nil && !x.may(grant.ToProduce(operation.Push.Queue)) {
+		if operation.Push != nil && !x.May(grant.ToProduce(operation.Push.Queue)) {
 			return
 		}
 	}
-	t.Tenant, t.ProducerSub = x.tenant, x.producerSub
-	riders, err := x.readRiders(body, &t.Transaction)
+	t.Tenant, t.ProducerSub = x.Tenant, x.ProducerSub
+	riders, err := s.readRiders(x, body, &t.Transaction)
 	if err != nil {
-		x.failRiders(call, riders, err)
+		failRiders(x, call, riders, err)
 		return
 	}
 	results, err := s.transact(x, &t)
 	var rollback *broker.Rollback
 	switch {
 	case riders.rolledBack(err):
-		x.failRiders(call, riders, riders.refusal())
+		failRiders(x, call, riders, riders.refusal())
 	case errors.As(err, &rollback):
-		x.answerRollback(http.StatusOK, call, rollback)
+		answerRollback(x, http.StatusOK, call, rollback)
 	case err != nil && len(t.delayed.pushes) > 0:
-		x.failRiders(call, riders, err)
+		failRiders(x, call, riders, err)
 	case err != nil:
-		x.failBroker("transaction failed", err)
+		x.FailBroker("transaction failed", err)
 	default:
 		for i := range results {
 			if t.Operations[i].Push == nil && t.Operations[i].Ack.Result != "" && !results[i].ResultStored {
-				x.warnOfDroppedResult()
+				warnOfDroppedResult(x)
 			}
 		}
-		x.answer(http.StatusOK, func(dst []byte) []byte {
+		x.Answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendID(dst, `{"transactionId":`, call)
 			dst = append(dst, `,"success":true,"results":[`...)
 			for i := range results {
@@ -95,8 +96,8 @@ func newCallID() uuid.UUID {
 	return id
 }
 
-func (x *exchange) answerRollback(status int, call uuid.UUID, rollback *broker.Rollback) {
-	x.answer(status, func(dst []byte) []byte { return append(appendRollback(dst, call, rollback), '}') })
+func answerRollback(x *web.Exchange, status int, call uuid.UUID, rollback *broker.Rollback) {
+	x.Answer(status, func(dst []byte) []byte { return append(appendRollback(dst, call, rollback), '}') })
 }
 
 func appendRollback(dst []byte, call uuid.UUID, rollback *broker.Rollback) []byte {
@@ -122,16 +123,8 @@ func appendOperationResult(dst []byte, index int, operation *broker.Operation, r
 	return append(result.appendTimer(dst), '}')
 }
 
-// checkJSON holds a body against the strict grammar before it is read with a laxer parser.
-func checkJSON(data []byte) error {
-	var scanner jsonwire.Scanner
-	scanner.Reset(data)
-	scanner.Raw()
-	return scanner.End()
-}
-
 // readTransaction reads the pushes and acks. Its errors are texts for the client.
-func (x *exchange) readTransaction(body object) (t transactionRequest, err error) {
+func readTransaction(x *web.Exchange, body object) (t transactionRequest, err error) {
 	operations, ok := arrayOf(body["operations"], maxOperations)
 	if !ok {
 		return t, errors.New("transaction requires an operations array")
@@ -142,24 +135,16 @@ func (x *exchange) readTransaction(body object) (t transactionRequest, err error
 	if err := transactionFields.check(body); err != nil {
 		return t, err
 	}
-	for _, rider := range []string{"kv", "timers"} {
-		if !x.server.hasRiders() && hasRider(body[rider]) {
-			return t, fmt.Errorf("%s is not supported by this server: the transaction was not applied", rider)
-		}
-	}
 	if t.RequiredLeases, err = body.texts("requiredLeases"); err != nil {
 		return t, err
 	}
 	for i, raw := range operations {
-		if err := x.readOperation(raw, &t); err != nil {
+		if err := readOperation(x, raw, &t); err != nil {
 			return t, fmt.Errorf("operations[%d]%w", i, err)
 		}
 		if len(t.Operations) > maxOperations {
 			return t, fmt.Errorf("operations contain more than %d pushed items and acks", maxOperations)
 		}
-	}
-	if len(t.delayed.pushes) > 0 && x.server.parts.Timers == nil {
-		return t, errors.New(delayUnsupported)
 	}
 	return t, nil
 }
@@ -169,7 +154,7 @@ func emptyArray(raw string) bool {
 	return ok && len(items) == 0
 }
 
-func (x *exchange) readOperation(raw json.RawMessage, t *transactionRequest) error {
+func readOperation(x *web.Exchange, raw json.RawMessage, t *transactionRequest) error {
 	fields, ok := objectOf(raw)
 	if !ok {
 		return errors.New(" must be an object")
@@ -180,9 +165,9 @@ func (x *exchange) readOperation(raw json.RawMessage, t *transactionRequest) err
 	}
 	switch *kind {
 	case "push":
-		return x.readPushOperation(fields, t)
+		return readPushOperation(x, fields, t)
 	case "ack":
-		ack, err := x.readAckOperation(fields)
+		ack, err := readAckOperation(x, fields)
 		if err != nil {
 			return fmt.Errorf(".%w", err)
 		}
@@ -193,13 +178,13 @@ func (x *exchange) readOperation(raw json.RawMessage, t *transactionRequest) err
 }
 
 // readPushOperation takes the items of a push, or the flat form of one.
-func (x *exchange) readPushOperation(fields object, t *transactionRequest) error {
+func readPushOperation(x *web.Exchange, fields object, t *transactionRequest) error {
 	list := fields["items"]
 	if list == nil || string(list) == "null" {
 		if err := flatPushFields.check(fields); err != nil {
 			return fmt.Errorf(".%w", err)
 		}
-		if err := x.addPush(fields, t); err != nil {
+		if err := addPush(x, fields, t); err != nil {
 			return fmt.Errorf(".%w", err)
 		}
 		return nil
@@ -219,7 +204,7 @@ func (x *exchange) readPushOperation(fields object, t *transactionRequest) error
 		if err := transactionItemFields.check(fields); err != nil {
 			return fmt.Errorf(".items[%d].%w", k, err)
 		}
-		if err := x.addPush(fields, t); err != nil {
+		if err := addPush(x, fields, t); err != nil {
 			return fmt.Errorf(".items[%d].%w", k, err)
 		}
 	}
@@ -229,12 +214,12 @@ func (x *exchange) readPushOperation(fields object, t *transactionRequest) error
 var emptyPayload = []byte("{}")
 
 // ignoredData describes the field data of an item whose payload replaces it, or returns nil.
-func ignoredData(fields object) *ignoredError {
+func ignoredData(fields object) *web.IgnoredError {
 	data, payload := fields["data"], fields["payload"]
 	if isAbsent(data) || payload == nil || bytes.Equal(data, payload) {
 		return nil
 	}
-	return withoutEffect("data", "beside payload", "send only one of them")
+	return web.WithoutEffect("data", "beside payload", "send only one of them")
 }
 
 // readBundleItem reads an item that a transaction or a stream pushes.
@@ -299,7 +284,7 @@ func optionalPayload(metadata segment.Metadata, data, encoded []byte) ([]byte, e
 	return stored, err
 }
 
-func (x *exchange) readAckOperation(fields object) (o broker.Operation, err error) {
+func readAckOperation(x *web.Exchange, fields object) (o broker.Operation, err error) {
 	if err := ackOperationFields.check(fields); err != nil {
 		return o, err
 	}
@@ -343,11 +328,11 @@ func (x *exchange) readAckOperation(fields object) (o broker.Operation, err erro
 		return o, err
 	}
 
-	var badStatus, badSequential, badBackoff *ignoredError
+	var badStatus, badSequential, badBackoff *web.IgnoredError
 	if status != nil {
 		o.Ack.Status, badStatus = ackStatus(*status)
 	}
 	o.Ack.Sequential, badSequential = ackFlag("sequential", fields["sequential"])
 	o.Ack.PreferQueueBackoff, badBackoff = ackFlag("preferQueueBackoff", fields["preferQueueBackoff"])
-	return o, x.refusal(cmp.Or(badStatus, badSequential, badBackoff, ignoredInAck(o.Ack, status != nil)))
+	return o, x.Refusal(cmp.Or(badStatus, badSequential, badBackoff, ignoredInAck(o.Ack, status != nil)))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/feature/timer"
 )
@@ -22,8 +23,8 @@ type operationResult struct {
 }
 
 // addPush reads one push item into the transaction.
-func (x *exchange) addPush(fields object, t *transactionRequest) error {
-	if err := x.refusal(ignoredData(fields)); err != nil {
+func addPush(x *web.Exchange, fields object, t *transactionRequest) error {
+	if err := x.Refusal(ignoredData(fields)); err != nil {
 		return err
 	}
 	item, err := readBundleItem(fields)
@@ -39,7 +40,7 @@ func (x *exchange) addPush(fields object, t *transactionRequest) error {
 		return fmt.Errorf("delayMs or deliverAt is set on more than %d items; split the transaction", timer.MaxPushes)
 	}
 	if len(t.delayed.pushes) > before && item.TraceID != uuid.Nil {
-		x.warn("field", "traceId", "is ignored on a delayed item; use a header")
+		x.Warn("field", "traceId", "is ignored on a delayed item; use a header")
 	}
 
 	t.Operations = append(t.Operations, broker.Operation{Push: item})
@@ -47,10 +48,10 @@ func (x *exchange) addPush(fields object, t *transactionRequest) error {
 }
 
 // transact commits the transaction. Its delayed items become timers.
-func (s *Server) transact(x *exchange, t *transactionRequest) ([]operationResult, error) {
-	ctx := x.r.Context()
+func (s *pushHandlers) transact(x *web.Exchange, t *transactionRequest) ([]operationResult, error) {
+	ctx := x.Context()
 	if len(t.delayed.pushes) == 0 {
-		results, err := s.parts.Broker.Transact(ctx, t.Transaction)
+		results, err := s.plane.Transact(ctx, t.Transaction)
 		return withoutTimers(results), err
 	}
 
@@ -61,11 +62,11 @@ func (s *Server) transact(x *exchange, t *transactionRequest) ([]operationResult
 		rest.Riders = append(rest.Riders, rider)
 
 		var err error
-		others, err = s.parts.Broker.Transact(ctx, rest)
+		others, err = s.plane.Transact(ctx, rest)
 		return err
 	}
 
-	pushed, err := s.parts.Timers.PushWith(ctx, t.Tenant, t.ProducerSub, t.delayed.pushes, commit)
+	pushed, err := s.timers.PushWith(ctx, t.Tenant, t.ProducerSub, t.delayed.pushes, commit)
 	if err != nil {
 		return nil, err
 	}

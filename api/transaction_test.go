@@ -77,15 +77,14 @@ func TestBadTransactions(t *testing.T) {
 		return nil, nil
 	}
 	for body, says := range map[string]string{
-		`{}`:                  "transaction requires an operations array",
-		`[]`:                  "transaction requires an operations array",
-		`{"operations":null}`: "transaction requires an operations array",
-		`{"operations":{}}`:   "transaction requires an operations array",
-		`{"operations":[],"kv":[{"op":"get","ns":"a","key":"b"}]}`:                                                          "kv is not supported",
-		`{"operations":[],"timers":{}}`:                                                                                     "timers is not supported",
-		`{"operations":[1]}`:                                                                                                "operations[0] must be an object",
-		`{"operations":[{"type":"nack"}]}`:                                                                                  "only push and ack operations are supported",
-		`{"operations":[{}]}`:                                                                                               "operations[0].type is required",
+		`{}`:                               "transaction requires an operations array",
+		`[]`:                               "transaction requires an operations array",
+		`{"operations":null}`:              "transaction requires an operations array",
+		`{"operations":{}}`:                "transaction requires an operations array",
+		`{"operations":[],"timers":{}}`:    "operations must be an array",
+		`{"operations":[1]}`:               "operations[0] must be an object",
+		`{"operations":[{"type":"nack"}]}`: "only push and ack operations are supported",
+		`{"operations":[{}]}`:              "operations[0].type is required",
 		`{"operations":[{"type":"ack","partitionId":"p"}]}`:                                                                 "operations[0].transactionId is required",
 		`{"operations":[{"type":"ack","transactionId":"t"}]}`:                                                               "operations[0].partitionId is required",
 		`{"operations":[{"type":"ack","transactionId":"t","partitionId":"p","leaseId":5}]}`:                                 "operations[0].leaseId",

@@ -1,50 +1,37 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"net/http"
 
-	"github.com/google/uuid"
-
+	"waggle/api/internal/web"
+	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/internal/domain/grant"
 )
 
-// topicUnmarker is the optional part of a Broker that removes a queue's Kafka mark.
-type topicUnmarker interface {
-	UnmarkTopic(ctx context.Context, tenant uuid.UUID, queue string) (removed bool, err error)
-}
-
-var _ topicUnmarker = (*broker.Broker)(nil)
-
 // unmarkQueue is POST /api/v1/unmark.
-func (s *Server) unmarkQueue(x *exchange) {
+func (s *queueHandlers) unmarkQueue(x *web.Exchange) {
 	queue, ok := parseBody(x, readUnmark)
-	if !ok || !x.may(grant.ToManage(queue)) {
-		return
-	}
-	unmarker, ok := s.parts.Broker.(topicUnmarker)
-	if !ok {
-		noSuchRoute(x)
+	if !ok || !x.May(grant.ToManage(queue)) {
 		return
 	}
 
-	removed, err := unmarker.UnmarkTopic(x.r.Context(), x.tenant, queue)
+	removed, err := s.broker.UnmarkTopic(x.Context(), x.Tenant, queue)
 	switch {
 	case errors.Is(err, broker.ErrUnknownTopic):
-		x.fail(http.StatusNotFound, "Queue not found", "queue_not_found")
+		x.Fail(http.StatusNotFound, "Queue not found", "queue_not_found")
 	case errors.Is(err, broker.ErrTopicInUse):
-		x.fail(http.StatusConflict, err.Error(), "topic_in_use")
+		x.Fail(http.StatusConflict, err.Error(), "topic_in_use")
 	case err != nil:
-		x.failBroker("Kafka mark not removed", err)
+		x.FailBroker("Kafka mark not removed", err)
 	default:
-		x.marshal(map[string]bool{"unmarked": removed}, nil)
+		x.Marshal(map[string]bool{"unmarked": removed}, nil)
 	}
 }
 
 func readUnmark(data []byte) (string, error) {
-	if err := checkJSON(data); err != nil {
+	if err := jsonwire.Check(data); err != nil {
 		return "", badBody(err)
 	}
 	fields, _ := objectOf(data)

@@ -1,21 +1,13 @@
 package api
 
 import (
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/internal/domain/ineffective"
 )
 
-// warnOfOptions adds warnings of package ineffective, which contain no text from the request.
-func (x *exchange) warnOfOptions(warnings []string) {
-	for _, warning := range warnings {
-		if !x.hasAllWarnings() {
-			x.w.Header().Add(warningHeader, warning)
-		}
-	}
-}
-
-func (x *exchange) warnOfGroupSettings(s broker.GroupSettings) {
-	x.warnOfOptions(ineffectiveSettings(s))
+func warnOfGroupSettings(x *web.Exchange, s broker.GroupSettings) {
+	x.WarnOfOptions(ineffectiveSettings(s))
 }
 
 func ineffectiveSettings(s broker.GroupSettings) []string {

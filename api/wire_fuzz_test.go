@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/feature/pushitem"
 )
 
 // FuzzWire sends any members in a push item. An accepted item must be valid, and a push of how it is shown must store
@@ -33,7 +35,7 @@ func FuzzWire(f *testing.F) {
 			return
 		}
 		sent := &items[0]
-		require.NoError(t, CheckItem(sent))
+		require.NoError(t, pushitem.Check(sent))
 
 		shown := appendData([]byte(`{"items":[{"queue":"q","payload":`), sent.Metadata, sent.Payload)
 		shown = append(appendMetadata(shown, sent.Metadata), "}]}"...)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 
+	"waggle/api/internal/web"
 	"waggle/broker"
 	"waggle/client"
 	"waggle/feature/workerfilter"
@@ -17,26 +18,27 @@ import (
 // maxAnnouncementBytes leaves room for a filter in which every character is escaped.
 const maxAnnouncementBytes = 64 << 10
 
-func (s *Server) workerFilterRoutes() []*route {
-	methods := map[string]handler{
+func (s *groupHandlers) workerFilterRoutes() []*web.Route {
+	methods := map[string]web.Handler{
 		http.MethodGet: s.listWorkerFilters, http.MethodHead: s.listWorkerFilters, http.MethodPost: s.announceFilter,
 	}
-	return []*route{{pattern: "/api/v1/resources/worker-filters", scoped: true, methods: methods}}
+	return []*web.Route{{Pattern: "/api/v1/resources/worker-filters", Scoped: true, Methods: methods}}
 }
 
 // listWorkerFilters is GET /api/v1/resources/worker-filters.
-func (s *Server) listWorkerFilters(x *exchange) {
-	queue, group, ok := x.groupInQuery()
-	if !ok || !x.may(grant.ToInspectGroup(queue, group)) {
+func (s *groupHandlers) listWorkerFilters(x *web.Exchange) {
+	queue, group, ok := groupInQuery(x)
+	if !ok || !x.May(grant.ToInspectGroup(queue, group)) {
 		return
 	}
-	x.writeWorkerFilters(s.parts.WorkerFilters.List(x.r.Context(), x.tenant, queue, group))
+	filters, err := s.workerFilters.List(x.Context(), x.Tenant, queue, group)
+	writeWorkerFilters(x, filters, err)
 }
 
 // announceFilter is POST /api/v1/resources/worker-filters.
-func (s *Server) announceFilter(x *exchange) {
-	queue, group, ok := x.groupInQuery()
-	if !ok || !x.may(grant.ToConsume(queue, group)) {
+func (s *groupHandlers) announceFilter(x *web.Exchange) {
+	queue, group, ok := groupInQuery(x)
+	if !ok || !x.May(grant.ToConsume(queue, group)) {
 		return
 	}
 	own, ok := parseBody(x, readAnnouncement)
@@ -45,33 +47,34 @@ func (s *Server) announceFilter(x *exchange) {
 	}
 	if own.Join != nil {
 		s.joinGroup(x, workerfilter.Joiner{
-			Tenant: x.tenant, Queue: queue, Group: group, Filter: own.GroupFilter, JoinOptions: *own.Join,
+			Tenant: x.Tenant, Queue: queue, Group: group, Filter: own.GroupFilter, JoinOptions: *own.Join,
 		})
 		return
 	}
 
-	name := x.consumer().Name
-	x.writeWorkerFilters(s.parts.WorkerFilters.Announce(x.r.Context(), x.tenant, queue, group, name, own.GroupFilter))
+	name := consumerOf(x).Name
+	filters, err := s.workerFilters.Announce(x.Context(), x.Tenant, queue, group, name, own.GroupFilter)
+	writeWorkerFilters(x, filters, err)
 }
 
-func (s *Server) joinGroup(x *exchange, joiner workerfilter.Joiner) {
-	stored, err := s.parts.WorkerFilters.Join(x.r.Context(), joiner)
+func (s *groupHandlers) joinGroup(x *web.Exchange, joiner workerfilter.Joiner) {
+	stored, err := s.workerFilters.Join(x.Context(), joiner)
 	switch {
 	case err == nil:
-		x.marshal(client.WorkerFilters{Stored: stored, Workers: []client.WorkerFilter{}, Joined: true}, nil)
+		x.Marshal(client.WorkerFilters{Stored: stored, Workers: []client.WorkerFilter{}, Joined: true}, nil)
 	case errors.Is(err, workerfilter.ErrInvalid):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	default:
-		s.failConfigureGroup(x, err)
+		failConfigureGroup(x, err)
 	}
 }
 
 // configureFiltered is ConfigureGroup, and tells the registry who has set a filter.
-func (s *Server) configureFiltered(ctx context.Context, groups groupConfigurer, request broker.ConfigureGroupRequest,
+func (s *groupHandlers) configureFiltered(ctx context.Context, request broker.ConfigureGroupRequest,
 ) (broker.GroupSettings, error) {
-	registry := s.parts.WorkerFilters
-	if registry == nil || request.Topics == nil && request.Filter == nil {
-		return groups.ConfigureGroup(ctx, request)
+	registry := s.workerFilters
+	if request.Topics == nil && request.Filter == nil {
+		return s.broker.ConfigureGroup(ctx, request)
 	}
 
 	group := cmp.Or(request.Group, broker.QueueMode)
@@ -83,10 +86,10 @@ func (s *Server) configureFiltered(ctx context.Context, groups groupConfigurer, 
 		if err != nil {
 			return broker.GroupSettings{}, err
 		}
-		return groups.ConfigureGroup(ctx, request)
+		return s.broker.ConfigureGroup(ctx, request)
 	}
 
-	settings, err := groups.ConfigureGroup(ctx, request)
+	settings, err := s.broker.ConfigureGroup(ctx, request)
 	if err != nil {
 		return settings, err
 	}
@@ -125,8 +128,8 @@ func readAnnouncement(data []byte) (own announcement, err error) {
 }
 
 // groupInQuery returns the parameters queue and group. After false, the request is answered.
-func (x *exchange) groupInQuery() (queue, group string, ok bool) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func groupInQuery(x *web.Exchange) (queue, group string, ok bool) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
 	queue = parameters.text("queue")
 	group = cmp.Or(groupName(parameters.text("group")), broker.QueueMode)
 
@@ -135,20 +138,20 @@ func (x *exchange) groupInQuery() (queue, group string, ok bool) {
 		err = errors.New("queue is required")
 	}
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	}
 	return queue, group, err == nil
 }
 
-func (x *exchange) writeWorkerFilters(filters client.WorkerFilters, err error) {
+func writeWorkerFilters(x *web.Exchange, filters client.WorkerFilters, err error) {
 	switch {
 	case err == nil:
-		x.marshal(filters, nil)
+		x.Marshal(filters, nil)
 	case errors.Is(err, workerfilter.ErrInvalid):
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.Fail(http.StatusBadRequest, err.Error(), "")
 	case errors.Is(err, workerfilter.ErrNoGroup):
-		x.fail(http.StatusNotFound, err.Error(), "group_not_found")
+		x.Fail(http.StatusNotFound, err.Error(), "group_not_found")
 	default:
-		x.failBroker("check worker filters failed", err)
+		x.FailBroker("check worker filters failed", err)
 	}
 }

@@ -91,18 +91,20 @@ func (n *Node) serve(ctx context.Context) error {
 	}
 	plane, spool := n.dataPlane()
 	handler, err := api.New(n.apiSettings(), api.Parts{
-		APIKeys: n.apiKeys, Waits: n.waits,
+		DataPlane: plane, Health: (*health)(n), Draining: n.draining.Load,
+		Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 
-		Auth: n.authOnce(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
-		Connectors: n.connectors(), KV: features.kv, Timers: features.timers, Schedules: features.schedules,
-		GroupActivity: groupstats.Reader{DB: n.db}, Declarations: n.broker,
-		WorkerFilters: &workerfilter.Registry{DB: n.db, Groups: n.broker}, Freshness: n.startFreshness(),
+		Auth: n.authOnce(), Gate: features.gate, Spool: spool, Tracer: n.tracer,
+		AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),
 
-		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, DeadLetters: reader, Messages: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
-		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
-		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(), Audit: n.audit,
-		Compaction: features.compaction, Settler: n.db, AckPopper: n.broker, Jobs: features.jobs, JobLeases: n.broker,
-		Tasks: features.tasks, Flows: features.flows, Steps: features.steps, Gate: features.gate,
+		Broker: n.broker, Reader: reader, Waits: n.waits, Settler: n.db, Audit: n.audit,
+		Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Process: queen, Maintenance: (*maintenance)(n),
+		Switches: (*maintenance)(n), SpoolRegistry: n.db, Connectors: n.connectors(),
+
+		APIKeys: n.apiKeys, Compaction: features.compaction, Ephemeral: n.ephemeral, Flows: features.flows,
+		Freshness: n.startFreshness(), GroupActivity: groupstats.Reader{DB: n.db}, Jobs: features.jobs,
+		KV: features.kv, Schedules: features.schedules, Steps: features.steps, Tasks: features.tasks,
+		Timers: features.timers, WorkerFilters: &workerfilter.Registry{DB: n.db, Groups: n.broker},
 	})
 	if err != nil {
 		return err

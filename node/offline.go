@@ -125,17 +125,12 @@ func (n *Node) serveSpoolOnly() error {
 	sources := host.NewSpoolOnly(n.reloads.file, n.spool, n.logger, len(n.config.encryptionKeys) > 0)
 	n.reloads.spoolOnly = sources.Host
 
-	// The server's other routes are never reached, so the parts that only they use need not work yet.
-	server, err := api.New(n.apiSettings(), api.Parts{
+	// The server's other routes are never reached, so it lacks the parts that only they use.
+	server, err := api.NewPartial(n.apiSettings(), api.Parts{
 		Auth:           n.authOnce(),
-		Broker:         n.spool,
+		DataPlane:      n.spool,
 		Spool:          spoolControl{n.spool, n},
 		Connectors:     sources,
-		Reads:          struct{ api.Reads }{},
-		Cluster:        struct{ api.Cluster }{},
-		Mesh:           struct{ api.Mesh }{},
-		Maintenance:    struct{ api.Maintenance }{},
-		Process:        struct{ api.Process }{},
 		Health:         (*health)(n),
 		Draining:       n.draining.Load,
 		Gatherer:       metrics,

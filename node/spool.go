@@ -140,7 +140,7 @@ func (n *Node) connectors() api.Connectors {
 }
 
 // dataPlane returns the broker behind its spool, if it has one.
-func (n *Node) dataPlane() (api.Broker, api.Spool) {
+func (n *Node) dataPlane() (api.DataPlane, api.Spool) {
 	if n.spool == nil {
 		return n.broker, nil
 	}

@@ -32,7 +32,7 @@ const longWait = 2 * time.Second
 
 // Direct implements client.Direct for one tenant.
 type Direct struct {
-	Broker api.Broker
+	Broker api.DataPlane
 	Tenant uuid.UUID
 	// MaxBytes limits the payloads of one push.
 	MaxBytes int64
@@ -91,11 +91,6 @@ func seconds(d time.Duration) int {
 	return int(min(max(d/time.Second, 1), math.MaxInt32))
 }
 
-// filterVersioner is the optional part of a broker that knows the filters of groups.
-type filterVersioner interface {
-	FilterVersion(request *broker.PopRequest) string
-}
-
 // Pop implements client.Direct.
 func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer, error) {
 	request := broker.PopRequest{
@@ -127,9 +122,7 @@ func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer
 		return nil, err
 	}
 	answer, err := d.Broker.Pop(ctx, request)
-	if filters, ok := d.Broker.(filterVersioner); ok {
-		filterhint.Report(ctx, filters.FilterVersion(&request))
-	}
+	filterhint.Report(ctx, d.Broker.FilterVersion(&request))
 	if answer != nil {
 		defer answer.Release()
 	}
@@ -270,7 +263,7 @@ func (d Direct) Ack(ctx context.Context, group string, acks []client.Ack) ([]cli
 
 // Extend implements client.Direct.
 func (d Direct) Extend(ctx context.Context, lease string, by time.Duration) (client.Extension, error) {
-	r, err := d.Broker.Extend(ctx, d.Tenant, lease, max(seconds(by), 1))
+	r, _, err := d.Broker.ExtendJobs(ctx, d.Tenant, lease, max(seconds(by), 1), nil)
 	if err != nil {
 		return client.Extension{}, failure("extend", http.StatusInternalServerError, err)
 	}

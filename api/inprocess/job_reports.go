@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/api"
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/lib/jsonscan"
@@ -28,13 +27,7 @@ func (d Direct) ExtendJobs(
 		return client.Renewal{}, failure("extend", http.StatusBadRequest, err)
 	}
 
-	leases, ok := d.Broker.(api.JobLeases)
-	if !ok {
-		extension, err := d.Extend(ctx, lease, by)
-		return client.Renewal{Extension: extension, ProgressDropped: len(progress) > 0}, err
-	}
-
-	extended, found, err := leases.ExtendJobs(ctx, d.Tenant, lease, max(seconds(by), 1), reports)
+	extended, found, err := d.Broker.ExtendJobs(ctx, d.Tenant, lease, max(seconds(by), 1), reports)
 	if err != nil {
 		return client.Renewal{}, failure("extend", http.StatusInternalServerError, err)
 	}

@@ -20,7 +20,7 @@ import (
 // watchedPops is a broker without messages. It reports the timeout of the first pop, and the error of its context
 // when it returns.
 type watchedPops struct {
-	api.Broker
+	api.DataPlane
 	began chan time.Duration
 	ended chan error
 }
@@ -38,6 +38,8 @@ func (w watchedPops) Pop(ctx context.Context, request broker.PopRequest) (*broke
 	offer(w.ended, ctx.Err())
 	return nil, nil
 }
+
+func (watchedPops) FilterVersion(*broker.PopRequest) string { return "" }
 
 func offer[T any](c chan<- T, value T) {
 	select {

@@ -24,6 +24,7 @@ import (
 
 	"waggle/api"
 	"waggle/broker"
+	"waggle/internal/domain/longpoll"
 	"waggle/node"
 )
 
@@ -33,10 +34,7 @@ import (
 func ServeNoStore(ctx context.Context, lifeline io.Reader, out io.Writer) error {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector())
-	handler, err := api.New(api.Settings{}, api.Parts{
-		Broker: &forgetfulBroker{}, Reads: nothingStored{}, Cluster: nothingStored{}, Health: nothingStored{}, Maintenance: nothingStored{}, Mesh: noMesh{}, Process: nothingStored{},
-		Draining: func() bool { return false }, Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
-	})
+	handler, err := newBareServer(&forgetfulBroker{}, registry)
 	if err != nil {
 		return fmt.Errorf("create HTTP server: %w", err)
 	}
@@ -62,13 +60,21 @@ func ServeNoStore(ctx context.Context, lifeline io.Reader, out io.Writer) error 
 	return nil
 }
 
+// newBareServer serves the messages of a data plane, and the routes with which clients check a broker.
+func newBareServer(plane api.DataPlane, registry *prometheus.Registry) (*api.Server, error) {
+	return api.NewPartial(api.Settings{}, api.Parts{
+		DataPlane: plane, Cluster: nothingStored{}, Health: nothingStored{}, Waits: longpoll.NewRegistry(noPeers{}),
+		Draining: func() bool { return false }, Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
+	})
+}
+
 // forgetfulBroker answers as a broker does that has stored everything.
 type forgetfulBroker struct {
-	api.Broker
+	api.DataPlane
 	pushed atomic.Uint64
 }
 
-// Push implements api.Broker.
+// Push implements api.DataPlane.
 func (b *forgetfulBroker) Push(_ context.Context, _ uuid.UUID, _ string, items []broker.PushItem) []broker.PushResult {
 	results := make([]broker.PushResult, len(items))
 	millis := uint64(time.Now().UnixMilli())
@@ -83,23 +89,21 @@ func (b *forgetfulBroker) Push(_ context.Context, _ uuid.UUID, _ string, items [
 	return results
 }
 
-// nothingStored is the rest of what the HTTP side stands on. A benchmark asks nothing of its embedded parts.
-type nothingStored struct {
-	api.Reads
-	api.Maintenance
-	api.Process
-	api.Cluster
-}
+// nothingStored is a healthy cluster without members. A benchmark asks nothing else of it.
+type nothingStored struct{ api.Cluster }
 
 func (nothingStored) View() api.ClusterView          { return api.ClusterView{} }
-func (nothingStored) Exchange() *api.Exchange        { return nil }
-func (nothingStored) Leader() *api.Leader            { return nil }
-func (nothingStored) Mesh() api.MeshStatus           { return api.MeshStatus{} }
 func (nothingStored) Database(context.Context) error { return nil }
 func (nothingStored) Readiness() api.Readiness       { return api.Readiness{Ready: true} }
 
-// noMesh stands for the mesh in the same way.
-type noMesh struct{ api.Mesh }
+// noPeers are the peers of a broker that is alone.
+type noPeers struct{}
+
+// AllowsLong implements longpoll.Peers.
+func (noPeers) AllowsLong() bool { return false }
+
+// Forward implements longpoll.Peers.
+func (noPeers) Forward(longpoll.Key) {}
 
 // noStore is the process of the no-store yardstick: apart from the generator, as a broker is.
 type noStore struct {

@@ -19,7 +19,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
-	"go.uber.org/zap"
 
 	"waggle/api"
 	"waggle/broker"
@@ -42,7 +41,7 @@ func TestMain(m *testing.M) {
 // memory is a cluster's data plane in memory: queue mode only, one lease per partition, no expiry. Several brokers may
 // share one. A change wakes one parked pop of its queue; the others look again by themselves.
 type memory struct {
-	api.Broker
+	api.DataPlane
 	mu         sync.Mutex // guards what follows
 	partitions []*memoryPartition
 	byName     map[string]*memoryPartition
@@ -141,6 +140,8 @@ func (m *memory) take(r broker.PopRequest) (*broker.PopAnswer, <-chan struct{}) 
 	return answer, nil
 }
 
+func (m *memory) FilterVersion(*broker.PopRequest) string { return "" }
+
 func (m *memory) GiveBack(*broker.PopAnswer) {}
 
 func (m *memory) Ack(_ context.Context, _ uuid.UUID, _ string, items []broker.AckItem) []broker.AckResult {
@@ -167,6 +168,13 @@ func (m *memory) Ack(_ context.Context, _ uuid.UUID, _ string, items []broker.Ac
 	return results
 }
 
+func (m *memory) AckAndPop(ctx context.Context, group string, items []broker.AckItem, r broker.PopRequest,
+) ([]broker.AckResult, *broker.PopAnswer, error) {
+	results := m.Ack(ctx, r.Tenant, group, items)
+	answer, err := m.Pop(ctx, r)
+	return results, answer, err
+}
+
 // Transact has nothing to undo: what it is given is right.
 func (m *memory) Transact(ctx context.Context, t broker.Transaction) ([]broker.OperationResult, error) {
 	var items []broker.PushItem
@@ -187,7 +195,7 @@ func (m *memory) Transact(ctx context.Context, t broker.Transaction) ([]broker.O
 	return make([]broker.OperationResult, len(t.Operations)), nil
 }
 
-func (m *memory) DeleteQueue(_ context.Context, _ uuid.UUID, queue string) (bool, error) {
+func (m *memory) deleteQueue(queue string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var kept []*memoryPartition
@@ -200,21 +208,30 @@ func (m *memory) DeleteQueue(_ context.Context, _ uuid.UUID, queue string) (bool
 	}
 	existed := len(kept) < len(m.partitions)
 	m.partitions = kept
-	return existed, nil
+	return existed
+}
+
+// memoryPlane is a memory, or one with a fault.
+type memoryPlane interface {
+	api.DataPlane
+	deleteQueue(queue string) (existed bool)
 }
 
 // startCluster serves brokers that share one memory.
-func startCluster(t *testing.T, plane api.Broker, brokers int) Cluster {
+func startCluster(t *testing.T, plane memoryPlane, brokers int) Cluster {
 	t.Helper()
 	var c Cluster
 	for range brokers {
-		registry := prometheus.NewRegistry()
-		handler, err := api.New(api.Settings{}, api.Parts{
-			Broker: plane, Reads: nothingStored{}, Cluster: nothingStored{}, Health: nothingStored{}, Maintenance: nothingStored{}, Mesh: noMesh{}, Process: nothingStored{},
-			Draining: func() bool { return false }, Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
-		})
+		handler, err := newBareServer(plane, prometheus.NewRegistry())
 		require.NoError(t, err)
-		server := httptest.NewServer(handler)
+
+		routes := http.NewServeMux()
+		routes.Handle("/", handler)
+		routes.HandleFunc("DELETE /api/v1/resources/queues/{queue}", func(w http.ResponseWriter, r *http.Request) {
+			existed := plane.deleteQueue(r.PathValue("queue"))
+			_, _ = fmt.Fprintf(w, `{"deleted":%t,"existed":%t}`, existed, existed)
+		})
+		server := httptest.NewServer(routes)
 		t.Cleanup(server.Close)
 		c.Brokers = append(c.Brokers, Broker{HTTP: server.URL, PID: os.Getpid()})
 	}
@@ -369,6 +386,13 @@ func (f *forgetting) Pop(ctx context.Context, r broker.PopRequest) (*broker.PopA
 		wrong(&answer.Parts[0])
 	}
 	return answer, err
+}
+
+func (f *forgetting) AckAndPop(ctx context.Context, group string, items []broker.AckItem, r broker.PopRequest,
+) ([]broker.AckResult, *broker.PopAnswer, error) {
+	results := f.Ack(ctx, r.Tenant, group, items)
+	answer, err := f.Pop(ctx, r)
+	return results, answer, err
 }
 
 func TestAWrongClusterIsFoundOut(t *testing.T) {

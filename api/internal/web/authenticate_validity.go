@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"context"
@@ -8,60 +8,61 @@ import (
 	"waggle/api/auth"
 )
 
-// keyRefusalText is the error of every 401 for an API key. Released SDKs take a text that they do not know for a
+// KeyRefusalText is the error of every 401 for an API key. Released SDKs take a text that they do not know for a
 // proxy's, and keep retrying.
-const keyRefusalText = "Authentication required"
+const KeyRefusalText = "Authentication required"
 
-// keyEnded is the refusal of a request whose API key was valid when it arrived.
-var keyEnded = &auth.Refusal{
+// KeyEnded is the refusal of a request whose API key was valid when it arrived.
+var KeyEnded = &auth.Refusal{
 	Status: http.StatusUnauthorized, Text: "API key was revoked or has expired", Reason: auth.ReasonAPIKey,
 }
 
-func (x *exchange) hasKey() bool { return x.identity != nil && x.identity.IsKey() }
+// HasKey reports whether the caller has an API key.
+func (x *Exchange) HasKey() bool { return x.Identity != nil && x.Identity.IsKey() }
 
-// keyHasEnded reports whether the caller's API key has stopped being valid during the request.
-func (x *exchange) keyHasEnded() bool { return x.hasKey() && x.identity.Validity.Err() != nil }
+// KeyHasEnded reports whether the caller's API key has stopped being valid during the request.
+func (x *Exchange) KeyHasEnded() bool { return x.HasKey() && x.Identity.Validity.Err() != nil }
 
-// cancelWithKey makes the end of the caller's API key look like the end of its connection, until release is called.
+// CancelWithKey makes the end of the caller's API key look like the end of its connection, until release is called.
 // A pop then gives its leased messages back without counting a delivery.
-func (x *exchange) cancelWithKey() (release func()) {
-	if !x.hasKey() {
+func (x *Exchange) CancelWithKey() (release func()) {
+	if !x.HasKey() {
 		return func() {}
 	}
 
-	ctx, cancel := context.WithCancel(x.r.Context())
-	stop := context.AfterFunc(x.identity.Validity, cancel)
-	x.r = x.r.WithContext(ctx)
+	ctx, cancel := context.WithCancel(x.Context())
+	stop := context.AfterFunc(x.Identity.Validity, cancel)
+	x.R = x.R.WithContext(ctx)
 	return func() {
 		stop()
 		cancel()
 	}
 }
 
-// whileValid runs a handler. If the request may wait, the end of its API key cancels it and makes the response a 401,
-// unless it calls mustRespond. Changes are left to finish, so that their callers learn the outcome.
-func (x *exchange) whileValid(handle handler) {
-	mayWait := x.r.Method == http.MethodGet || x.r.Method == http.MethodHead || x.pattern == "/api/v1/fetch"
-	if !mayWait || !x.hasKey() {
+// WhileValid runs a handler. If the request may wait, the end of its API key cancels it and makes the response a 401,
+// unless it calls MustRespond. Changes are left to finish, so that their callers learn the outcome.
+func (x *Exchange) WhileValid(handle Handler) {
+	mayWait := x.R.Method == http.MethodGet || x.R.Method == http.MethodHead || x.Pattern == "/api/v1/fetch"
+	if !mayWait || !x.HasKey() {
 		handle(x)
 		return
 	}
 
-	release := x.cancelWithKey()
+	release := x.CancelWithKey()
 	defer release()
-	guarded := &validWriter{ResponseWriter: x.w, validity: x.identity.Validity}
-	x.w = guarded
+	guarded := &validWriter{ResponseWriter: x.W, validity: x.Identity.Validity}
+	x.W = guarded
 	handle(x)
-	x.w = guarded.ResponseWriter
+	x.W = guarded.ResponseWriter
 
-	if !guarded.begun && x.keyHasEnded() {
-		x.refuseCredential(keyEnded)
+	if !guarded.begun && x.KeyHasEnded() {
+		x.RefuseCredential(KeyEnded)
 	}
 }
 
-// mustRespond lets the response through even if the caller's API key ends, because it reports committed work.
-func (x *exchange) mustRespond() {
-	if guarded, ok := x.w.(*validWriter); ok {
+// MustRespond lets the response through even if the caller's API key ends, because it reports committed work.
+func (x *Exchange) MustRespond() {
+	if guarded, ok := x.W.(*validWriter); ok {
 		guarded.begun = true
 	}
 }

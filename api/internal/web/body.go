@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"context"
@@ -24,50 +24,52 @@ var (
 )
 
 const (
-	firstBodyPiece = 64 << 10
-	// largeBody is the size from which a body has to be admitted.
-	largeBody = 4 << 20
+	// FirstBodyPiece is the most memory that a body takes before its bytes have arrived.
+	FirstBodyPiece = 64 << 10
+	// LargeBody is the size from which a body has to be admitted.
+	LargeBody = 4 << 20
 	// hugeBody is the size from which the copies of a body are collected before the next one is admitted.
 	hugeBody = 32 << 20
 	// bodyMemoryWait is how long a request may wait for others to give up body memory.
 	bodyMemoryWait = 2 * time.Second
-	// quietReserve is the part of the body memory, one in so many, by which quiet callers may exceed it.
-	quietReserve = 16
+	// QuietReserve is the part of the body memory, one in so many, by which quiet callers may exceed it.
+	QuietReserve = 16
 )
 
-// body is the whole body of a request. Its bytes are good until release.
-type body struct {
-	*buffer
-	server   *Server
+// Body is the whole body of a request. Its bytes are good until release.
+type Body struct {
+	*Buffer
+	env      *Env
 	caller   fairshare.Caller
 	reserved budget.Hold
-	// admitted is the body's share of Server.largeBodies.
+	// admitted is the body's share of Env.LargeBodies.
 	admitted budget.Hold
 }
 
-func (b *body) release() {
+// Release gives the memory back.
+func (b *Body) Release() {
 	b.reserved.Release()
-	huge := len(b.data) > hugeBody
-	b.buffer.release()
-	if huge && !b.server.settings.Embedded {
-		b.data = nil
+	huge := len(b.Data) > hugeBody
+	b.Buffer.Release()
+	if huge && !b.env.Embedded {
+		b.Data = nil
 		debug.FreeOSMemory()
 	}
 	b.admitted.Release()
 }
 
-// limitBody sets the time until which the body must have arrived. Without a ReadTimeout on the server, which would cut parked pops, it
-// needs a limit of its own. Also one that nobody reads: the server does, before it answers.
-func (x *exchange) limitBody() {
-	if x.r.ContentLength != 0 {
-		_ = http.NewResponseController(x.w).SetReadDeadline(time.Now().Add(x.server.settings.BodyTimeout))
+// LimitBody sets the time until which the body must have arrived. Without a ReadTimeout on the server, which would cut
+// parked pops, it needs a limit of its own. Also one that nobody reads: the server does, before it answers.
+func (x *Exchange) LimitBody() {
+	if x.R.ContentLength != 0 {
+		_ = http.NewResponseController(x.W).SetReadDeadline(time.Now().Add(x.env.BodyTimeout))
 	}
 }
 
-// readBody reads the body, whatever its Content-Type says. It answers and returns nil if it cannot, or if
-// checkBody refuses the body.
-func (x *exchange) readBody() *body {
-	if x.r.ContentLength != 0 { // a request whose method rarely has a body has entered the gate already
+// ReadBody reads the body, whatever its Content-Type says. It answers and returns nil if it cannot, or if
+// CheckBody refuses the body.
+func (x *Exchange) ReadBody() *Body {
+	if x.R.ContentLength != 0 { // a request whose method rarely has a body has entered the gate already
 		x.ticket.Leave()
 		x.ticket = nil
 	}
@@ -75,37 +77,37 @@ func (x *exchange) readBody() *body {
 	b, err := x.fetchBody()
 	if err == nil {
 		// The deadline would also end the wait for the client's going away.
-		_ = http.NewResponseController(x.w).SetReadDeadline(time.Time{})
+		_ = http.NewResponseController(x.W).SetReadDeadline(time.Time{})
 	}
 	switch {
-	case err == nil && !x.enterGate(len(b.data)):
-		b.release()
-	case err == nil && x.keyHasEnded(): // a slow upload must not outlast a revocation
-		b.release()
-		x.refuseCredential(keyEnded)
-	case err == nil && x.shape != nil && !x.shape.hot && !x.checkBody(b.data):
-		b.release()
+	case err == nil && !x.enterGate(len(b.Data)):
+		b.Release()
+	case err == nil && x.KeyHasEnded(): // a slow upload must not outlast a revocation
+		b.Release()
+		x.RefuseCredential(KeyEnded)
+	case err == nil && x.Shape != nil && !x.Shape.hot && !x.CheckBody(b.Data):
+		b.Release()
 	case err == nil:
 		return b
 	case errors.Is(err, errBodyTooLarge):
-		x.text(http.StatusRequestEntityTooLarge, "length limit exceeded")
+		x.Text(http.StatusRequestEntityTooLarge, "length limit exceeded")
 	case errors.Is(err, errBodyEncoding):
-		x.w.Header().Set("Accept-Encoding", "gzip")
-		x.fail(http.StatusUnsupportedMediaType, inbound.UnsupportedEncoding, "unsupported_encoding")
+		x.W.Header().Set("Accept-Encoding", "gzip")
+		x.Fail(http.StatusUnsupportedMediaType, inbound.UnsupportedEncoding, "unsupported_encoding")
 	case errors.Is(err, errBodyMemory):
-		x.failServer("too many concurrent request bodies; retry later", overloaded)
+		x.FailServer("too many concurrent request bodies; retry later", overloaded)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		x.fail(http.StatusBadRequest, fmt.Sprintf("bad body: read timed out after %v", x.server.settings.BodyTimeout), "")
+		x.Fail(http.StatusBadRequest, fmt.Sprintf("bad body: read timed out after %v", x.env.BodyTimeout), "")
 	default:
-		x.fail(http.StatusBadRequest, "bad body: "+err.Error(), "")
+		x.Fail(http.StatusBadRequest, "bad body: "+err.Error(), "")
 	}
 	return nil
 }
 
-func (x *exchange) fetchBody() (_ *body, err error) {
-	limit := x.server.settings.MaxBodyBytes
-	if x.r.ContentLength > limit {
-		x.w.Header()["Connection"] = closing // or the server would read on to find the next request
+func (x *Exchange) fetchBody() (_ *Body, err error) {
+	limit := x.env.MaxBodyBytes
+	if x.R.ContentLength > limit {
+		x.W.Header()["Connection"] = Closing // or the server would read on to find the next request
 		return nil, errBodyTooLarge
 	}
 	// One byte more than the largest body: reading it is how a longer one is found out.
@@ -114,44 +116,44 @@ func (x *exchange) fetchBody() (_ *body, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.r.ContentLength >= 0 && !compressed {
-		whole = x.r.ContentLength + 1
+	if x.R.ContentLength >= 0 && !compressed {
+		whole = x.R.ContentLength + 1
 	}
-	b := &body{buffer: takeBuffer(), server: x.server, caller: x.gateCaller()}
-	b.reserved = x.server.bodyMemory.NewHold()
-	b.admitted = x.server.largeBodies.NewHold()
+	b := &Body{Buffer: TakeBuffer(), env: x.env, caller: x.gateCaller()}
+	b.reserved = x.env.BodyMemory.NewHold()
+	b.admitted = x.env.LargeBodies.NewHold()
 	defer func() {
 		if err != nil {
-			b.release()
+			b.Release()
 		}
 	}()
-	if err := b.grow(x.r.Context(), min(whole, firstBodyPiece)); err != nil {
+	if err := b.grow(x.Context(), min(whole, FirstBodyPiece)); err != nil {
 		return nil, err
 	}
 	for {
-		if len(b.data) == cap(b.data) {
-			size := min(whole, 2*int64(cap(b.data)))
-			if size > largeBody && b.admitted.Size() == 0 {
+		if len(b.Data) == cap(b.Data) {
+			size := min(whole, 2*int64(cap(b.Data)))
+			if size > LargeBody && b.admitted.Size() == 0 {
 				if err := x.admitLarge(b, whole); err != nil {
 					return nil, err
 				}
 				size = whole
 			}
-			if err := b.grow(x.r.Context(), size); err != nil {
+			if err := b.grow(x.Context(), size); err != nil {
 				return nil, err
 			}
 		}
-		n, err := source.Read(b.data[len(b.data):cap(b.data)])
-		b.data = b.data[:len(b.data)+n]
-		if int64(len(b.data)) > limit || err != nil && isTooLarge(err) {
-			x.w.Header()["Connection"] = closing
+		n, err := source.Read(b.Data[len(b.Data):cap(b.Data)])
+		b.Data = b.Data[:len(b.Data)+n]
+		if int64(len(b.Data)) > limit || err != nil && isTooLarge(err) {
+			x.W.Header()["Connection"] = Closing
 			return nil, errBodyTooLarge
 		}
 		if err == io.EOF { //nolint:errorlint // readers return it bare
-			if b.data, err = textfile.Decode(b.data); err != nil {
+			if b.Data, err = textfile.Decode(b.Data); err != nil {
 				return nil, err
 			}
-			if err := x.checkEncoding(b.data); err != nil {
+			if err := x.checkEncoding(b.Data); err != nil {
 				return nil, err
 			}
 			return b, nil
@@ -164,35 +166,35 @@ func (x *exchange) fetchBody() (_ *body, err error) {
 
 // admitLarge waits until the large bodies in progress leave room for this one. Storing a body takes several times its size, so
 // they are limited to MaxBodyBytes together. The rest of a waiting body stays with the client.
-func (x *exchange) admitLarge(b *body, size int64) error {
-	if b.admitted.Resize(x.r.Context(), size, x.server.settings.BodyTimeout) != nil {
-		return memoryError(x.r.Context())
+func (x *Exchange) admitLarge(b *Body, size int64) error {
+	if b.admitted.Resize(x.Context(), size, x.env.BodyTimeout) != nil {
+		return memoryError(x.Context())
 	}
-	x.limitBody() // the wait was not the client's fault
+	x.LimitBody() // the wait was not the client's fault
 	return nil
 }
 
 // grow makes room for size bytes in all, once the memory of all bodies together allows it. Memory is taken as bytes
 // arrive, not as they are announced.
-func (b *body) grow(ctx context.Context, size int64) error {
+func (b *Body) grow(ctx context.Context, size int64) error {
 	if !b.reserveNow(size) && b.reserved.Resize(ctx, size, bodyMemoryWait) != nil {
 		return memoryError(ctx)
 	}
-	if int64(cap(b.data)) < size {
-		larger := make([]byte, len(b.data), size)
-		copy(larger, b.data)
-		b.data = larger
+	if int64(cap(b.Data)) < size {
+		larger := make([]byte, len(b.Data), size)
+		copy(larger, b.Data)
+		b.Data = larger
 	}
 	return nil
 }
 
 // reserveNow takes memory if that needs no wait. A quiet caller gets some even if a flood has filled the budget.
-func (b *body) reserveNow(size int64) bool {
+func (b *Body) reserveNow(size int64) bool {
 	if b.reserved.TryResize(size) {
 		return true
 	}
-	whole := b.server.bodyMemory.Size()
-	return b.server.parts.Gate.IsQuiet(b.caller) && b.reserved.ResizeWithin(size, whole+whole/quietReserve)
+	whole := b.env.BodyMemory.Size()
+	return b.env.Gate.IsQuiet(b.caller) && b.reserved.ResizeWithin(size, whole+whole/QuietReserve)
 }
 
 // memoryError returns why a request has stopped waiting for memory.
@@ -201,31 +203,4 @@ func memoryError(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	return errBodyMemory
-}
-
-// parseBody reads the body and releases it, so parse must copy what it keeps. After false, the request is answered.
-func parseBody[T any](x *exchange, parse func([]byte) (T, error)) (parsed T, ok bool) {
-	b := x.readBody()
-	if b == nil {
-		return parsed, false
-	}
-
-	parsed, err := parse(b.data)
-	b.release()
-	if err != nil {
-		x.failRequest(err)
-	}
-	return parsed, err == nil
-}
-
-// bodyObject returns the fields of a body that must be a JSON object.
-func bodyObject(data []byte) (object, error) {
-	if err := checkJSON(data); err != nil {
-		return nil, badBody(err)
-	}
-	fields, ok := objectOf(data)
-	if !ok {
-		return nil, errors.New("bad body: expected an object")
-	}
-	return fields, nil
 }

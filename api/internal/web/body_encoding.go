@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"bufio"
@@ -7,20 +7,22 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 
 	"waggle/feature/connector/inbound"
+	"waggle/internal/domain/compact"
 )
 
 var errBodyEncoding = errors.New(inbound.UnsupportedEncoding)
 
 // openBody returns a reader of the body, which decompresses it if it has gzip. limit bounds the compressed bytes. The
 // caller bounds what it reads.
-func (x *exchange) openBody(limit int64) (_ io.Reader, compressed bool, err error) {
-	if inbound.EncodingOf(x.r.Header) != inbound.Gzip {
-		return x.r.Body, false, nil
+func (x *Exchange) openBody(limit int64) (_ io.Reader, compressed bool, err error) {
+	if inbound.EncodingOf(x.R.Header) != inbound.Gzip {
+		return x.R.Body, false, nil
 	}
 
-	sent := bufio.NewReader(http.MaxBytesReader(x.w, x.r.Body, limit))
+	sent := bufio.NewReader(http.MaxBytesReader(x.W, x.R.Body, limit))
 	start, err := sent.Peek(len(inbound.GzipMagic))
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, false, err
@@ -42,12 +44,18 @@ func isTooLarge(err error) bool {
 }
 
 // checkEncoding refuses a body that has an unsupported Content-Encoding, unless the body shows that it is not encoded.
-func (x *exchange) checkEncoding(data []byte) error {
-	if inbound.EncodingOf(x.r.Header) != inbound.Unsupported {
+func (x *Exchange) checkEncoding(data []byte) error {
+	if inbound.EncodingOf(x.R.Header) != inbound.Unsupported {
 		return nil
 	}
-	if len(data) == 0 || x.isCompactPush() || json.Valid(data) {
+	if len(data) == 0 || x.IsCompactPush() || json.Valid(data) {
 		return nil
 	}
 	return errBodyEncoding
+}
+
+// IsCompactPush reports whether the request has the compact encoding. Any other content type means JSON.
+func (x *Exchange) IsCompactPush() bool {
+	mediaType, _, _ := strings.Cut(x.R.Header.Get("Content-Type"), ";")
+	return strings.EqualFold(strings.TrimSpace(mediaType), compact.PushMediaType)
 }

@@ -1,53 +1,87 @@
-package api
+package web
 
 import (
+	"context"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
+	"go.uber.org/zap"
 
 	"waggle/api/auth"
-	"waggle/broker"
+	"waggle/api/jsonwire"
 	"waggle/internal/domain/grant"
+	"waggle/internal/lib/budget"
 	"waggle/internal/lib/fairshare"
 	"waggle/internal/lib/poison"
 )
 
-// exchange is one request and its answer.
-type exchange struct {
-	server  *Server
-	w       http.ResponseWriter
-	r       *http.Request
-	path    string
-	pattern string
-	names   []string
-	tenant  uuid.UUID
-	// shape is nil for a request whose names are not checked.
-	shape *requestShape
-	// embedded is set for a caller in the same process.
-	embedded bool
-	// tenantFromToken is set when the token's claim has selected the tenant.
-	tenantFromToken bool
-	// producerSub is the sub of the caller's token; empty without one. It is stamped on whatever the request writes.
-	producerSub string
-	// writeOnly is set if the caller's token may push, but not change what others have written.
-	writeOnly bool
-	// identity is the caller; nil if the request needed no credential.
-	identity *auth.Identity
-	// access is what the caller may do in this request. It is restricted if no role allows the route.
-	access grant.Set
+// Env is what the requests to one server share. Its fields do not change once it serves.
+type Env struct {
+	// StrictQueen turns refusals of what would be ignored into warnings.
+	StrictQueen bool
+	// Embedded leaves the garbage collector to the application.
+	Embedded bool
+	// MaxBodyBytes is the size of the largest request body.
+	MaxBodyBytes int64
+	// BodyTimeout bounds how long one body may take to arrive.
+	BodyTimeout time.Duration
+	// BodyMemory bounds the bytes of all bodies, and LargeBodies those of the large ones that are in progress.
+	BodyMemory, LargeBodies *budget.Budget
+	// Gate shares the broker between tenants and credentials. It may be nil.
+	Gate *fairshare.Gate
+	// Draining reports whether every answer should close its connection.
+	Draining func() bool
+	// Refused counts the requests that authentication or authorization rejects, by reason.
+	Refused *prometheus.CounterVec
+	// Logger takes failures and warnings.
+	Logger *zap.Logger
 
-	id      string
-	started time.Time
-	status  int
-	written int
-	span    trace.Span // nil without tracing
-	looked  func()     // ends the turn of a request that reads much; nil for others
+	warned warningLog
+}
+
+// Exchange is one request and its answer. It belongs to the request's goroutine.
+type Exchange struct {
+	// W takes the response, and R is the request.
+	W http.ResponseWriter
+	R *http.Request
+	// Path is the path as it was sent, and Pattern is that of its route.
+	Path, Pattern string
+	// Names are the decoded names in the path.
+	Names []string
+	// Shape is nil for a request whose names are not checked.
+	Shape *Shape
+
+	// Tenant owns the request, if its route is scoped.
+	Tenant uuid.UUID
+	// Embedded is set for a caller in the same process.
+	Embedded bool
+	// TenantFromToken is set when the token's claim has selected the tenant.
+	TenantFromToken bool
+	// ProducerSub is the sub of the caller's token; empty without one. It is stamped on whatever the request writes.
+	ProducerSub string
+	// WriteOnly is set if the caller's token may push, but not change what others have written.
+	WriteOnly bool
+	// Identity is the caller; nil if the request needed no credential.
+	Identity *auth.Identity
+	// Access is what the caller may do in this request. It is restricted if no role allows the route.
+	Access grant.Set
+
+	// Started is when the headers had arrived.
+	Started time.Time
+	// Status is 0 until the response begins. Written counts the bytes of its body.
+	Status, Written int
+
+	env    *Env
+	id     string
+	span   trace.Span // nil without tracing
+	looked func()     // ends the turn of a request that reads much; nil for others
 	// settle waits for the standbys before the response; nil for requests that need not.
 	settle func() error
 	// operation is empty unless the request passes the gate. ticket is nil until it has entered.
@@ -55,34 +89,61 @@ type exchange struct {
 	ticket    *fairshare.Ticket
 }
 
-// statusClientGone counts requests whose client left before the answer. It is never sent.
-const statusClientGone = 499
+// NewExchange begins an exchange whose caller may do everything, until authentication says otherwise.
+func (e *Env) NewExchange(w http.ResponseWriter, r *http.Request) *Exchange {
+	return &Exchange{env: e, W: w, R: r, Started: time.Now(), Access: grant.All()}
+}
+
+// Context returns the context of the request.
+func (x *Exchange) Context() context.Context { return x.R.Context() }
+
+// StrictQueen reports whether the request is served as Queen 1.x would serve it.
+func (x *Exchange) StrictQueen() bool { return x.env.StrictQueen }
+
+// Draining reports whether this broker is on its way out.
+func (x *Exchange) Draining() bool { return x.env.Draining() }
+
+// Logger returns the logger of the server.
+func (x *Exchange) Logger() *zap.Logger { return x.env.Logger }
+
+// StatusClientGone counts requests whose client left before the answer. It is never sent.
+const StatusClientGone = 499
 
 // Header values are shared slices: net/http only reads them, and a slice a request would be garbage.
 var (
-	contentJSON = []string{"application/json"}
+	// ContentJSON is the Content-Type of most responses.
+	ContentJSON = []string{"application/json"}
+	// Closing is the Connection header of the last response on a connection.
+	Closing = []string{"close"}
+	// NoStore is the default Cache-Control.
+	NoStore     = []string{"no-store"}
 	contentText = []string{"text/plain; charset=utf-8"}
-	closing     = []string{"close"}
-	noStore     = []string{"no-store"}
 )
 
-// buffers serves answers and bodies. What grew beyond maxPooled is left to the garbage collector, so that a burst of
+// buffers serves answers and bodies. What grew beyond MaxPooled is left to the garbage collector, so that a burst of
 // large messages does not hold memory for ever.
-var buffers = sync.Pool{New: func() any { return &buffer{data: make([]byte, 0, 4096)} }}
+var buffers = sync.Pool{New: func() any { return &Buffer{Data: make([]byte, 0, 4096)} }}
 
-type buffer struct{ data []byte }
+// Buffer is pooled memory.
+type Buffer struct {
+	// Data is valid until Release.
+	Data []byte
+}
 
-const maxPooled = 1 << 20
+// MaxPooled is the size of the largest buffer that the pool keeps.
+const MaxPooled = 1 << 20
 
-func takeBuffer() *buffer {
-	b := buffers.Get().(*buffer)
-	b.data = b.data[:0]
+// TakeBuffer returns an empty buffer from the pool.
+func TakeBuffer() *Buffer {
+	b := buffers.Get().(*Buffer)
+	b.Data = b.Data[:0]
 	return b
 }
 
-func (b *buffer) release() {
-	if cap(b.data) <= maxPooled {
-		poison.Bytes(b.data)
+// Release gives the memory back.
+func (b *Buffer) Release() {
+	if cap(b.Data) <= MaxPooled {
+		poison.Bytes(b.Data)
 		buffers.Put(b)
 	}
 }
@@ -93,15 +154,15 @@ const (
 	writePiece   = 1 << 20
 )
 
-// begin writes the status line and headers. A negative length is unknown: the answer goes out in chunks.
-func (x *exchange) begin(status int, content []string, length int) {
+// Begin writes the status line and headers. A negative length is unknown: the answer goes out in chunks.
+func (x *Exchange) Begin(status int, content []string, length int) {
 	x.leaveGate(status)
 	if x.looked != nil {
 		x.looked()
 	}
-	header := x.w.Header()
+	header := x.W.Header()
 	if header["Cache-Control"] == nil {
-		header["Cache-Control"] = noStore
+		header["Cache-Control"] = NoStore
 	}
 	if content != nil {
 		header["Content-Type"] = content
@@ -109,26 +170,26 @@ func (x *exchange) begin(status int, content []string, length int) {
 	if length >= 0 {
 		header["Content-Length"] = []string{strconv.Itoa(length)}
 	}
-	if x.server.parts.Draining() {
-		header["Connection"] = closing
+	if x.env.Draining() {
+		header["Connection"] = Closing
 	}
-	x.status = status
-	x.w.WriteHeader(status)
+	x.Status = status
+	x.W.WriteHeader(status)
 }
 
-// write sends a part of the answer. An error means that the client is gone: there is nobody left to tell.
-func (x *exchange) write(data []byte) error {
+// Write sends a part of the answer. An error means that the client is gone: there is nobody left to tell.
+func (x *Exchange) Write(data []byte) error {
 	if len(data) <= smallAnswer {
-		n, err := x.w.Write(data)
-		x.written += n
+		n, err := x.W.Write(data)
+		x.Written += n
 		return err
 	}
-	control := http.NewResponseController(x.w)
+	control := http.NewResponseController(x.W)
 	defer func() { _ = control.SetWriteDeadline(time.Time{}) }()
 	for piece := range slices.Chunk(data, writePiece) {
 		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // a writer without deadlines has none to miss
-		n, err := x.w.Write(piece)
-		x.written += n
+		n, err := x.W.Write(piece)
+		x.Written += n
 		if err != nil {
 			return err
 		}
@@ -139,80 +200,94 @@ func (x *exchange) write(data []byte) error {
 // smallAnswer fits the socket's buffer: writing it does not wait for the client.
 const smallAnswer = 16 << 10
 
-func (x *exchange) json(status int, data []byte) {
+// JSON responds with the data, once the standbys have what the request saw.
+func (x *Exchange) JSON(status int, data []byte) {
 	if !x.settled(status) {
 		return
 	}
-	x.begin(status, contentJSON, len(data))
-	_ = x.write(data)
+	x.Begin(status, ContentJSON, len(data))
+	_ = x.Write(data)
 }
 
-// answer lets fill append the body of a JSON answer to a pooled buffer.
-func (x *exchange) answer(status int, fill func(dst []byte) []byte) {
-	b := takeBuffer()
-	defer b.release()
-	b.data = fill(b.data)
-	x.json(status, b.data)
+// Answer lets fill append the body of a JSON answer to a pooled buffer.
+func (x *Exchange) Answer(status int, fill func(dst []byte) []byte) {
+	b := TakeBuffer()
+	defer b.Release()
+	b.Data = fill(b.Data)
+	x.JSON(status, b.Data)
 }
 
-// noContent answers 204 with neither body nor Content-Length nor Content-Type.
-func (x *exchange) noContent() { x.begin(http.StatusNoContent, nil, -1) }
+// NoContent answers 204 with neither body nor Content-Length nor Content-Type.
+func (x *Exchange) NoContent() { x.Begin(http.StatusNoContent, nil, -1) }
 
-// text answers what the contract calls framework errors.
-func (x *exchange) text(status int, message string) {
-	x.begin(status, contentText, len(message))
-	_ = x.write([]byte(message))
+// Text answers what the contract calls framework errors.
+func (x *Exchange) Text(status int, message string) {
+	x.Begin(status, contentText, len(message))
+	_ = x.Write([]byte(message))
 }
 
-// fail answers {"error":message}, with a code where there is one.
-func (x *exchange) fail(status int, message, code string) {
-	x.answer(status, func(dst []byte) []byte {
-		dst = appendField(dst, `{"error":`, message)
+// Fail answers {"error":message}, with a code where there is one.
+func (x *Exchange) Fail(status int, message, code string) {
+	x.Answer(status, func(dst []byte) []byte {
+		dst = jsonwire.AppendString(append(dst, `{"error":`...), message)
 		if code != "" {
-			dst = appendField(dst, `,"code":`, code)
+			dst = jsonwire.AppendString(append(dst, `,"code":`...), code)
 		}
 		return append(dst, '}')
 	})
 }
 
-func noSuchRoute(x *exchange) { x.fail(http.StatusNotFound, "Not Found", "no_such_route") }
+// NoSuchRoute responds as to a path that is no route.
+func NoSuchRoute(x *Exchange) { x.Fail(http.StatusNotFound, "Not Found", "no_such_route") }
 
-// clientGone says whether there is nobody to answer any more.
-func (x *exchange) clientGone() bool { return x.r.Context().Err() != nil }
+// ClientGone says whether there is nobody to answer any more.
+func (x *Exchange) ClientGone() bool { return x.Context().Err() != nil }
 
-const tenantHeader = "X-Queen-Tenant"
-
-// resolveTenant sets the tenant of the request, or answers 400. Two different headers are as bad as a wrong one: a
-// proxy that adds its header to the client's must not let the client choose.
-func (x *exchange) resolveTenant() bool {
-	if x.tenantFromToken {
-		return true
-	}
-	x.tenant = broker.DefaultTenant
-	if !x.server.settings.Tenancy && x.server.settings.TenantClaim == "" && !x.hasKey() {
-		return true
-	}
-	values := x.r.Header[tenantHeader]
-	if len(values) == 0 || len(values) == 1 && blank(values[0]) {
-		return true
-	}
-	if len(values) == 1 {
-		if tenant, valid := parseTenant(values[0]); valid {
-			x.tenant = tenant
-			return true
-		}
-	}
-	x.fail(http.StatusBadRequest, "invalid x-queen-tenant header (must be a UUID)", "")
-	return false
+// OK is Answer with status 200, for handlers that return an error.
+func (x *Exchange) OK(fill func(dst []byte) []byte) error {
+	x.Answer(http.StatusOK, fill)
+	return nil
 }
 
-func blank(text string) bool {
-	return strings.Trim(text, " \t") == ""
+// Show answers with a value as JSON, or the error of reading it.
+func (x *Exchange) Show(status int, value any, err error) {
+	var content []byte
+	if err == nil {
+		content, err = json.Marshal(value)
+	}
+	if err != nil {
+		x.FailBroker("mesh not read", err)
+		return
+	}
+	x.JSON(status, content)
 }
 
-func failureText(what string, err error) string {
-	if unavailable(err) {
-		return "pool"
+// Marshal answers 200 with a value whose fields stand in the contract's order, or the error of reading it.
+func (x *Exchange) Marshal(value any, err error) {
+	var content []byte
+	if err == nil {
+		content, err = json.Marshal(value)
 	}
-	return what + ": " + err.Error()
+	if err != nil {
+		x.FailBroker("statistics not read", err)
+		return
+	}
+	x.JSON(http.StatusOK, content)
+}
+
+// RequestID is the client's own where it sent a sensible one, otherwise minted when first asked for.
+func (x *Exchange) RequestID() string {
+	if x.id == "" {
+		x.id = x.R.Header.Get("X-Request-Id")
+	}
+	if x.id == "" || len(x.id) > 128 {
+		x.id = uuid.NewString()
+	}
+	return x.id
+}
+
+// Write makes a buffer an io.Writer.
+func (b *Buffer) Write(p []byte) (int, error) {
+	b.Data = append(b.Data, p...)
+	return len(p), nil
 }

@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"slices"
@@ -30,18 +30,29 @@ var synonyms = map[string][]string{
 	"limit": {"batch"}, "count": {"batch"}, "max": {"batch"}, "maxmessages": {"batch"},
 }
 
-// remedy says what to do about an unknown name. kind is "fields" or "parameters".
-func (s *fieldSet) remedy(name, kind string) string {
-	if advice := s.advice[name]; advice != "" {
+// FieldSet lists the fields that one kind of object accepts.
+type FieldSet struct {
+	// Of names the object in errors.
+	Of    string
+	Names []string
+	// Tolerated are accepted as well, but not suggested: clients send them, and ignoring them loses nothing.
+	Tolerated []string
+	// Advice holds the remedies for fields that exist elsewhere.
+	Advice map[string]string
+}
+
+// Remedy says what to do about an unknown name. kind is "fields" or "parameters".
+func (s *FieldSet) Remedy(name, kind string) string {
+	if advice := s.Advice[name]; advice != "" {
 		return "remove it, and " + advice
 	}
-	if meant := meantName(name, s.names); meant != "" {
+	if meant := meantName(name, s.Names); meant != "" {
 		return "remove it, or did you mean " + meant + "?"
 	}
-	if len(s.names) == 0 {
+	if len(s.Names) == 0 {
 		return "remove it; this route takes no " + kind
 	}
-	return "remove it; the " + kind + " are " + strings.Join(s.names, ", ")
+	return "remove it; the " + kind + " are " + strings.Join(s.Names, ", ")
 }
 
 var separators = strings.NewReplacer("_", "", "-", "")
@@ -50,7 +61,7 @@ func normalizeName(name string) string { return strings.ToLower(separators.Repla
 
 // meantName returns the known name that an unknown one most likely stands for, or "".
 func meantName(name string, known []string) string {
-	normalized := normalizeName(spelling.Clip(name, maxQuotedName))
+	normalized := normalizeName(spelling.Clip(name, MaxQuotedName))
 	for _, candidate := range known {
 		if normalizeName(candidate) == normalized {
 			return candidate

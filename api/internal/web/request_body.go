@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"bytes"
@@ -9,52 +9,52 @@ import (
 	"waggle/api/jsonwire"
 )
 
-// refuseBodies makes the operations of a route that take no body check that they have none.
-func (s *Server) refuseBodies(r *route) {
-	for method, handle := range r.methods {
-		if shape := s.shapeOf(method, r); shape == nil || shape.hasBody {
+// RefuseBodies makes the operations of a route that take no body check that they have none.
+func (s Shapes) RefuseBodies(r *Route) {
+	for method, handle := range r.Methods {
+		if shape := s.Of(method, r); shape == nil || shape.hasBody {
 			continue
 		}
 
-		r.methods[method] = func(x *exchange) {
-			if x.r.ContentLength != 0 { // an unread body would also hide from a long poll that its client has left
-				b := x.readBody()
+		r.Methods[method] = func(x *Exchange) {
+			if x.R.ContentLength != 0 { // an unread body would also hide from a long poll that its client has left
+				b := x.ReadBody()
 				if b == nil {
 					return
 				}
-				b.release()
+				b.Release()
 			}
 			handle(x)
 		}
 	}
 }
 
-// checkBody refuses unknown and repeated fields. It leaves syntax errors to the handler. After false, the request has
+// CheckBody refuses unknown and repeated fields. It leaves syntax errors to the handler. After false, the request has
 // been answered.
-func (x *exchange) checkBody(data []byte) bool {
-	if x.shape == nil || blankJSON(data) {
+func (x *Exchange) CheckBody(data []byte) bool {
+	if x.Shape == nil || jsonwire.IsBlank(data) {
 		return true
 	}
-	if x.shape.anyBody {
+	if x.Shape.anyBody {
 		if problem := objectProblem(data); problem != "" {
-			return x.accept(&ignoredError{problem: problem, remedy: "correct it, or send none"})
+			return x.Accept(&IgnoredError{Problem: problem, Remedy: "correct it, or send none"})
 		}
 	}
 
-	walk := bodyWalk{request: x.shape}
+	walk := bodyWalk{request: x.Shape}
 	walk.scanner.Reset(data)
-	return x.accept(walk.value(x.shape.body))
+	return x.Accept(walk.value(x.Shape.body))
 }
 
 // objectProblem says why a body is neither a JSON object nor null. It is empty for those.
 func objectProblem(data []byte) string {
 	const problem = "the body is no JSON object"
-	if err := checkJSON(data); err != nil {
+	if err := jsonwire.Check(data); err != nil {
 		return fmt.Sprintf("%s (%v)", problem, err)
 	}
 
-	data = bytes.Trim(data, jsonSpace)
-	if isAbsent(data) || data[0] == '{' {
+	data = bytes.Trim(data, jsonwire.Space)
+	if string(data) == "null" || data[0] == '{' {
 		return ""
 	}
 	return problem
@@ -62,7 +62,7 @@ func objectProblem(data []byte) string {
 
 // bodyWalk compares one body with its shape, up to the first problem.
 type bodyWalk struct {
-	request *requestShape
+	request *Shape
 	scanner jsonwire.Scanner
 	// path leads to the current value.
 	path []pathStep
@@ -74,10 +74,10 @@ type pathStep struct {
 	index int
 }
 
-func (w *bodyWalk) value(shape *valueShape) *ignoredError {
+func (w *bodyWalk) value(shape *valueShape) *IgnoredError {
 	first := w.scanner.Peek()
 	switch {
-	case shape != nil && first == '{' && (len(shape.names) > 0 || shape.element == nil):
+	case shape != nil && first == '{' && (len(shape.Names) > 0 || shape.element == nil):
 		return w.object(shape)
 	case shape != nil && first == '[' && shape.element != nil:
 		return w.array(shape.element)
@@ -86,14 +86,14 @@ func (w *bodyWalk) value(shape *valueShape) *ignoredError {
 	return nil
 }
 
-func (w *bodyWalk) child(step pathStep, shape *valueShape) *ignoredError {
+func (w *bodyWalk) child(step pathStep, shape *valueShape) *IgnoredError {
 	w.path = append(w.path, step)
 	ignored := w.value(shape)
 	w.path = w.path[:len(w.path)-1]
 	return ignored
 }
 
-func (w *bodyWalk) array(element *valueShape) *ignoredError {
+func (w *bodyWalk) array(element *valueShape) *IgnoredError {
 	w.scanner.BeginArray()
 	for index := 0; w.scanner.NextElement(); index++ {
 		if ignored := w.child(pathStep{index: index}, element); ignored != nil {
@@ -103,20 +103,20 @@ func (w *bodyWalk) array(element *valueShape) *ignoredError {
 	return nil
 }
 
-func (w *bodyWalk) object(shape *valueShape) *ignoredError {
-	seen := make([]bool, len(shape.names))
+func (w *bodyWalk) object(shape *valueShape) *IgnoredError {
+	seen := make([]bool, len(shape.Names))
 	w.scanner.BeginObject()
 	for key, ok := w.scanner.NextKey(); ok; key, ok = w.scanner.NextKey() {
-		var ignored *ignoredError
-		index := slices.IndexFunc(shape.names, func(name string) bool { return name == string(key) })
+		var ignored *IgnoredError
+		index := slices.IndexFunc(shape.Names, func(name string) bool { return name == string(key) })
 		switch {
 		case index < 0:
 			ignored = w.unknown(shape, string(key))
 		case seen[index]:
-			ignored = repeatedName(shape.names[index], w.place())
+			ignored = RepeatedName(shape.Names[index], w.place())
 		default:
 			seen[index] = true
-			name := shape.names[index]
+			name := shape.Names[index]
 			ignored = w.child(pathStep{field: name}, shape.members[name])
 		}
 
@@ -128,26 +128,26 @@ func (w *bodyWalk) object(shape *valueShape) *ignoredError {
 }
 
 // unknown consumes the value of a field that the shape lacks.
-func (w *bodyWalk) unknown(shape *valueShape, name string) *ignoredError {
+func (w *bodyWalk) unknown(shape *valueShape, name string) *IgnoredError {
 	value := w.scanner.Raw()
-	asksForNothing := isEmptyValue(value) && !w.request.resets
-	if value == nil || w.request.ownNames || asksForNothing || slices.Contains(shape.tolerated, name) {
+	asksForNothing := jsonwire.IsEmpty(value) && !w.request.resets
+	if value == nil || w.request.ownNames || asksForNothing || slices.Contains(shape.Tolerated, name) {
 		return nil
 	}
-	return unknownName(name, "a field of "+w.place(), w.remedy(shape, name))
+	return UnknownName(name, "a field of "+w.place(), w.remedy(shape, name))
 }
 
 func (w *bodyWalk) remedy(shape *valueShape, name string) string {
-	if slices.Contains(w.request.parameterNames.names, name) {
+	if slices.Contains(w.request.parameterNames.Names, name) {
 		return "send it in the query string"
 	}
-	for _, field := range shape.names {
+	for _, field := range shape.Names {
 		list := shape.members[field]
-		if list != nil && list.element != nil && slices.Contains(list.element.names, name) {
+		if list != nil && list.element != nil && slices.Contains(list.element.Names, name) {
 			return "set it in each element of " + field
 		}
 	}
-	return shape.remedy(name, "fields")
+	return shape.Remedy(name, "fields")
 }
 
 // place names the current value, as in items[2].wire.
@@ -167,31 +167,31 @@ func (w *bodyWalk) place() string {
 	return strings.TrimPrefix(place.String(), ".")
 }
 
-// seenKeys lets the decoder of a hot route notice a repeated key of one object. It has a bit for each hash. Two known
-// keys with the same hash would only cost the pass of checkBody.
-type seenKeys uint64
+// SeenKeys lets the decoder of a hot route notice a repeated key of one object. It has a bit for each hash. Two known
+// keys with the same hash would only cost the pass of CheckBody.
+type SeenKeys uint64
 
-// repeats adds the key, and reports whether it may have been added before.
-func (s *seenKeys) repeats(key []byte) bool {
+// Repeats adds the key, and reports whether it may have been added before.
+func (s *SeenKeys) Repeats(key []byte) bool {
 	if len(key) == 0 {
 		return true
 	}
 
 	hash := uint(len(key)) + 7*uint(key[0]) + uint(key[len(key)-1])
-	bit := seenKeys(1) << (hash % 64)
+	bit := SeenKeys(1) << (hash % 64)
 	seen := *s&bit != 0
 	*s |= bit
 	return seen
 }
 
-// mayRepeatKey reports whether a JSON value is an object that may have a key twice.
-func mayRepeatKey(raw []byte) bool {
+// MayRepeatKey reports whether a JSON value is an object that may have a key twice.
+func MayRepeatKey(raw []byte) bool {
 	var scanner jsonwire.Scanner
-	var seen seenKeys
+	var seen SeenKeys
 	scanner.Reset(raw)
 	scanner.BeginObject()
 	for key, ok := scanner.NextKey(); ok; key, ok = scanner.NextKey() {
-		if seen.repeats(key) {
+		if seen.Repeats(key) {
 			return true
 		}
 		scanner.Raw()

@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"slices"
@@ -63,37 +63,37 @@ var routesWithOwnNames = []string{
 	"/api/v1/api-keys", "/api/v1/consumer-groups/:group/queues/:queue/messages/cancel",
 }
 
-// configuredFields let a client send the response of a configure back.
-var configuredFields = []string{"configured", "queueId", "partitionId", "optionsVersion", "ignored", "warnings"}
+// ConfiguredFields let a client send the response of a configure back.
+var ConfiguredFields = []string{"configured", "queueId", "partitionId", "optionsVersion", "ignored", "warnings"}
 
 // applyRules also adds the names that are accepted without being described.
-func (s *requestShape) applyRules(pattern string) {
+func (s *Shape) applyRules(pattern string) {
 	s.requestRules = rulesOfRoutes[pattern]
 	covers := func(prefix string) bool { return strings.HasPrefix(pattern, prefix) }
 	s.ownNames = s.hasBody && (s.ownNames || slices.ContainsFunc(routesWithOwnNames, covers))
 	s.anyBody = s.anyBody || !s.hasBody
 
-	s.parameterNames.tolerated = []string{"_"} // the usual cache buster
+	s.parameterNames.Tolerated = []string{"_"} // the usual cache buster
 	if covers(discoveryPopPattern) {
 		// Queen's clients send these with every form of pop.
-		s.parameterNames.tolerated = append(s.parameterNames.tolerated, "namespace", "task")
-		s.parameterNames.advice = popAdvice
+		s.parameterNames.Tolerated = append(s.parameterNames.Tolerated, "namespace", "task")
+		s.parameterNames.Advice = popAdvice
 	}
 
 	switch pattern {
 	case pushPattern:
-		s.body.tolerated = []string{"producerSub"}
-		s.body.members["items"].element.tolerated = []string{"traceId", "producerSub"}
+		s.body.Tolerated = []string{"producerSub"}
+		s.body.members["items"].element.Tolerated = []string{"traceId", "producerSub"}
 	case ackPattern:
-		s.body.tolerated = poppedFields
+		s.body.Tolerated = PoppedFields
 	case ackBatchPattern:
 		s.body.members["acknowledgments"].element.add("consumerGroup", nil)
-		s.body.members["acknowledgments"].element.tolerated = poppedFields
-		s.body.members["pop"].advice = popAdvice
+		s.body.members["acknowledgments"].element.Tolerated = PoppedFields
+		s.body.members["pop"].Advice = popAdvice
 	case "/api/v1/ephemeral/ack":
-		s.body.members["acks"].element.tolerated = []string{"partition", "attempts", "payload"}
+		s.body.members["acks"].element.Tolerated = []string{"partition", "attempts", "payload"}
 	case "/api/v1/configure/preview":
-		s.body.tolerated = []string{"note", "omitted"}
+		s.body.Tolerated = []string{"note", "omitted"}
 	case configurePattern:
 		s.body.allowOptionsAnywhere()
 	}
@@ -104,8 +104,14 @@ func (s *valueShape) allowOptionsAnywhere() {
 	options := s.members["options"]
 	options.add("namespace", nil)
 	options.add("task", nil)
-	for _, name := range options.names {
+	for _, name := range options.Names {
 		s.add(name, nil)
 	}
-	s.tolerated = configuredFields
+	s.Tolerated = ConfiguredFields
+}
+
+// PoppedFields let a client send a popped message back as its ack.
+var PoppedFields = []string{
+	"id", "transactionId", "traceId", "data", "producerSub", "createdAt", "queue", "partitionId", "partition",
+	"leaseId", "consumerGroup", "deliveryAttempt", "offset", "key", "headers", "schemaVersion", "wire",
 }

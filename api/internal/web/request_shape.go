@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"encoding/json"
@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// requestShape has the names that one operation accepts. They come from the OpenAPI document and request_rules.go.
-type requestShape struct {
+// Shape has the names that one operation accepts. They come from the OpenAPI document and request_rules.go.
+type Shape struct {
 	parameters []parameter
 	// parameterNames holds the names of the parameters, in the same order.
-	parameterNames fieldSet
+	parameterNames FieldSet
 	body           *valueShape
 	// hasBody is false for an operation that takes none. Its body shape is that of an object without fields.
 	hasBody bool
@@ -29,7 +29,7 @@ type parameter struct {
 // valueShape has the fields of an object, or the shape of an array's elements, or both if a value may be either. It is
 // nil for a scalar, and for a value whose names the client chooses, such as a payload.
 type valueShape struct {
-	fieldSet
+	FieldSet
 	// members holds the shapes of the fields.
 	members map[string]*valueShape
 	element *valueShape
@@ -60,14 +60,17 @@ type describedSchema struct {
 	AllOf, AnyOf, OneOf []*describedSchema
 }
 
-// requestShapes returns the shape of each operation in an OpenAPI document.
-func requestShapes(document []byte) (map[operation]*requestShape, error) {
+// Shapes has the shape of each operation.
+type Shapes map[operation]*Shape
+
+// ReadShapes returns the shape of each operation in an OpenAPI document.
+func ReadShapes(document []byte) (Shapes, error) {
 	var described describedRequests
 	if err := json.Unmarshal(document, &described); err != nil {
 		return nil, fmt.Errorf("read OpenAPI requests: %w", err)
 	}
 
-	shapes := map[operation]*requestShape{}
+	shapes := Shapes{}
 	toPattern := strings.NewReplacer("{", ":", "}", "")
 	for path, methods := range described.Paths {
 		pattern := toPattern.Replace(path)
@@ -80,15 +83,15 @@ func requestShapes(document []byte) (map[operation]*requestShape, error) {
 	return shapes, nil
 }
 
-func (d *describedRequests) shapeOf(o describedOperation) *requestShape {
-	shape := &requestShape{body: &valueShape{}, hasBody: o.RequestBody != nil}
+func (d *describedRequests) shapeOf(o describedOperation) *Shape {
+	shape := &Shape{body: &valueShape{}, hasBody: o.RequestBody != nil}
 	for _, p := range o.Parameters {
 		if name, isShared := strings.CutPrefix(p.Ref, "#/components/parameters/"); isShared {
 			p = d.Components.Parameters[name]
 		}
 		if p.In == "query" {
 			shape.parameters = append(shape.parameters, p)
-			shape.parameterNames.names = append(shape.parameterNames.names, p.Name)
+			shape.parameterNames.Names = append(shape.parameterNames.Names, p.Name)
 		}
 	}
 
@@ -126,7 +129,7 @@ func (d *describedRequests) merged(shape *valueShape, schema *describedSchema) *
 	}
 
 	d.merge(shape, schema)
-	if len(shape.names) == 0 && shape.element == nil {
+	if len(shape.Names) == 0 && shape.element == nil {
 		return nil
 	}
 	return shape
@@ -136,8 +139,8 @@ func (s *valueShape) add(name string, member *valueShape) {
 	if s.members == nil {
 		s.members = map[string]*valueShape{}
 	}
-	if !slices.Contains(s.names, name) {
-		s.names = append(s.names, name)
+	if !slices.Contains(s.Names, name) {
+		s.Names = append(s.Names, name)
 	}
 	s.members[name] = member
 }

@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"maps"
@@ -7,58 +7,65 @@ import (
 	"strings"
 )
 
-type handler func(*exchange)
+// Handler serves a request.
+type Handler func(*Exchange)
 
-// route is one path of the contract. Its pattern is its name in metrics and logs.
-type route struct {
-	pattern string
-	// formerly is a second path of the route: brokers and clients of earlier releases know it by that. Empty for most.
-	formerly string
-	// scoped routes belong to a tenant. A route that is not scoped, neutral or a probe is cluster-wide and denied to tenant tokens.
-	scoped bool
-	// neutral routes expose no tenant or cluster state.
-	neutral bool
-	// probe routes are health checks. They are neutral and accept any Host header.
-	probe bool
-	// stub routes are not there: they keep names with slashes from being seen where clients look for what has never been.
-	stub bool
-	// catchAll gives unencoded slashes to the second of two names instead of the first.
-	catchAll bool
-	// noSlash is for a route whose name is an ID. Longer paths do not match it.
-	noSlash bool
-	methods map[string]handler
-	allow   string
+// Route is one path of the contract. Its pattern is its name in metrics and logs.
+type Route struct {
+	// Pattern is the path, with :name for each name in it.
+	Pattern string
+	// Formerly is a second path of the route, which the brokers and clients of 0.6.0 and 0.7.0 send. Empty for most.
+	Formerly string
+	// Scoped routes belong to a tenant. A route that is not scoped, neutral or a probe is cluster-wide and denied to
+	// tenant tokens.
+	Scoped bool
+	// Neutral routes expose no tenant or cluster state.
+	Neutral bool
+	// Probe routes are health checks. They are neutral and accept any Host header.
+	Probe bool
+	// Stub routes are not there: they keep names with slashes from being seen where clients look for what has never
+	// been.
+	Stub bool
+	// CatchAll gives unencoded slashes to the second of two names instead of the first.
+	CatchAll bool
+	// NoSlash is for a route whose name is an ID. Longer paths do not match it.
+	NoSlash bool
+	// Methods has the handler of each method.
+	Methods map[string]Handler
+	// Allow is the header of a 405. NewRouter sets it.
+	Allow string
 
 	// A pattern with names falls apart at its names: fixed[0] name fixed[1] name … The last piece is empty when the
 	// pattern ends with a name.
 	fixed []string
 }
 
-// unmatched stands for every path that is no route.
-var unmatched = &route{pattern: "unmatched"}
+// Unmatched stands for every path that is no route.
+var Unmatched = &Route{Pattern: "unmatched"}
 
-// router finds the route of a path. net/http's own would clean paths, redirect, and answer 404 where the contract
+// Router finds the route of a path. net/http's own would clean paths, redirect, and answer 404 where the contract
 // has 405. Routes without names are looked up whole; routes with names are tried in order.
-type router struct {
-	static map[string]*route
-	named  []*route
+type Router struct {
+	static map[string]*Route
+	named  []*Route
 }
 
-func newRouter(routes []*route) *router {
-	t := &router{static: make(map[string]*route)}
+// NewRouter returns a router that tries the routes with names in this order.
+func NewRouter(routes []*Route) *Router {
+	t := &Router{static: make(map[string]*Route)}
 	for _, r := range routes {
-		r.allow = strings.Join(slices.Sorted(maps.Keys(r.methods)), ", ")
-		t.add(r, r.pattern)
-		if r.formerly != "" {
+		r.Allow = strings.Join(slices.Sorted(maps.Keys(r.Methods)), ", ")
+		t.add(r, r.Pattern)
+		if r.Formerly != "" {
 			second := *r
-			t.add(&second, r.formerly)
+			t.add(&second, r.Formerly)
 		}
 	}
 	return t
 }
 
 // add lets a route be found by a path, which is its pattern or its second one.
-func (t *router) add(r *route, path string) {
+func (t *Router) add(r *Route, path string) {
 	if !strings.Contains(path, ":") {
 		t.static[path] = r
 		return
@@ -84,24 +91,24 @@ func splitPattern(pattern string) []string {
 	}
 }
 
-// find returns the route that the path means, the handler for the method (nil if the route does not have it) and the
+// Find returns the route that the path means, the handler for the method (nil if the route does not have it) and the
 // decoded names. Where several patterns match, because names may hold slashes, the first one that has the method
 // wins; if a name would be empty there, the path means nothing.
-func (t *router) find(method, path string) (*route, handler, []string) {
+func (t *Router) Find(method, path string) (*Route, Handler, []string) {
 	if r, ok := t.static[path]; ok {
-		return r, r.methods[method], nil
+		return r, r.Methods[method], nil
 	}
-	best := unmatched
+	best := Unmatched
 	for _, r := range t.named {
 		names, ok := r.match(path)
-		switch handle := r.methods[method]; {
+		switch handle := r.Methods[method]; {
 		case !ok:
 		case handle == nil:
-			if best == unmatched && !slices.Contains(names, "") {
+			if best == Unmatched && !slices.Contains(names, "") {
 				best = r
 			}
 		case slices.Contains(names, ""):
-			return unmatched, nil, nil
+			return Unmatched, nil, nil
 		default:
 			return r, handle, names
 		}
@@ -111,19 +118,19 @@ func (t *router) find(method, path string) (*route, handler, []string) {
 
 // match cuts the names out of a path. The fixed words are sought from the right: what they leave over to the left
 // belongs to a name, slashes and all.
-func (r *route) match(path string) ([]string, bool) {
+func (r *Route) match(path string) ([]string, bool) {
 	rest, ok := strings.CutPrefix(path, r.fixed[0])
 	if !ok {
 		return nil, false
 	}
 	last := len(r.fixed) - 1
-	if rest, ok = strings.CutSuffix(rest, r.fixed[last]); !ok || r.noSlash && strings.Contains(rest, "/") {
+	if rest, ok = strings.CutSuffix(rest, r.fixed[last]); !ok || r.NoSlash && strings.Contains(rest, "/") {
 		return nil, false
 	}
 	names := make([]string, last)
 	for i := last - 1; i > 0; i-- {
 		at := strings.LastIndex(rest, r.fixed[i])
-		if r.catchAll {
+		if r.CatchAll {
 			at = strings.Index(rest, r.fixed[i])
 		}
 		if at < 0 {
@@ -134,14 +141,14 @@ func (r *route) match(path string) ([]string, bool) {
 	}
 	names[0] = rest
 	for i, name := range names {
-		names[i] = percentDecode(name, false)
+		names[i] = PercentDecode(name, false)
 	}
 	return names, true
 }
 
-// requestPath is the path as the client sent it. URL.EscapedPath will not do: it forgets which slashes were encoded
+// RequestPath is the path as the client sent it. URL.EscapedPath will not do: it forgets which slashes were encoded
 // as soon as the path holds a raw character that it would have encoded itself, a quote for instance.
-func requestPath(r *http.Request) string {
+func RequestPath(r *http.Request) string {
 	path, _, _ := strings.Cut(r.RequestURI, "?")
 	if !strings.HasPrefix(path, "/") { // the absolute form that proxies get, or a request made by hand
 		return r.URL.EscapedPath()
@@ -149,9 +156,9 @@ func requestPath(r *http.Request) string {
 	return path
 }
 
-// percentDecode undoes percent-encoding once. Sequences that are none stay as they are. In query strings, and only
+// PercentDecode undoes percent-encoding once. Sequences that are none stay as they are. In query strings, and only
 // there, + means space.
-func percentDecode(text string, plusIsSpace bool) string {
+func PercentDecode(text string, plusIsSpace bool) string {
 	if !strings.Contains(text, "%") && (!plusIsSpace || !strings.Contains(text, "+")) {
 		return text
 	}
@@ -179,3 +186,18 @@ func hexDigit(c byte) int {
 	}
 	return -1
 }
+
+// ChangesState reports whether the method may have side effects. A GET is read-only only on a route that also serves
+// HEAD.
+func (r *Route) ChangesState(method string) bool {
+	switch method {
+	case http.MethodHead, http.MethodOptions:
+		return false
+	case http.MethodGet:
+		return r.Methods[http.MethodHead] == nil
+	}
+	return true
+}
+
+// NeedsTenantClaim reports whether a route may expose tenant or cluster state. New routes do unless they opt out.
+func (r *Route) NeedsTenantClaim() bool { return r != Unmatched && !r.Stub && !r.Probe && !r.Neutral }

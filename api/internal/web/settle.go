@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"context"
@@ -14,7 +14,7 @@ type Settler interface {
 	SettleAfter(ctx context.Context) (context.Context, func() error)
 }
 
-// selfSettling has the prefixes of the tenant routes that settleChanges leaves alone, which saves them a round trip.
+// selfSettling has the prefixes of the tenant routes that SettleChanges leaves alone, which saves them a round trip.
 var selfSettling = []string{
 	// These take every "already done" from a transaction or a settled read.
 	"/api/v1/push", "/api/v1/ack", "/api/v1/transaction", "/api/v1/lease/", "/streams/v1/cycle", "/api/v1/kv",
@@ -27,23 +27,23 @@ var selfSettling = []string{
 	"/api/v1/resources/worker-filters",
 }
 
-// settleChanges makes a tenant's requests for a change wait for the standbys before they are answered. Their handlers
+// SettleChanges makes a tenant's requests for a change wait for the standbys before they are answered. Their handlers
 // may find from a plain read that nothing is left to do. Reads get the context too, because they pass row IDs from one
 // statement to the next.
-func (s *Server) settleChanges(r *route) {
-	covers := func(prefix string) bool { return strings.HasPrefix(r.pattern, prefix) }
-	if s.parts.Settler == nil || !r.scoped || slices.ContainsFunc(selfSettling, covers) {
+func SettleChanges(r *Route, settler Settler) {
+	covers := func(prefix string) bool { return strings.HasPrefix(r.Pattern, prefix) }
+	if !r.Scoped || slices.ContainsFunc(selfSettling, covers) {
 		return
 	}
 
-	for method, handle := range r.methods {
+	for method, handle := range r.Methods {
 		changes := method != http.MethodGet && method != http.MethodHead
-		if !changes && strings.HasPrefix(r.pattern, "/api/v1/pop") {
+		if !changes && strings.HasPrefix(r.Pattern, "/api/v1/pop") {
 			continue // the broker sees to it
 		}
-		r.methods[method] = func(x *exchange) {
-			ctx, settle := s.parts.Settler.SettleAfter(x.r.Context())
-			x.r = x.r.WithContext(ctx)
+		r.Methods[method] = func(x *Exchange) {
+			ctx, settle := settler.SettleAfter(x.Context())
+			x.R = x.R.WithContext(ctx)
 			if changes {
 				x.settle = settle
 			}
@@ -53,14 +53,14 @@ func (s *Server) settleChanges(r *route) {
 }
 
 // settled reports whether a response with the status may be sent. If not, it has responded with the failure.
-func (x *exchange) settled(status int) bool {
+func (x *Exchange) settled(status int) bool {
 	mayMeanDone := status < http.StatusMultipleChoices || status == http.StatusNotFound || status == http.StatusConflict
 	if x.settle == nil || !mayMeanDone {
 		return true
 	}
 
 	if err := x.settle(); err != nil {
-		x.failServer("the database did not confirm that the result is durable; retry the request", err)
+		x.FailServer("the database did not confirm that the result is durable; retry the request", err)
 		return false
 	}
 	return true

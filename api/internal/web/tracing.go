@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"go.opentelemetry.io/otel/attribute"
@@ -7,20 +7,25 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// beginSpan begins the span of the request. It continues the caller's trace where a traceparent header names one, and
+// BeginSpan begins the span of the request. It continues the caller's trace where a traceparent header names one, and
 // everything that is done for the request finds it in the context.
-func (x *exchange) beginSpan(tracer trace.Tracer) {
-	ctx := propagation.TraceContext{}.Extract(x.r.Context(), propagation.HeaderCarrier(x.r.Header))
-	ctx, x.span = tracer.Start(ctx, x.r.Method+" "+x.pattern, trace.WithSpanKind(trace.SpanKindServer), trace.WithAttributes(
-		attribute.String("http.request.method", x.r.Method), attribute.String("http.route", x.pattern), attribute.String("url.path", x.path),
-	))
-	x.r = x.r.WithContext(ctx)
+func (x *Exchange) BeginSpan(tracer trace.Tracer) {
+	ctx := propagation.TraceContext{}.Extract(x.Context(), propagation.HeaderCarrier(x.R.Header))
+	ctx, x.span = tracer.Start(ctx, x.R.Method+" "+x.Pattern, trace.WithSpanKind(trace.SpanKindServer),
+		trace.WithAttributes(
+			attribute.String("http.request.method", x.R.Method), attribute.String("http.route", x.Pattern),
+			attribute.String("url.path", x.Path),
+		))
+	x.R = x.R.WithContext(ctx)
 }
 
-// endSpan ends it with the answer's status. What the client did wrong is no error of ours.
-func (x *exchange) endSpan() {
-	x.span.SetAttributes(attribute.Int("http.response.status_code", x.status))
-	if x.status >= 500 {
+// EndSpan ends the span, if there is one, with the answer's status. What the client did wrong is no error of ours.
+func (x *Exchange) EndSpan() {
+	if x.span == nil {
+		return
+	}
+	x.span.SetAttributes(attribute.Int("http.response.status_code", x.Status))
+	if x.Status >= 500 {
 		x.span.SetStatus(codes.Error, "")
 	}
 	x.span.End()

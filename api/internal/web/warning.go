@@ -1,9 +1,8 @@
-package api
+package web
 
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -12,35 +11,35 @@ import (
 
 // A response carries a warning if a part of its request has had no effect.
 const (
-	warningHeader = "Waggle-Warning"
+	WarningHeader = "Waggle-Warning"
 	maxWarnings   = 4
 	// warningLogInterval is the least time between two logged warnings of one route.
 	warningLogInterval = time.Minute
 )
 
-// warn adds a warning about a text from the request. The text is shortened and quoted in ASCII.
-func (x *exchange) warn(subject, text, consequence string) {
+// Warn adds a warning about a text from the request. The text is shortened and quoted in ASCII.
+func (x *Exchange) Warn(subject, text, consequence string) {
 	x.addWarning(fmt.Sprintf("%s %+.64q %s", subject, text, consequence))
 }
 
-func (x *exchange) addWarning(warning string) {
-	header := x.w.Header()
-	if x.hasAllWarnings() || slices.Contains(header[warningHeader], warning) {
+func (x *Exchange) addWarning(warning string) {
+	header := x.W.Header()
+	if x.hasAllWarnings() || slices.Contains(header[WarningHeader], warning) {
 		return
 	}
-	header.Add(warningHeader, warning)
+	header.Add(WarningHeader, warning)
 	x.logWarning(warning)
 }
 
-func (x *exchange) logWarning(warning string) {
-	if x.server.warned.due(x.pattern, x.started) {
-		x.server.logger.Warn("request has an unrecognized name or value", zap.String("code", "WG0520"),
-			zap.String("route", x.pattern), zap.String("client", x.r.RemoteAddr), zap.String("warning", warning))
+func (x *Exchange) logWarning(warning string) {
+	if x.env.warned.due(x.Pattern, x.Started) {
+		x.env.Logger.Warn("request has an unrecognized name or value", zap.String("code", "WG0520"),
+			zap.String("route", x.Pattern), zap.String("client", x.R.RemoteAddr), zap.String("warning", warning))
 	}
 }
 
 // hasAllWarnings reports whether the response can take no more warnings.
-func (x *exchange) hasAllWarnings() bool { return len(x.w.Header()[warningHeader]) == maxWarnings }
+func (x *Exchange) hasAllWarnings() bool { return len(x.W.Header()[WarningHeader]) == maxWarnings }
 
 // warningLog rate-limits log lines by route.
 type warningLog struct {
@@ -61,5 +60,11 @@ func (l *warningLog) due(route string, now time.Time) bool {
 	return true
 }
 
-// keyword normalizes a value from a fixed list.
-func keyword(text string) string { return strings.ToLower(strings.TrimSpace(text)) }
+// WarnOfOptions adds warnings of package ineffective, which contain no text from the request.
+func (x *Exchange) WarnOfOptions(warnings []string) {
+	for _, warning := range warnings {
+		if !x.hasAllWarnings() {
+			x.W.Header().Add(WarningHeader, warning)
+		}
+	}
+}

@@ -35,24 +35,24 @@
 
 - name: another tenant's SQS messages are counted
   file: api/status_protocols.go
-  old: "CountSQSMessages(x.r.Context(), x.tenant,"
-  new: "CountSQSMessages(x.r.Context(), broker.DefaultTenant,"
+  old: "CountSQSMessages(x.Context(), x.Tenant,"
+  new: "CountSQSMessages(x.Context(), broker.DefaultTenant,"
   package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 
 - name: a search covers another tenant's partitions
   file: api/message_search.go
-  old: x.r.Context(), x.tenant, search
-  new: x.r.Context(), uuid.Nil, search
+  old: x.Context(), x.Tenant, search
+  new: x.Context(), uuid.Nil, search
   package: api
-  test: TestOptionalRoutesUseTheTenantOfTheToken
+  test: TestManagementRoutesUseTheTenantOfTheToken
 
 - name: the states of a message are read as another tenant
   file: api/message_groups.go
-  old: x.r.Context(), x.tenant, asked
-  new: x.r.Context(), uuid.Nil, asked
+  old: x.Context(), x.Tenant, asked
+  new: x.Context(), uuid.Nil, asked
   package: api
-  test: TestOptionalRoutesUseTheTenantOfTheToken
+  test: TestManagementRoutesUseTheTenantOfTheToken
 
 - name: the states of another tenant's message are shown
   file: pg/sql/admin/message_places.sql
@@ -70,7 +70,7 @@
 
 - name: retry and dead-letter ignore the tenant of the request
   file: api/open_messages.go
-  old: message.Tenant = x.tenant
+  old: message.Tenant = x.Tenant
   new: message.Tenant = broker.DefaultTenant
   package: api
   test: TestOpenMessageRoutesUseTheTenantOfTheRequest
@@ -84,7 +84,7 @@
 
 - name: a bulk replay ignores the tenant of the request
   file: api/replay_many.go
-  old: request.Tenant = x.tenant
+  old: request.Tenant = x.Tenant
   new: request.Tenant = broker.DefaultTenant
   package: api
   test: TestBulkReplaySelectsDeadLetters
@@ -126,7 +126,7 @@
 
 - name: a tenant's admin sees changes to the cluster
   file: api/audit.go
-  old: "!x.tenantFromToken && "
+  old: "!x.TenantFromToken && "
   new: ""
   package: test/audittest
   test: TestEveryChangeIsAudited
@@ -175,7 +175,7 @@
 
 - name: a key announces a filter in a group that it cannot consume
   file: api/worker_filters.go
-  old: "!x.may(grant.ToConsume(queue, group))"
-  new: "!x.may(grant.ToInspectGroup(queue, group))"
+  old: "!x.May(grant.ToConsume(queue, group))"
+  new: "!x.May(grant.ToInspectGroup(queue, group))"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant

@@ -77,7 +77,7 @@
 
 - name: a proxy's tenant manages all API keys
   file: api/api_keys.go
-  old: " && !x.server.settings.Tenancy"
+  old: " && !s.tenancy"
   new: ""
   package: feature/apikey
   test: TestKeysInACluster
@@ -91,15 +91,15 @@
 
 - name: the default tenant's API key changes the cluster
   file: api/authenticate_tenant.go
-  old: " && auth.LevelOf(x.r.Method, x.path) == auth.ReadOnly"
+  old: " && auth.LevelOf(x.R.Method, x.Path) == auth.ReadOnly"
   new: ""
   package: feature/apikey
   test: TestKeysInACluster
 
 - name: a long poll outlasts its API key
-  file: api/authenticate_validity.go
-  old: "x.identity.Validity, cancel"
-  new: "x.identity.Validity, func() {}"
+  file: api/internal/web/authenticate_validity.go
+  old: "x.Identity.Validity, cancel"
+  new: "x.Identity.Validity, func() {}"
   package: feature/apikey
   test: TestKeysInACluster
 
@@ -118,15 +118,15 @@
   test: TestThePollFollowsARestore
 
 - name: an upload outlasts its API key
-  file: api/body.go
-  old: "err == nil && x.keyHasEnded()"
+  file: api/internal/web/body.go
+  old: "err == nil && x.KeyHasEnded()"
   new: "false"
   package: feature/apikey
   test: TestKeysInACluster
 
 - name: the end of an API key drops consumed messages
   file: api/pop.go
-  old: "x.mustRespond()"
+  old: "x.MustRespond()"
   new: ""
   package: api
   test: TestAPopWhoseKeyEndsReportsWhatHasCommitted

@@ -28,7 +28,7 @@
 
 - name: a read by key ignores the request's tenant
   file: api/keys.go
-  old: x.tenant, q.queue
+  old: x.Tenant, q.queue
   new: broker.DefaultTenant, q.queue
   package: api
   test: TestReadingByKey

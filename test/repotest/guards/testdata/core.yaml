@@ -42,7 +42,7 @@
 
 - name: a tenant token reaches cluster-wide routes
   file: api/authenticate_tenant.go
-  old: if !found.scoped {
+  old: if !found.Scoped {
   new: if false {
   package: api
   test: TestTenantClaimCoversEveryRoute

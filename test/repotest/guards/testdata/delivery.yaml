@@ -84,14 +84,14 @@
 
 - name: another tenant ends a waiting pop
   file: api/pop_wait.go
-  old: "x.tenant.String()"
+  old: "x.Tenant.String()"
   new: '""'
   package: api
   test: TestOnlyItsTenantAndCredentialNameAWait
 
 - name: another credential ends a waiting pop
   file: api/pop_wait.go
-  old: ", x.identity.Subject)"
+  old: ", x.Identity.Subject)"
   new: ")"
   package: api
   test: TestOnlyItsTenantAndCredentialNameAWait

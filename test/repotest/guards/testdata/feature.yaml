@@ -84,14 +84,14 @@
 
 - name: a KV rider writes for the default tenant
   file: api/riders.go
-  old: parts.KV.Prepare(ctx, x.tenant,
-  new: parts.KV.Prepare(ctx, broker.DefaultTenant,
+  old: s.kv.Prepare(ctx, x.Tenant,
+  new: s.kv.Prepare(ctx, broker.DefaultTenant,
   package: api
   test: TestFeatureRoutesUseTheTenantOfTheRequest
 
 - name: an ephemeral request is forwarded without its tenant
   file: api/ephemeral_forward.go
-  old: ', "X-Queen-Tenant": e.r.Header["X-Queen-Tenant"]'
+  old: ', "X-Queen-Tenant": e.R.Header["X-Queen-Tenant"]'
   new: ""
   package: feature/ephemeral
   test: TestEphemeralQueuesSpanBrokers

@@ -539,14 +539,14 @@
 
 - name: a producer without a subject reads timers
   file: api/timers.go
-  old: 'hasOwn := x.producerSub != ""'
+  old: 'hasOwn := x.ProducerSub != ""'
   new: 'hasOwn := true'
   package: test/granttest
   test: TestGrantsCoverReplaysAndSharedTimers
 
 - name: every producer replaces the timer of a batch
   file: api/grants.go
-  old: 'x.identity.Grants.Allows(grant.ToUseKV(namespace))'
+  old: 'x.Identity.Grants.Allows(grant.ToUseKV(namespace))'
   new: 'true'
   package: test/granttest
   test: TestGrantsCoverReplaysAndSharedTimers

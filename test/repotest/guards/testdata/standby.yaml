@@ -83,7 +83,7 @@
   test: TestRepeatedRequestsWaitForTheStandby
 
 - name: HTTP administration responds without the standby
-  file: api/settle.go
+  file: api/internal/web/settle.go
   old: x.settle == nil || !mayMeanDone
   new: true || !mayMeanDone
   package: test/standbytest
