@@ -52,8 +52,9 @@ func (s *declarationHandlers) declarationRoutes() []*web.Route {
 
 // declarationLister reads the page that follows a position, and returns what the caller may see of it. It moves the
 // position to the end of the page, and reports whether more may follow.
-type declarationLister func(x *web.Exchange, after *client.Declaration) (visible []client.Declaration, more bool,
-	err error)
+type declarationLister func(
+	x *web.Exchange, after *client.Declaration,
+) (visible []client.Declaration, more bool, err error)
 
 // listDeclarations is GET /api/v1/resources/declarations. It has no cursor, which could name a hidden queue.
 func (s *declarationHandlers) listDeclarations(x *web.Exchange) {

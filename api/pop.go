@@ -137,8 +137,8 @@ func (s *consumerHandlers) readPop(
 	request.Batch = parameters.number("batch", defaultBatch)
 	request.Partitions = parameters.number("partitions", defaultPartitions)
 	request.Wait = parameters.flag("wait")
-	request.Timeout = time.Duration(max(0,
-		parameters.number("timeout", int(s.popTimeout.Milliseconds())))) * time.Millisecond
+	millis := parameters.number("timeout", int(s.popTimeout.Milliseconds()))
+	request.Timeout = time.Duration(max(0, millis)) * time.Millisecond
 	request.AutoAck = parameters.flag("autoAck")
 	request.LeaseSeconds = max(0, parameters.number("leaseSeconds", 0))
 	request.Group = groupName(parameters.text("consumerGroup"))

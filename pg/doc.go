@@ -75,7 +75,7 @@
 //   - A transaction: With the commit, or on the same connection before a rollback returns. The version gate reports
 //     whether there are such standbys, so nothing is added without them. Rounds that only claim do not settle.
 //   - A read of keys: In the read's round trip.
-//   - Other reads, as in administrative requests: Afterwards, in one more round trip (api/settle.go, and its
+//   - Other reads, as in administrative requests: Afterwards, in one more round trip (web.SettleChanges in api, and its
 //     equivalents for Kafka and SQS). It fails if the server has changed since the first read.
 //
 // PostgreSQL reports a cancelled wait as a success with a warning. A connection that receives that warning is closed,

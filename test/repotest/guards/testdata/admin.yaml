@@ -43,7 +43,7 @@
 - name: a search covers another tenant's partitions
   file: api/message_search.go
   old: x.Context(), x.Tenant, search
-  new: x.Context(), uuid.Nil, search
+  new: x.Context(), [16]byte{}, search
   package: api
   test: TestManagementRoutesUseTheTenantOfTheToken
 

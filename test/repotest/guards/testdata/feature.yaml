@@ -91,7 +91,7 @@
 
 - name: an ephemeral request is forwarded without its tenant
   file: api/ephemeral_forward.go
-  old: ', "X-Queen-Tenant": e.R.Header["X-Queen-Tenant"]'
+  old: '"X-Queen-Tenant": e.R.Header["X-Queen-Tenant"],'
   new: ""
   package: feature/ephemeral
   test: TestEphemeralQueuesSpanBrokers
