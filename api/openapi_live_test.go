@@ -175,7 +175,7 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(200, "PUT", settings, jobs, `{"delivery":"key","maxInFlight":5}`)
 	plain(201, "POST", "/api/v1/push", `{"items":[{"queue":"jobs","partition":"p","key":"k","payload":1}]}`)
 	check(200, "GET", "/api/v1/pop/queue/{queue}", "/api/v1/pop/queue/jobs?consumerGroup=g&delivery=key", "")
-	check(409, "PUT", settings, jobs, `{"delivery":"partition"}`)
+	check(409, "PUT", settings, jobs, `{"delivery":"partition","maxInFlight":0}`)
 	check(409, "GET", "/api/v1/pop/queue/{queue}", "/api/v1/pop/queue/jobs?consumerGroup=g&delivery=message", "")
 	check(200, "GET", settings+"/messages", jobs+"/messages", "")
 	const first = `{"partition":"p","offset":0}`
