@@ -8,7 +8,6 @@ import (
 	"waggle/broker/internal/topic"
 	"waggle/broker/internal/txn"
 	"waggle/fault"
-	"waggle/pg"
 )
 
 // CauseOf classifies the error of a failed request for clients. An error that it does not recognize is fault.Internal.
@@ -116,6 +115,3 @@ var ErrUnreadable = topic.ErrUnreadable
 
 // ErrOffsetOutOfRange means that an offset is below the start of its log, or beyond the end.
 var ErrOffsetOutOfRange = topic.ErrOffsetOutOfRange
-
-// ErrNotFinalized means that a feature needs a migration that only finalize applies.
-var ErrNotFinalized = pg.ErrNotFinalized

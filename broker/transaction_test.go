@@ -181,11 +181,12 @@ func TestNacksInATransaction(t *testing.T) {
 		req := request("in")
 		req.Group, req.SubscriptionMode = group, "all"
 		answer := tb.pop(a, req)
-		operations := acking(answer, group, AckFailed)[1:2]
-		operations[0].Ack.Error = "card refused"
+		operations := acking(answer, group, AckFailed)[:2]
+		operations[0].Ack.Status = AckCompleted
+		operations[1].Ack.Error = "card refused"
 		results, err := tb.transact(tb.brokers[i], append(operations, pushes(item("out", group, i))...)...)
 		require.NoError(t, err)
-		require.True(t, results[0].DLQ, "no retries are left")
+		require.True(t, results[1].DLQ, "no retries are left")
 		rest := tb.pop(b, req)
 		require.Len(t, rest.Parts[0].Messages, 1)
 		require.Equal(t, "txn-2", rest.Parts[0].Messages[0].TransactionID)

@@ -81,12 +81,12 @@ func (n *Node) cleanMetrics(ctx context.Context, fenced *pg.Fenced) (rows int64,
 		return rows, more, err
 	}
 
-	ofGroups, more, err := groupstats.Expire(ctx, n.db, fenced)
+	ofGroups, more, err := groupstats.Expire(ctx, fenced)
 	if err != nil || more {
 		return rows + ofGroups, more, err
 	}
 
-	marks, more, err := workerfilter.Expire(ctx, n.db, fenced)
+	marks, more, err := workerfilter.Expire(ctx, fenced)
 	rows += marks
 	if err != nil || more {
 		return rows + ofGroups, more, err
@@ -98,7 +98,7 @@ func (n *Node) cleanMetrics(ctx context.Context, fenced *pg.Fenced) (rows int64,
 		return rows + ofGroups, more, err
 	}
 
-	periods, more, err := idle.Expire(ctx, n.db, fenced, n.config.MetricsRetention)
+	periods, more, err := idle.Expire(ctx, fenced, n.config.MetricsRetention)
 	return rows + ofGroups + periods, more, err
 }
 

@@ -15,8 +15,8 @@ import (
 // failAt stores a dead letter for each second from first to last. Its transaction ID is that second.
 func (b *bundle) failAt(queue, partition int64, group string, first, last int) {
 	b.exec(`insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id,
-			transaction_id, payload, error, retry_count, failed_at)
-		select $1, $2, $3, n, lpad(n::text, 32, '0')::uuid, n, '1', '', 0, to_timestamp(n)
+			transaction_id, payload, error, retry_count, pushed_at, failed_at)
+		select $1, $2, $3, n, lpad(n::text, 32, '0')::uuid, n, '1', '', 0, to_timestamp(0), to_timestamp(n)
 		from generate_series($4::int, $5::int) n`, queue, partition, group, first, last)
 }
 

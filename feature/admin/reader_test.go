@@ -253,7 +253,8 @@ func TestAQueueIsDescribed(t *testing.T) {
 
 func (b *bundle) letter(queue, partition int64, group, transaction, payload string, at time.Time) int64 {
 	return b.insert(`insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id,
-		transaction_id, payload, error, retry_count, failed_at) values ($1, $2, $3, 0, $4, $5, $6, $7, 3, $8)`,
+		transaction_id, payload, error, retry_count, pushed_at, failed_at)
+		values ($1, $2, $3, 0, $4, $5, $6, $7, 3, $8, $8)`,
 		queue, partition, group, uuid.New(), transaction, []byte(payload), []byte("card \xff refused"), at)
 }
 

@@ -31,7 +31,9 @@ func TestSealedDeadLettersAreOpened(t *testing.T) {
 	payload, err := segment.SealPayload([]byte(`{"n":1}`), ring.DeadLetter(queue, partition, 7, "ledger"))
 	require.NoError(t, err)
 	b.exec(`insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id, payload,
-		error, retry_count, sealed, failed_at) values ($1, $2, 'ledger', 7, $3, 't-1', $4, '', 0, true, '2100-01-01')`, queue, partition, uuid.New(), payload)
+		error, retry_count, sealed, pushed_at, failed_at)
+		values ($1, $2, 'ledger', 7, $3, 't-1', $4, '', 0, true, now(), '2100-01-01')`,
+		queue, partition, uuid.New(), payload)
 	b.letter(queue, partition, "ledger", "t-2", `{"n":2}`, past)
 	list := func(r *Reader) []DeadLetter {
 		letters, err := r.DeadLetters(t.Context(), b.tenant, DeadLetterFilter{Limit: 10})

@@ -56,6 +56,6 @@ func giveBack(ctx context.Context, db *pg.DB, sheet *tally.Sheet, counts map[tal
 }
 
 // Expire is a batch of the leader's job. It deletes old activity, which includes that of deleted queues.
-func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced) (rows int64, more bool, err error) {
+func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	return store.Expire(ctx, fenced, FineSpan+time.Hour, MaxSpan+24*time.Hour)
 }

@@ -71,7 +71,7 @@ func TestActivityIsStoredAndExpires(t *testing.T) {
 	fenced, _ := plane.Lead(t)
 	expireAfter := func(age string) int64 {
 		testkit.RunSQL(t, conn, "update waggle.group_metric set bucket = bucket - $1::text::interval", age)
-		rows, _, err := groupstats.Expire(ctx, db, fenced)
+		rows, _, err := groupstats.Expire(ctx, fenced)
 		require.NoError(t, err)
 		return rows
 	}

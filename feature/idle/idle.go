@@ -87,6 +87,6 @@ func (r *Recorder) Workers(ctx context.Context, sightings []tally.Sighting) []ta
 
 // Expire is a batch of the leader's job. The periods of workers, and those under an hour, are kept as long as metrics
 // by the minute. The others are kept for the given time.
-func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced, keep time.Duration) (rows int64, more bool, err error) {
+func Expire(ctx context.Context, fenced *pg.Fenced, keep time.Duration) (rows int64, more bool, err error) {
 	return store.Expire(ctx, fenced, pg.MinutesKept, keep)
 }

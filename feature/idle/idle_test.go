@@ -211,7 +211,7 @@ func TestTheLeaderEndsAndDeletesPeriods(t *testing.T) {
 	f := newFixture(t)
 	fenced, _ := f.plane.Lead(t)
 	expire := func() int64 {
-		rows, _, err := idle.Expire(t.Context(), f.db, fenced, 30*24*time.Hour)
+		rows, _, err := idle.Expire(t.Context(), fenced, 30*24*time.Hour)
 		require.NoError(t, err)
 		return rows
 	}

@@ -135,7 +135,7 @@ func refusal(state jobinfo.State, err error) error {
 
 // Expire is a batch of the leader job that deletes old history and cancellations.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	rows, more, err = store.Expire(ctx, s.env.DB, fenced)
+	rows, more, err = store.Expire(ctx, fenced)
 	if err != nil {
 		return rows, more, err
 	}

@@ -123,7 +123,7 @@ func (r *Registry) Announce(ctx context.Context, tenant uuid.UUID, queue, group,
 }
 
 // Expire is a batch of the leader's job. It deletes the marks of deleted groups.
-func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced) (rows int64, more bool, err error) {
+func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	return store.ExpireMarks(ctx, fenced)
 }
 

@@ -28,7 +28,6 @@ const (
 var templates = []template{
 	{"broker/internal/delivery/store/", "/*skip*/", []string{"", "skip locked"}},
 	{"feature/timer/store/", "/*except*/", []string{"", "<due_except.sql>"}},
-	{"feature/job/store/", "/*flows*/", []string{"", "<expire_flows.sql>"}},
 	{"feature/job/store/", "/*copied*/", []string{"", "<has_copy.sql>"}},
 	// The part is find_dropped.sql, which is also a statement of its own.
 	{"feature/job/store/", "/*dropped*/", []string{"select $4::int::text"}},

@@ -131,7 +131,7 @@ func ReadHistory(ctx context.Context, db *pg.DB, job jobinfo.Place) ([]HistoryRo
 }
 
 // Expire deletes one batch each of history, cancelled messages and cancelled timers that are no longer needed.
-func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced) (rows int64, more bool, err error) {
+func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 2000
 	return sweep.Run(ctx, fenced, sql("expire"), batch)
 }
