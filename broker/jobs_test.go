@@ -23,8 +23,17 @@ func newJobs(t *testing.T, mode Delivery, brokers int, change ...func(*Config)) 
 	t.Helper()
 	t.Parallel()
 	j := &jobs{testBundle: newBundleIn(t, pgtest.New(t, pgtest.Finalized()), brokers, change...), mode: mode}
+	j.readSchemaVersion()
 	j.configure(ConfigureGroupRequest{Delivery: &mode})
 	return j
+}
+
+// readSchemaVersion does for each broker what its node would do at startup.
+func (j *jobs) readSchemaVersion() {
+	for _, b := range j.brokers {
+		_, err := b.db.SchemaVersion(j.t.Context())
+		require.NoError(j.t, err)
+	}
 }
 
 func (j *jobs) tryConfigure(req ConfigureGroupRequest) (GroupSettings, error) {

@@ -13,12 +13,6 @@ func (tb *testBundle) finalize() {
 	tb.t.Helper()
 	_, err := tb.migration().Finalize(tb.t.Context(), 0, false)
 	require.NoError(tb.t, err)
-
-	// A running broker learns of it with its next heartbeat.
-	for _, b := range tb.brokers {
-		_, err := b.db.SchemaVersion(tb.t.Context())
-		require.NoError(tb.t, err)
-	}
 }
 
 // setOptions configures the queue "q" through the first broker.

@@ -28,6 +28,7 @@ func newApp(t *testing.T) *app {
 	for range 2 {
 		a.stopPeriodicPolls(a.addAt(a.tap.URL(), quiet, meshed))
 	}
+	a.readSchemaVersion()
 	a.declare(DefaultTenant)
 	return a
 }

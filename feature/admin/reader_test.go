@@ -288,9 +288,11 @@ func TestDeadLettersAreListedNewestFirstWithTheirRawPayload(t *testing.T) {
 	letters, err := b.reader.DeadLetters(t.Context(), b.tenant, DeadLetterFilter{Queue: "bills", Limit: 3})
 	require.NoError(t, err)
 	letters[0].FailedAt = letters[0].FailedAt.UTC()
+	letters[0].PushedAt = letters[0].PushedAt.UTC()
 	require.Equal(t, DeadLetter{
 		ID: newest, TransactionID: "t-4", PartitionID: b.ids.Partition(acme), Queue: "bills", Partition: "acme",
 		Group: "ledger", Error: "card \ufffd refused", RetryCount: 3, Payload: []byte(`"x"`), FailedAt: past.Add(2 * time.Second),
+		PushedAt: past.Add(2 * time.Second),
 	}, letters[0])
 	require.Equal(t, `{"n": 1 }`, string(letters[2].Payload))
 
