@@ -26,18 +26,19 @@ var Features = []*Feature{
 		probes: taskRules(), commands: freeTask,
 	},
 	{
-		Name: "task-figures", Title: "the list of tasks and their figures", Page: "reference/task-control.md",
+		Name: "task-figures", Title: "the list of tasks and their figures",
+		Page:    "reference/task-routes.md#listing-tasks",
 		Release: "0.7.0", Step: migration.TaskActivity, Always: true,
 		Effect: Ignores, Older: "records none, and responds with 404",
 		Loses: unnamed("The figures and workers of tasks"),
 	},
 	{
-		Name: "job-lists", Title: "job lists", Page: "reference/job-list.md",
+		Name: "job-lists", Title: "job lists", Page: "reference/task-routes.md#listing-jobs",
 		Release: "0.7.0",
 		Effect:  Ignores, Older: "responds with 404, and stores tags unchecked",
 	},
 	{
-		Name: "replayed-jobs", Title: "the identity of replayed jobs", Page: "reference/job-endings.md#replayed-jobs",
+		Name: "replayed-jobs", Title: "the identity of replayed jobs", Page: "reference/job-routes.md#replayed-jobs",
 		Release: "0.7.0", Step: migration.ReplayedJobs, Always: true,
 		Effect: Ignores, Older: "gives a job a new idempotency key in a replay with the scope `queue`",
 		Loses: replayedJobLosses,
@@ -61,7 +62,7 @@ var Features = []*Feature{
 	},
 	{
 		Name: "encrypted-errors", Title: "the encryption of errors and traces",
-		Page:    "reference/encryption.md#older-brokers",
+		Page:    "operate/encryption.md#what-is-protected",
 		Release: "0.8.0",
 		Effect:  Ignores, Older: "stores new ones in clear, and shows the others as `[encrypted]`",
 		probes: queuesWhere(`$.encryptionEnabled == true || $.everEncrypted == true`),
