@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"sync"
@@ -225,14 +226,14 @@ func TestABrokerWithoutDeliveryModesIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := newStubBroker("p")
-			join := handlerTransport(func(w http.ResponseWriter, _ *http.Request) {
+			join := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				w.WriteHeader(row.status)
 				_, _ = fmt.Fprint(w, row.join)
-			})
-			c, err := client.New(client.Config{
-				URLs: []string{"http://127.0.0.1:1"}, Direct: ignoringDelivery{b}, HTTP: &http.Client{Transport: join},
-			})
+			}))
+			defer join.Close()
+			c, err := client.New(client.Config{URLs: []string{join.URL}, Direct: ignoringDelivery{b}})
 			require.NoError(t, err)
+			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 

@@ -40,6 +40,10 @@ func openFacts(counts client.OpenCounts, unread int64, change ...func(*Facts)) *
 	for _, c := range change {
 		c(f)
 	}
+
+	// A broker stops a partition at the group's limits.
+	pastKeys := d.Settings.Delivery == client.PerKey && d.Open.Total >= d.Open.ReadAheadLimit
+	p.Stopped = p.Stopped || unreadIn(p) > 0 && (d.Open.Total >= d.Open.Limit || pastKeys)
 	return f
 }
 
