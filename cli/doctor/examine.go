@@ -306,12 +306,15 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		return err
 	})
 	look("the schema", func(ctx context.Context) error { return d.readSchema(ctx, config) })
-	if d.Schema == nil || d.Schema.Database.Current < schema.BuildNeeds {
+	if d.Schema == nil || d.Schema.Database.Current == 0 {
 		return
 	}
-	look("restores and the floor", func(ctx context.Context) error {
+	look("restores", func(ctx context.Context) error {
 		return d.versions.read(ctx, config.DirectURL, d.Schema.Database)
 	})
+	if d.Schema.Database.Current < schema.BuildNeeds {
+		return
+	}
 	look("sequences", func(ctx context.Context) (err error) {
 		d.SequencesBehind, d.SequencesRepair, err = e.SequencesBehind(ctx)
 		return err

@@ -34,7 +34,7 @@ func (v *versionFacts) read(ctx context.Context, url string, at schema.DatabaseS
 	}
 
 	v.undropped, err = leftovers.FindUndropped(ctx, conn)
-	if err != nil {
+	if err != nil || at.Current < schema.BuildNeeds {
 		return err
 	}
 
