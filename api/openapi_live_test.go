@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/api"
-	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 // What real brokers answer is what the document says.
@@ -130,7 +130,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	plain(200, "GET", "/internal/api/inter-instance/stats", "")
 	plain(200, "POST", "/internal/api/notify", `{"queue":"bills"}`)
 	for i, b := range l.brokers {
-		require.NoError(t, l.db.WriteMetrics(t.Context(), []string{"b1", "b2"}[i], b.TakeActivity(), pg.BrokerActivity{Samples: 1, Elapsed: time.Minute}))
+		require.NoError(t, metricrows.WriteMetrics(t.Context(), l.db, []string{"b1", "b2"}[i], b.TakeActivity(),
+			metricrows.BrokerActivity{Samples: 1, Elapsed: time.Minute}))
 	}
 	plain(200, "POST", "/api/v1/stats/refresh", "")
 	for _, path := range []string{

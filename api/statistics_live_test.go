@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 // keysOf lists the keys of a JSON text in the order in which they stand, each once, nested ones behind a dot.
@@ -51,9 +51,10 @@ func keysOf(t *testing.T, text string) []string {
 func (l *live) flushActivity() {
 	l.Helper()
 	for i, b := range l.brokers {
-		err := l.db.WriteMetrics(l.Context(), []string{"b1", "b2"}[i], b.TakeActivity(), pg.BrokerActivity{
-			Samples: 1, CPUUser: time.Second, CPUSystem: time.Second, Elapsed: time.Minute, Memory: 64 << 20, PoolSize: 8, PoolIdle: 6,
-		})
+		err := metricrows.WriteMetrics(l.Context(), l.db, []string{"b1", "b2"}[i], b.TakeActivity(),
+			metricrows.BrokerActivity{
+				Samples: 1, CPUUser: time.Second, CPUSystem: time.Second, Elapsed: time.Minute, Memory: 64 << 20, PoolSize: 8, PoolIdle: 6,
+			})
 		require.NoError(l, err)
 	}
 }

@@ -173,7 +173,7 @@ type Totals = process.Totals
 
 // QueueActivity has the counts of one queue for a period.
 //
-//	pg.QueueActivity
+//	metricrows.QueueActivity
 type QueueActivity = process.QueueActivity
 
 // QueueDefaults are the options that new queues start with. The zero value has none.
@@ -453,17 +453,17 @@ type QueuesFullError = txn.QueuesFullError
 
 // StreamQuery describes a stream query for RegisterStream.
 //
-//	pg.StreamQuery
+//	txnstore.StreamQuery
 type StreamQuery = txn.StreamQuery
 
 // StreamRegistration is the result of RegisterStream.
 //
-//	pg.StreamRegistration
+//	txnstore.StreamRegistration
 type StreamRegistration = txn.StreamRegistration
 
 // StateRow is one key of a query's state.
 //
-//	pg.StateRow
+//	txnstore.StateRow
 type StateRow = txn.StateRow
 
 // StateRequest asks for rows of a query's state in one partition. Empty fields select all.

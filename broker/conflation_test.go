@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"waggle/broker/internal/catalog"
-	"waggle/pg"
+	adminstore "waggle/feature/admin/store"
 )
 
 func said(value bool) *bool { return &value }
@@ -228,7 +228,7 @@ func TestConflationComesAgainWithTheNewest(t *testing.T) {
 	require.Equal(t, int64(4), tb.committed(a, "q", "p", "g"))
 	tb.push(a, "q", "p", 5, 8)
 	require.True(t, say(b, expect(a, 7, 1), AckDLQ).DLQ)
-	letters, err := a.db.ListDeadLetters(t.Context(), pg.DeadLetterPage{
+	letters, err := adminstore.ListDeadLetters(t.Context(), a.db, adminstore.DeadLetterPage{
 		Tenant: DefaultTenant, Limit: 10, MaxBytes: 1 << 20,
 	})
 	require.NoError(t, err)

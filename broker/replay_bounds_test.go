@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/delivery/store"
+	managestore "waggle/broker/internal/manage/store"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -122,7 +123,7 @@ func TestTheLimitOnManyReplaysIsExactDespiteGapsInTheirIDs(t *testing.T) {
 
 	db := j.brokers[0].db
 	queue := int64(j.number("select id from waggle.queue"))
-	letters, err := db.ReplayLetters(t.Context(), queue, []int64{1, 2, 3}, 1<<20)
+	letters, err := managestore.ReplayLetters(t.Context(), db, queue, []int64{1, 2, 3}, 1<<20)
 	require.NoError(t, err)
 	result, err := db.ReplayForGroups(t.Context(), queue, letters, 602, nil)
 	require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/commit"
+	managestore "waggle/broker/internal/manage/store"
 	"waggle/broker/internal/txn"
 	"waggle/pg"
 )
@@ -451,12 +452,12 @@ func TestAGroupHasALimitedNumberOfReplays(t *testing.T) {
 	j.deadLetter(0, 1)
 	db := j.brokers[0].db
 	queue := int64(j.number("select id from waggle.queue"))
-	ids, err := db.PickReplayable(t.Context(), pg.LetterFilter{Queue: queue}, true, 10)
+	ids, err := managestore.PickReplayable(t.Context(), db, managestore.LetterFilter{Queue: queue}, true, 10)
 	require.NoError(t, err)
-	letters, err := db.ReplayLetters(t.Context(), queue, ids, 1)
+	letters, err := managestore.ReplayLetters(t.Context(), db, queue, ids, 1)
 	require.NoError(t, err)
 	require.Len(t, letters, 1, "the size limit")
-	letters, err = db.ReplayLetters(t.Context(), queue, ids, 1<<20)
+	letters, err = managestore.ReplayLetters(t.Context(), db, queue, ids, 1<<20)
 	require.NoError(t, err)
 
 	result, err := db.ReplayForGroups(t.Context(), queue, letters, 1, nil)
@@ -509,7 +510,7 @@ func TestAPollFindsAReplayThatNoBrokerAnnounced(t *testing.T) {
 
 		db := j.brokers[0].db
 		queue := int64(j.number("select id from waggle.queue"))
-		letters, err := db.ReplayLetters(t.Context(), queue, []int64{1}, 1<<20)
+		letters, err := managestore.ReplayLetters(t.Context(), db, queue, []int64{1}, 1<<20)
 		require.NoError(t, err)
 		_, err = db.ReplayForGroups(t.Context(), queue, letters, 1, nil)
 		require.NoError(t, err)

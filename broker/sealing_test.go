@@ -16,7 +16,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/seal"
 	"waggle/broker/segment"
-	"waggle/pg"
+	adminstore "waggle/feature/admin/store"
 )
 
 var (
@@ -121,7 +121,8 @@ func TestNoTableEverHoldsWhatAnEncryptedQueueCarries(t *testing.T) {
 	require.Empty(t, tb.tablesHolding("marker-of-a-secret"))
 	require.Equal(t, Duplicate, a.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 1)})[0].Status)
 
-	letters, err := a.db.ListDeadLetters(t.Context(), pg.DeadLetterPage{Tenant: DefaultTenant, Limit: 10, MaxBytes: 1 << 20})
+	letters, err := adminstore.ListDeadLetters(t.Context(), a.db,
+		adminstore.DeadLetterPage{Tenant: DefaultTenant, Limit: 10, MaxBytes: 1 << 20})
 	require.NoError(t, err)
 	require.Len(t, letters, 2)
 	require.NotEqual(t, letters[0].Payload, letters[1].Payload)

@@ -17,6 +17,7 @@ import (
 	"waggle/feature/workerfilter"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 // activityTimeout bounds the writing of one minute's numbers.
@@ -56,7 +57,7 @@ func (n *Node) flushActivity(ctx context.Context, meter *meter, idleQueues, idle
 	self := meter.read()
 	self.PoolSize, self.PoolIdle = n.db.Conns()
 	self.DBErrors, self.Transactions = n.broker.TakeCounts()
-	if err := n.db.WriteMetrics(ctx, n.config.Name, queues, self); err != nil {
+	if err := metricrows.WriteMetrics(ctx, n.db, n.config.Name, queues, self); err != nil {
 		if n.db.IsCurrent(pg.HistoryOf(ctx)) {
 			n.broker.GiveBackActivity(queues)
 		}
@@ -76,7 +77,7 @@ func (n *Node) flushActivity(ctx context.Context, meter *meter, idleQueues, idle
 
 // cleanMetrics is a batch of the job that deletes the old activity of queues, brokers and groups.
 func (n *Node) cleanMetrics(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	rows, more, err = fenced.CleanMetrics(ctx, n.config.MetricsRetention)
+	rows, more, err = metricrows.CleanMetrics(ctx, fenced, n.config.MetricsRetention)
 	if err != nil || more {
 		return rows, more, err
 	}
@@ -114,10 +115,10 @@ func newMeter() *meter {
 	return m
 }
 
-func (m *meter) read() pg.BrokerActivity {
+func (m *meter) read() metricrows.BrokerActivity {
 	now := time.Now()
 	user, system := processorTime()
-	a := pg.BrokerActivity{
+	a := metricrows.BrokerActivity{
 		Samples: 1, CPUUser: user - m.user, CPUSystem: system - m.system, Elapsed: now.Sub(m.at), Memory: residentBytes(),
 	}
 	m.at, m.user, m.system = now, user, system

@@ -15,6 +15,7 @@ import (
 	"waggle/internal/storage/sweep"
 	"waggle/leader"
 	"waggle/pg"
+	"waggle/pg/metricrows"
 	"waggle/pg/schema"
 )
 
@@ -129,7 +130,10 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		{Name: "purge", Every: 30 * time.Second, Batch: fenced.Purge},
 		{Name: "registry", Every: rarely, Batch: n.registryCleaner(fenced)},
 		{Name: "statistics", Every: n.config.StatsInterval, Batch: statistics.Batch},
-		{Name: "roll_up", Every: 10 * time.Minute, Timeout: 10 * time.Minute, Batch: fenced.RollUpMetrics},
+		{
+			Name: "roll_up", Every: 10 * time.Minute, Timeout: 10 * time.Minute,
+			Batch: func(ctx context.Context) (int64, bool, error) { return metricrows.RollUpMetrics(ctx, fenced) },
+		},
 		{Name: "metrics", Every: 10 * time.Minute, Batch: func(ctx context.Context) (int64, bool, error) {
 			return n.cleanMetrics(ctx, fenced)
 		}},

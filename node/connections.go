@@ -12,6 +12,7 @@ import (
 	"waggle/internal/lib/retry"
 	"waggle/internal/storage/connshare"
 	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 const (
@@ -30,7 +31,7 @@ type connections struct {
 	// waitsForRoom is set only during the first registration.
 	waitsForRoom bool
 	// peers is the last reading of the registry.
-	peers atomic.Pointer[[]pg.Broker]
+	peers atomic.Pointer[[]pgcluster.Broker]
 }
 
 // planConnections decides whether this broker takes a share.
@@ -99,9 +100,10 @@ func (n *Node) startDivider(ctx context.Context) {
 }
 
 // notePeers takes each reading of the registry.
-func (c *connections) notePeers(live []pg.Broker) {
+func (c *connections) notePeers(live []pgcluster.Broker) {
 	before := c.peers.Swap(&live)
-	if before == nil || !slices.EqualFunc(*before, live, func(a, b pg.Broker) bool { return a.StartID == b.StartID }) {
+	if before == nil || !slices.EqualFunc(*before, live,
+		func(a, b pgcluster.Broker) bool { return a.StartID == b.StartID }) {
 		c.divider.PeersChanged()
 	}
 }

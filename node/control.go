@@ -14,7 +14,7 @@ import (
 
 	"waggle/api"
 	"waggle/fault"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 // forwardTimeout bounds a call from this broker to the one that leads.
@@ -48,8 +48,8 @@ func orZero(t *time.Time) time.Time {
 
 // SwitchJob implements api.LeaderControl. The leader finds out when it next looks at the job: before its next run.
 func (c *cluster) SwitchJob(ctx context.Context, name string, on bool) error {
-	err := c.db.SwitchJob(ctx, name, on)
-	if errors.Is(err, pg.ErrNoJob) {
+	err := pgcluster.SwitchJob(ctx, c.db, name, on)
+	if errors.Is(err, pgcluster.ErrNoJob) {
 		return api.ErrNoJob
 	}
 	if err == nil {
@@ -62,9 +62,9 @@ func (c *cluster) SwitchJob(ctx context.Context, name string, on bool) error {
 // RunJob implements api.LeaderControl. The request is stored, so it is no loss when the leader cannot be told: it looks
 // again within a minute.
 func (c *cluster) RunJob(ctx context.Context, name string, caller api.Caller) error {
-	on, err := c.db.HurryJob(ctx, name)
+	on, err := pgcluster.HurryJob(ctx, c.db, name)
 	switch {
-	case errors.Is(err, pg.ErrNoJob):
+	case errors.Is(err, pgcluster.ErrNoJob):
 		return api.ErrNoJob
 	case err != nil:
 		return err

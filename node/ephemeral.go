@@ -13,6 +13,7 @@ import (
 	"waggle/internal/lib/retry"
 	"waggle/mesh"
 	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 // registryCache is how long the member list is reused when the mesh is off.
@@ -25,7 +26,7 @@ const (
 )
 
 func (n *Node) startEphemeral(ctx context.Context) error {
-	recent, err := n.db.RecentBrokers(ctx)
+	recent, err := pgcluster.RecentBrokers(ctx, n.db)
 	if err != nil {
 		return &DatabaseError{err}
 	}
@@ -48,9 +49,10 @@ func (n *Node) startEphemeral(ctx context.Context) error {
 
 // pendingAmong returns the brokers that may be running, although they are not trusted yet. Silent ones count only if no
 // peer is trusted, because the database may then just have come back.
-func (n *Node) pendingAmong(recent []pg.Broker) []pg.Broker {
-	hasPeer := slices.ContainsFunc(recent, func(b pg.Broker) bool { return b.StartID != n.startID && !n.distrusts(b) })
-	return slices.DeleteFunc(recent, func(b pg.Broker) bool {
+func (n *Node) pendingAmong(recent []pgcluster.Broker) []pgcluster.Broker {
+	hasPeer := slices.ContainsFunc(recent,
+		func(b pgcluster.Broker) bool { return b.StartID != n.startID && !n.distrusts(b) })
+	return slices.DeleteFunc(recent, func(b pgcluster.Broker) bool {
 		return !n.distrusts(b) || hasPeer && b.SeenAgo > pg.LiveWithin
 	})
 }
@@ -60,7 +62,7 @@ type ephemeralPeers struct {
 	node      *Node
 	transport http.RoundTripper
 	// pending are the brokers that had not written to this database server when this one started.
-	pending []pg.Broker
+	pending []pgcluster.Broker
 	started time.Time
 
 	refreshing sync.Mutex // guards refreshed
@@ -104,11 +106,11 @@ func (p *ephemeralPeers) AwaitMembers(ctx context.Context) {
 	}
 }
 
-func (p *ephemeralPeers) lacks(b pg.Broker) bool {
+func (p *ephemeralPeers) lacks(b pgcluster.Broker) bool {
 	return b.HTTP != "" && !slices.ContainsFunc(p.Members(), func(m ephemeral.Member) bool { return m.URL == b.HTTP })
 }
 
-func (p *ephemeralPeers) registered() []pg.Broker {
+func (p *ephemeralPeers) registered() []pgcluster.Broker {
 	if p.refreshing.TryLock() {
 		defer p.refreshing.Unlock()
 		if time.Since(p.refreshed) > registryCache {

@@ -10,7 +10,7 @@ import (
 	"waggle/feature/connector"
 	"waggle/internal/lib/retry"
 	"waggle/internal/storage/namespace"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 const (
@@ -47,11 +47,11 @@ func (n *Node) announce() {
 
 // compareConnectors warns once for each peer that has other connectors than this broker.
 func (n *Node) compareConnectors(ctx context.Context) error {
-	var reported []pg.ConnectorSet
+	var reported []pgcluster.ConnectorSet
 
 	for ; ctx.Err() == nil; _ = retry.Sleep(ctx, compareConnectorsEvery) {
 		names := connectorNames(n.features.Load().connectors.File())
-		own := pg.ConnectorSet{StartID: n.startID, Broker: n.config.Name, Connectors: names}
+		own := pgcluster.ConnectorSet{StartID: n.startID, Broker: n.config.Name, Connectors: names}
 		sets, err := n.exchangeConnectors(ctx, own)
 		if err != nil {
 			continue // the heartbeat reports an outage
@@ -70,25 +70,25 @@ func (n *Node) compareConnectors(ctx context.Context) error {
 
 // exchangeConnectors returns the sets of all live brokers. It reads them after it has published its own, so that of
 // two brokers that start together, at least one sees the other.
-func (n *Node) exchangeConnectors(ctx context.Context, own pg.ConnectorSet) ([]pg.ConnectorSet, error) {
+func (n *Node) exchangeConnectors(ctx context.Context, own pgcluster.ConnectorSet) ([]pgcluster.ConnectorSet, error) {
 	ctx, cancel := context.WithTimeout(ctx, compareConnectorsEvery)
 	defer cancel()
 
-	sets, err := n.db.ConnectorSets(ctx)
-	isOwn := func(set pg.ConnectorSet) bool {
+	sets, err := pgcluster.ConnectorSets(ctx, n.db)
+	isOwn := func(set pgcluster.ConnectorSet) bool {
 		return set.StartID == own.StartID && slices.Equal(set.Connectors, own.Connectors)
 	}
 	if err != nil || slices.ContainsFunc(sets, isOwn) {
 		return sets, err
 	}
 
-	if err := n.db.PublishConnectors(ctx, own.StartID, own.Connectors); err != nil {
+	if err := pgcluster.PublishConnectors(ctx, n.db, own.StartID, own.Connectors); err != nil {
 		return nil, err
 	}
-	return n.db.ConnectorSets(ctx)
+	return pgcluster.ConnectorSets(ctx, n.db)
 }
 
-func (n *Node) warnOfConnectors(own, peer pg.ConnectorSet) {
+func (n *Node) warnOfConnectors(own, peer pgcluster.ConnectorSet) {
 	n.logger.Warn("brokers of this cluster have different connectors", zap.String("code", "WG0090"),
 		zap.Stringer("schema", n.db.Schema()), zap.String("peer", peer.Broker),
 		zap.Strings("only_here", firstNames(without(own.Connectors, peer.Connectors))),
@@ -96,8 +96,8 @@ func (n *Node) warnOfConnectors(own, peer pg.ConnectorSet) {
 }
 
 // differingFrom leaves out brokers with the same name: a killed predecessor counts as live for half a minute.
-func differingFrom(own pg.ConnectorSet, sets []pg.ConnectorSet) []pg.ConnectorSet {
-	var differing []pg.ConnectorSet
+func differingFrom(own pgcluster.ConnectorSet, sets []pgcluster.ConnectorSet) []pgcluster.ConnectorSet {
+	var differing []pgcluster.ConnectorSet
 	for _, set := range sets {
 		if set.Broker != own.Broker && !slices.Equal(set.Connectors, own.Connectors) {
 			differing = append(differing, set)
@@ -106,8 +106,8 @@ func differingFrom(own pg.ConnectorSet, sets []pg.ConnectorSet) []pg.ConnectorSe
 	return differing
 }
 
-func hasStart(sets []pg.ConnectorSet, wanted pg.ConnectorSet) bool {
-	return slices.ContainsFunc(sets, func(set pg.ConnectorSet) bool { return set.StartID == wanted.StartID })
+func hasStart(sets []pgcluster.ConnectorSet, wanted pgcluster.ConnectorSet) bool {
+	return slices.ContainsFunc(sets, func(set pgcluster.ConnectorSet) bool { return set.StartID == wanted.StartID })
 }
 
 // connectorNames returns the sorted kinds and names of the connectors in a file, which may be nil.

@@ -11,7 +11,7 @@ import (
 	"waggle/feature/kafkanode"
 	"waggle/internal/lib/retry"
 	"waggle/mesh"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 const (
@@ -37,7 +37,7 @@ type kafkaPeers struct {
 
 // registrySnapshot is the live rows of the registry at one time.
 type registrySnapshot struct {
-	brokers []pg.Broker
+	brokers []pgcluster.Broker
 	readAt  time.Time
 	// nodes has the addresses of the rows and of this broker.
 	nodes []kafkanode.Node
@@ -54,7 +54,7 @@ func (s *registrySnapshot) node(address string) kafkanode.Node {
 func (p *kafkaPeers) join(ctx context.Context, address string) error {
 	p.address = address
 
-	if err := p.node.db.PublishKafkaAddress(ctx, p.node.startID, address); err != nil {
+	if err := pgcluster.PublishKafkaAddress(ctx, p.node.db, p.node.startID, address); err != nil {
 		return &DatabaseError{err}
 	}
 	if _, err := p.read(ctx); err != nil {
@@ -66,7 +66,7 @@ func (p *kafkaPeers) join(ctx context.Context, address string) error {
 	return nil
 }
 
-func (p *kafkaPeers) read(ctx context.Context) ([]pg.Broker, error) {
+func (p *kafkaPeers) read(ctx context.Context) ([]pgcluster.Broker, error) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
 
@@ -144,14 +144,15 @@ func (p *kafkaPeers) refresh(ctx context.Context) error {
 		return err
 	}
 
-	lost := slices.ContainsFunc(brokers, func(b pg.Broker) bool { return b.StartID == p.node.startID && b.Kafka == "" })
+	lost := slices.ContainsFunc(brokers,
+		func(b pgcluster.Broker) bool { return b.StartID == p.node.startID && b.Kafka == "" })
 	if !lost {
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
-	return p.node.db.PublishKafkaAddress(ctx, p.node.startID, p.address)
+	return pgcluster.PublishKafkaAddress(ctx, p.node.db, p.node.startID, p.address)
 }
 
 func (p *kafkaPeers) leaders() []kafkanode.Node {
@@ -186,7 +187,7 @@ func (p *kafkaPeers) nodes() []kafkanode.Node {
 }
 
 // servesKafka judges a registry row that was read at readAt.
-func servesKafka(peer pg.Broker, readAt time.Time, view *mesh.View) bool {
+func servesKafka(peer pgcluster.Broker, readAt time.Time, view *mesh.View) bool {
 	if peer.Kafka == "" || peer.Draining || peer.SeenAgo > kafkaPeerSilence {
 		return false
 	}

@@ -7,27 +7,27 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/mesh"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 func TestClientsAreSentOnlyToLiveKafkaListeners(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	live := pg.Broker{Kafka: "peer:9092", SeenAgo: 3 * time.Second}
+	live := pgcluster.Broker{Kafka: "peer:9092", SeenAgo: 3 * time.Second}
 	member := func(state mesh.State, ago time.Duration) []mesh.Member {
 		return []mesh.Member{{State: state, Since: now.Add(-ago)}}
 	}
 
 	for name, c := range map[string]struct {
-		peer    pg.Broker
+		peer    pgcluster.Broker
 		members []mesh.Member
 		serves  bool
 	}{
 		"without a mesh":        {live, nil, true},
 		"alive":                 {live, member(mesh.StateAlive, time.Second), true},
-		"without a listener":    {pg.Broker{}, nil, false},
-		"draining":              {pg.Broker{Kafka: "peer:9092", Draining: true}, nil, false},
-		"silent":                {pg.Broker{Kafka: "peer:9092", SeenAgo: 13 * time.Second}, nil, false},
+		"without a listener":    {pgcluster.Broker{}, nil, false},
+		"draining":              {pgcluster.Broker{Kafka: "peer:9092", Draining: true}, nil, false},
+		"silent":                {pgcluster.Broker{Kafka: "peer:9092", SeenAgo: 13 * time.Second}, nil, false},
 		"draining in the mesh":  {live, []mesh.Member{{State: mesh.StateAlive, Draining: true}}, false},
 		"left":                  {live, member(mesh.StateLeft, time.Minute), false},
 		"killed":                {live, member(mesh.StateSuspect, time.Second), false},

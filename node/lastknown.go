@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 const (
@@ -23,8 +23,8 @@ type lastKnown struct {
 	mu      sync.Mutex // guards what follows
 	vain    time.Time  // when the database last did not answer
 	leader  heardLeader
-	brokers []pg.Broker
-	jobs    []pg.JobState
+	brokers []pgcluster.Broker
+	jobs    []pgcluster.JobState
 	hasKeys bool
 }
 
@@ -53,14 +53,14 @@ func look[T any](n *Node, last *T, ask func(context.Context) (T, error)) T {
 
 // heardLeader is who led when the database was asked.
 type heardLeader struct {
-	row *pg.Leader
+	row *pgcluster.Leader
 	at  time.Time
 }
 
 // currentLeader is nil while nobody leads.
-func (n *Node) currentLeader() *pg.Leader {
+func (n *Node) currentLeader() *pgcluster.Leader {
 	heard := look(n, &n.known.leader, func(ctx context.Context) (heardLeader, error) {
-		row, err := n.db.ReadLeader(ctx, lease)
+		row, err := pgcluster.ReadLeader(ctx, n.db, lease)
 		return heardLeader{row, time.Now()}, err
 	})
 	if time.Since(heard.at) > lease { // for longer nobody leads without the database
@@ -69,6 +69,9 @@ func (n *Node) currentLeader() *pg.Leader {
 	return heard.row
 }
 
-func (n *Node) liveBrokers() []pg.Broker { return look(n, &n.known.brokers, n.trustedBrokers) }
+func (n *Node) liveBrokers() []pgcluster.Broker { return look(n, &n.known.brokers, n.trustedBrokers) }
 
-func (n *Node) jobStates() []pg.JobState { return look(n, &n.known.jobs, n.db.ListJobs) }
+func (n *Node) jobStates() []pgcluster.JobState {
+	list := func(ctx context.Context) ([]pgcluster.JobState, error) { return pgcluster.ListJobs(ctx, n.db) }
+	return look(n, &n.known.jobs, list)
+}

@@ -12,6 +12,7 @@ import (
 	"waggle/internal/lib/chans"
 	"waggle/leader"
 	"waggle/mesh"
+	pgcluster "waggle/pg/cluster"
 )
 
 const (
@@ -89,14 +90,14 @@ func deadBrokers(view *mesh.View) map[uuid.UUID]bool {
 func (n *Node) endLingeringLeader(ctx context.Context, dead map[uuid.UUID]bool) {
 	asking, cancel := context.WithTimeout(ctx, lingerTimeout)
 	defer cancel()
-	backend, err := n.db.LeaderBackend(asking)
+	backend, err := pgcluster.FindLeaderBackend(asking, n.db)
 	ended := false
 	if err == nil && backend != nil {
 		holding := leader.Holding{MeshSaysDead: dead[backend.StartID], Unseen: backend.Unseen}
 		if !holding.Lingers(lease) {
 			return
 		}
-		ended, err = n.db.EndLeaderSession(asking, backend, leader.UnseenLimit(lease))
+		ended, err = pgcluster.EndLeaderSession(asking, n.db, backend, leader.UnseenLimit(lease))
 	}
 	switch {
 	case err != nil && ctx.Err() == nil:
@@ -115,7 +116,7 @@ func (n *Node) endLingeringLeader(ctx context.Context, dead map[uuid.UUID]bool) 
 func (n *Node) endStuckSessions(ctx context.Context, dead map[uuid.UUID]bool) {
 	asking, cancel := context.WithTimeout(ctx, lingerTimeout)
 	defer cancel()
-	ended, err := n.db.EndStuckSessions(asking, slices.Collect(maps.Keys(dead)), stuckAfter)
+	ended, err := pgcluster.EndStuckSessions(asking, n.db, slices.Collect(maps.Keys(dead)), stuckAfter)
 	if err != nil && ctx.Err() == nil {
 		n.logger.Warn("could not check the sessions of dead brokers", zap.String("code", "WG0209"), zap.Error(err))
 	}

@@ -12,7 +12,7 @@ import (
 
 	"waggle/broker"
 	"waggle/mesh"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -84,8 +84,8 @@ func (n *Node) advertiseIP(ctx context.Context) (string, error) {
 	return ip.String(), nil
 }
 
-func (n *Node) registration() pg.Registration {
-	r := pg.Registration{
+func (n *Node) registration() pgcluster.Registration {
+	r := pgcluster.Registration{
 		StartID: n.startID, Name: n.config.Name, HTTP: n.httpURL, Build: n.build, FrameMin: mesh.FrameMin,
 		FrameMax: n.config.MeshFrameMax, ObjectStore: n.objectStoreLocation(),
 		Connections: n.connections.fixed, WaitsForRoom: n.connections.waitsForRoom,
@@ -114,7 +114,7 @@ func (n *Node) admit(ctx context.Context) error {
 		if n.db.ClusterError() != nil { // the registry is another cluster's
 			return nil
 		}
-		return n.db.Leave(ctx, n.startID)
+		return pgcluster.Leave(ctx, n.db, n.startID)
 	})
 	n.liveBrokers() // to be shown when the database goes away before anybody asks
 	n.startDivider(ctx)
@@ -204,10 +204,10 @@ func (n *Node) leaveCluster(refusal error) {
 }
 
 // beatOnce also follows the switches and the mesh keys of the cluster, which come along.
-func (n *Node) beatOnce(ctx context.Context) (pg.Beat, error) {
+func (n *Node) beatOnce(ctx context.Context) (pgcluster.Beat, error) {
 	n.settingsMu.Lock()
 	defer n.settingsMu.Unlock()
-	heard, err := n.db.Heartbeat(ctx, n.startID, n.build, n.draining.Load(), n.heldKeys())
+	heard, err := pgcluster.Heartbeat(ctx, n.db, n.startID, n.build, n.draining.Load(), n.heldKeys())
 	if err != nil {
 		return heard, err
 	}
@@ -215,9 +215,6 @@ func (n *Node) beatOnce(ctx context.Context) (pg.Beat, error) {
 		return heard, err
 	}
 	n.follow(heard.Switches)
-	if err := n.db.PublishObjectStore(ctx, n.startID, n.objectStoreLocation()); err != nil {
-		return heard, err
-	}
 	return heard, n.followRing(ctx, heard)
 }
 
@@ -231,14 +228,14 @@ func (r *registry) Live(ctx context.Context) ([]mesh.RegistryMember, error) {
 		return nil, err
 	}
 	members := make([]mesh.RegistryMember, len(rows))
-	var live []pg.Broker
+	var live []pgcluster.Broker
 	for i, row := range rows {
 		members[i] = mesh.RegistryMember{
 			Name: row.Name, StartID: row.StartID, Address: row.Mesh, HTTP: row.HTTP, Left: row.Left,
 			Frames: mesh.FrameRange{Min: uint8(row.FrameMin), Max: uint8(row.FrameMax)},
 		}
 		if !row.Left {
-			live = append(live, pg.Broker{Registration: row.Registration, Draining: row.Draining})
+			live = append(live, pgcluster.Broker{Registration: row.Registration, Draining: row.Draining})
 		}
 	}
 	r.known.mu.Lock()

@@ -12,7 +12,7 @@ import (
 	"waggle/api"
 	"waggle/feature/admin"
 	"waggle/mesh"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 // States beside the mesh's own.
@@ -30,7 +30,7 @@ func (d *meshDesk) MeshMembers(ctx context.Context) ([]api.MeshMember, error) {
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	now, err := d.db.MeshRing(ctx)
+	now, err := pgcluster.ReadMeshRing(ctx, d.db)
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -46,8 +46,10 @@ func (d *meshDesk) MeshMembers(ctx context.Context) ([]api.MeshMember, error) {
 
 // meshMembers puts together what a broker sees and what the registry knows. held are the keys that it decrypts with, nil
 // without encryption.
-func meshMembers(self uuid.UUID, view *mesh.View, rows []pg.Broker, now pg.MeshRing, held []string) []api.MeshMember {
-	registered := make(map[uuid.UUID]*pg.Broker, len(rows))
+func meshMembers(
+	self uuid.UUID, view *mesh.View, rows []pgcluster.Broker, now pgcluster.MeshRing, held []string,
+) []api.MeshMember {
+	registered := make(map[uuid.UUID]*pgcluster.Broker, len(rows))
 	for i := range rows {
 		registered[rows[i].StartID] = &rows[i]
 	}
@@ -92,14 +94,14 @@ func meshMembers(self uuid.UUID, view *mesh.View, rows []pg.Broker, now pg.MeshR
 }
 
 // silence guesses why a live broker is not heard.
-func silence(own, other *pg.Broker, held []string) string {
+func silence(own, other *pgcluster.Broker, held []string) string {
 	switch source := other.Keys.Source; {
 	case source == "":
-	case source == pg.KeysOff && held != nil:
+	case source == pgcluster.KeysOff && held != nil:
 		return "registered, but mesh encryption is off for that broker and on for this one: its packets are dropped"
-	case source != pg.KeysOff && held == nil:
+	case source != pgcluster.KeysOff && held == nil:
 		return "registered, but mesh encryption is on for that broker and off for this one: it drops this broker's packets"
-	case source != pg.KeysOff && !slices.Contains(held, other.Keys.Fingerprint):
+	case source != pgcluster.KeysOff && !slices.Contains(held, other.Keys.Fingerprint):
 		return "registered, but it encrypts with a key that this broker does not have (" + string(source) +
 			"): its packets are dropped"
 	case own != nil && own.Keys.Source != source:
@@ -108,7 +110,7 @@ func silence(own, other *pg.Broker, held []string) string {
 	return "registered, but not responding: it has just stopped, or a firewall blocks TCP or UDP on its mesh port"
 }
 
-func holderOf(row *pg.Broker, ring int64) api.MeshHolder {
+func holderOf(row *pgcluster.Broker, ring int64) api.MeshHolder {
 	if row == nil || row.Keys.Source == "" {
 		return api.MeshHolder{Source: "unknown"}
 	}
@@ -130,11 +132,11 @@ func (n *Node) heldFingerprints() (held []string) {
 
 // MeshKeys implements api.Mesh.
 func (d *meshDesk) MeshKeys(ctx context.Context) (api.MeshKeys, error) {
-	now, err := d.db.MeshRing(ctx)
+	now, err := pgcluster.ReadMeshRing(ctx, d.db)
 	if err != nil {
 		return api.MeshKeys{}, unavailable(err)
 	}
-	rows, err := d.db.LiveBrokers(ctx)
+	rows, err := pgcluster.LiveBrokers(ctx, d.db)
 	if err != nil {
 		return api.MeshKeys{}, unavailable(err)
 	}
@@ -142,11 +144,11 @@ func (d *meshDesk) MeshKeys(ctx context.Context) (api.MeshKeys, error) {
 	for i, key := range now.Keys {
 		shown.Keys = append(shown.Keys, api.MeshKey{Fingerprint: mesh.Fingerprint(key), Primary: i == 0})
 	}
-	if now.Step != pg.NoRotation {
+	if now.Step != pgcluster.NoRotation {
 		shown.Rotation = &api.MeshRotation{
 			Step: string(now.Step), StepSince: admin.Moment(now.StepAt), RequestedBy: now.RequestedBy, RequestedAt: admin.Moment(now.RequestedAt),
 		}
-		for _, b := range pg.Lacking(rows, now.Number) {
+		for _, b := range pgcluster.Lacking(rows, now.Number) {
 			shown.Rotation.WaitingFor = append(shown.Rotation.WaitingFor, api.MeshLacking{
 				Name: b.Name, StartID: b.StartID.String(), Reason: b.LacksRing(now.Number),
 			})
@@ -165,7 +167,7 @@ func (d *meshDesk) MeshKeys(ctx context.Context) (api.MeshKeys, error) {
 // RotateMeshKey implements api.Mesh.
 func (d *meshDesk) RotateMeshKey(ctx context.Context) (started bool, err error) {
 	n := (*Node)(d)
-	if started, err = n.db.RequestRotation(ctx, n.config.Name); err != nil {
+	if started, err = pgcluster.RequestRotation(ctx, n.db, n.config.Name); err != nil {
 		return false, unavailable(err)
 	}
 	// The leader hears of it with its next heartbeat at the latest.

@@ -36,6 +36,7 @@ import (
 	"waggle/leader"
 	"waggle/mesh"
 	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -280,7 +281,7 @@ func (n *Node) openDatabase(ctx context.Context) error {
 	if err := n.db.JoinCluster(ctx, n.installation.ClusterID, n.leaveCluster); err != nil {
 		return &DatabaseError{err}
 	}
-	n.peers = peer.NewDirectory(n.db, n.installation.ClusterID, n.startID)
+	n.peers = peer.NewDirectory(pgcluster.NewListing(n.db), n.installation.ClusterID, n.startID)
 	if original := n.installation.Original; original != nil {
 		n.logger.Warn("this database is a copy of another one, and has been given a new cluster ID",
 			zap.String("code", "WG0008"),

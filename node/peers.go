@@ -8,21 +8,21 @@ import (
 
 	"waggle/api"
 	"waggle/mesh"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 // stateUnregistered is for a broker that the mesh or the registry lists, but that does not use this database.
 const stateUnregistered = "unregistered"
 
 // trustedBrokers reads the live rows of the registry, without those that were copied from another database server.
-func (n *Node) trustedBrokers(ctx context.Context) ([]pg.Broker, error) {
+func (n *Node) trustedBrokers(ctx context.Context) ([]pgcluster.Broker, error) {
 	rows, err := n.checkedBrokers(ctx)
 	return slices.DeleteFunc(rows, n.distrusts), err
 }
 
 // checkedBrokers reads all live rows, and makes sure that the directory has judged them.
-func (n *Node) checkedBrokers(ctx context.Context) ([]pg.Broker, error) {
-	rows, err := n.db.LiveBrokers(ctx)
+func (n *Node) checkedBrokers(ctx context.Context) ([]pgcluster.Broker, error) {
+	rows, err := pgcluster.LiveBrokers(ctx, n.db)
 	if err == nil && slices.ContainsFunc(rows, n.distrusts) {
 		_, err = n.peers.Read(ctx)
 	}
@@ -32,7 +32,7 @@ func (n *Node) checkedBrokers(ctx context.Context) ([]pg.Broker, error) {
 	return rows, nil
 }
 
-func (n *Node) distrusts(row pg.Broker) bool { return !n.peers.Trusts(row.StartID) }
+func (n *Node) distrusts(row pgcluster.Broker) bool { return !n.peers.Trusts(row.StartID) }
 
 // markUnregistered changes the state of the members that get no work from this broker.
 func (n *Node) markUnregistered(members []api.MeshMember) {

@@ -9,13 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/feature/peer"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 // fixedRegistry has rows that were all written on this server.
-type fixedRegistry []pg.ListedBroker
+type fixedRegistry []pgcluster.ListedBroker
 
-func (r fixedRegistry) ListedBrokers(context.Context) ([]pg.ListedBroker, error) { return r, nil }
+func (r fixedRegistry) ListedBrokers(context.Context) ([]pgcluster.ListedBroker, error) {
+	return r, nil
+}
 
 func (fixedRegistry) PrimarySince(context.Context, uuid.UUID) (time.Time, error) {
 	return time.Unix(1, 0), nil
@@ -23,7 +25,10 @@ func (fixedRegistry) PrimarySince(context.Context, uuid.UUID) (time.Time, error)
 
 // directoryOf returns a directory that trusts one peer.
 func directoryOf(t *testing.T, url string) *peer.Directory {
-	row := pg.ListedBroker{Registration: pg.Registration{StartID: uuid.New(), HTTP: url}, SeenAt: time.Now()}
+	row := pgcluster.ListedBroker{
+		Registration: pgcluster.Registration{StartID: uuid.New(), HTTP: url},
+		SeenAt:       time.Now(),
+	}
 	directory := peer.NewDirectory(fixedRegistry{row}, uuid.New(), uuid.New())
 	_, err := directory.Read(t.Context())
 	require.NoError(t, err)
@@ -34,9 +39,9 @@ func TestSilentBrokersArePendingOnlyWithoutATrustedPeer(t *testing.T) {
 	n := &Node{peers: directoryOf(t, "http://peer")}
 	rows, err := n.peers.Read(t.Context())
 	require.NoError(t, err)
-	trusted := pg.Broker{Registration: rows[0].Registration}
-	silent, inherited := pg.Broker{SeenAgo: time.Hour}, pg.Broker{SeenAgo: time.Second}
+	trusted := pgcluster.Broker{Registration: rows[0].Registration}
+	silent, inherited := pgcluster.Broker{SeenAgo: time.Hour}, pgcluster.Broker{SeenAgo: time.Second}
 
-	require.Equal(t, []pg.Broker{silent, inherited}, n.pendingAmong([]pg.Broker{silent, inherited}))
-	require.Equal(t, []pg.Broker{inherited}, n.pendingAmong([]pg.Broker{trusted, silent, inherited}))
+	require.Equal(t, []pgcluster.Broker{silent, inherited}, n.pendingAmong([]pgcluster.Broker{silent, inherited}))
+	require.Equal(t, []pgcluster.Broker{inherited}, n.pendingAmong([]pgcluster.Broker{trusted, silent, inherited}))
 }

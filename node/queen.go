@@ -11,7 +11,7 @@ import (
 
 	"waggle/api"
 	"waggle/broker"
-	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 // queenCollector exports the families that dashboards of the compatible broker read. What it has and waggle has not is 0.
@@ -32,8 +32,8 @@ type clusterNumbers struct {
 	known    bool // it has answered once
 	answered bool // the last time, too
 	read     time.Time
-	minutes  []pg.QueueMinute
-	totals   pg.ClusterTotals
+	minutes  []metricrows.QueueMinute
+	totals   metricrows.ClusterTotals
 }
 
 const (
@@ -165,7 +165,7 @@ func (c *queenCollector) batching(send sender) {
 	send(gauge, "admission_txn_per_train", "Always 1: a flush is one transaction.", 1)
 }
 
-func sendTotals(send sender, t *pg.ClusterTotals) {
+func sendTotals(send sender, t *metricrows.ClusterTotals) {
 	for _, total := range []struct {
 		name, help string
 		value      int64
@@ -196,10 +196,10 @@ func (c *queenCollector) lastMinute() clusterNumbers {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), queenTime)
 	defer cancel()
-	minutes, err := c.node.db.QueueMinutes(ctx, queenSeries)
-	var totals pg.ClusterTotals
+	minutes, err := metricrows.QueueMinutes(ctx, c.node.db, queenSeries)
+	var totals metricrows.ClusterTotals
 	if err == nil {
-		totals, err = c.node.db.ClusterTotals(ctx)
+		totals, err = metricrows.ReadClusterTotals(ctx, c.node.db)
 	}
 	c.read = time.Now() // also after a failure: a scrape must not wait for a dead database each time
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 	"waggle/internal/lib/textfile"
 	"waggle/mesh"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 // registerTries bounds how often the keyring may move between its reading and the admission: a rotation moves it three
@@ -20,7 +20,7 @@ const registerTries = 5
 // ring is the mesh keyring that this broker works with.
 type ring struct {
 	mu     sync.Mutex // one change at a time, from its reading on; guards what follows
-	source pg.KeySource
+	source pgcluster.KeySource
 	number int64 // of the database's ring; 0 when the keys come from elsewhere
 	keys   [][]byte
 }
@@ -48,24 +48,24 @@ func (n *Node) beginRing() {
 	r := &n.ring
 	switch {
 	case n.config.MeshPlaintext:
-		r.source = pg.KeysOff
+		r.source = pgcluster.KeysOff
 		n.logger.Warn("THE MESH IS NOT ENCRYPTED: anyone who can reach its port can read and forge its messages",
 			zap.String("code", "WG0311"), zap.String("setting", "--mesh-encryption=off"))
 	case n.config.meshKeys != nil:
-		r.source, r.keys = pg.KeysFromFile, n.config.meshKeys
+		r.source, r.keys = pgcluster.KeysFromFile, n.config.meshKeys
 		n.logger.Info("mesh keys come from a file", zap.String("file", n.config.MeshKeyFile), zap.Int("keys", len(r.keys)),
 			zap.String("fingerprint", mesh.Fingerprint(r.keys[0])))
 	default:
-		r.source, r.keys, r.number = pg.KeysFromDatabase, n.installation.MeshKeys, n.installation.MeshRing
+		r.source, r.keys, r.number = pgcluster.KeysFromDatabase, n.installation.MeshKeys, n.installation.MeshRing
 	}
 }
 
 // heldKeys is what the registry is told.
-func (n *Node) heldKeys() pg.HeldKeys {
+func (n *Node) heldKeys() pgcluster.HeldKeys {
 	r := &n.ring
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	held := pg.HeldKeys{Source: r.source, Ring: r.number}
+	held := pgcluster.HeldKeys{Source: r.source, Ring: r.number}
 	if len(r.keys) > 0 {
 		held.Fingerprint = mesh.Fingerprint(r.keys[0])
 	}
@@ -77,11 +77,11 @@ func (n *Node) readRing(ctx context.Context) error {
 	r := &n.ring
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.source != pg.KeysFromDatabase {
+	if r.source != pgcluster.KeysFromDatabase {
 		return nil
 	}
 	// Read under the lock: what was read earlier must not undo what was read later.
-	now, err := n.db.MeshRing(ctx)
+	now, err := pgcluster.ReadMeshRing(ctx, n.db)
 	if err != nil {
 		return err
 	}
@@ -109,36 +109,37 @@ func (n *Node) reloadRing(ctx context.Context) ([][]byte, error) {
 }
 
 // followRing takes over the keyring that a heartbeat has told of, and confirms it with another one.
-func (n *Node) followRing(ctx context.Context, heard pg.Beat) error {
+func (n *Node) followRing(ctx context.Context, heard pgcluster.Beat) error {
 	if e := n.hinted.elector.Load(); heard.Rotating && e != nil && e.Status().IsLeader {
-		if _, err := n.db.HurryJob(ctx, pg.RotationJob); err != nil { // a step that has failed would be due in ten minutes
+		if _, err := pgcluster.HurryJob(ctx, n.db,
+			pgcluster.RotationJob); err != nil { // a step that has failed would be due in ten minutes
 			return err
 		}
-		n.runner.Hurry(pg.RotationJob)
+		n.runner.Hurry(pgcluster.RotationJob)
 	}
-	if held := n.heldKeys(); held.Source != pg.KeysFromDatabase || held.Ring == heard.MeshRing {
+	if held := n.heldKeys(); held.Source != pgcluster.KeysFromDatabase || held.Ring == heard.MeshRing {
 		return nil
 	}
 	if err := n.readRing(ctx); err != nil {
 		return err
 	}
-	_, err := n.db.Heartbeat(ctx, n.startID, n.build, n.draining.Load(), n.heldKeys())
+	_, err := pgcluster.Heartbeat(ctx, n.db, n.startID, n.build, n.draining.Load(), n.heldKeys())
 	return err
 }
 
 // register enters the registry with the keyring as it is at that moment.
 func (n *Node) register(ctx context.Context) error {
 	for range registerTries {
-		err := n.db.Admit(ctx, n.registration())
+		err := pgcluster.Admit(ctx, n.db, n.registration())
 		if err == nil {
 			return n.announceKey(ctx)
 		}
-		if !errors.Is(err, pg.ErrRingMoved) {
+		if !errors.Is(err, pgcluster.ErrRingMoved) {
 			return err
 		}
 		if err := n.readRing(ctx); err != nil {
 			return err
 		}
 	}
-	return fmt.Errorf("register: %w", pg.ErrRingMoved)
+	return fmt.Errorf("register: %w", pgcluster.ErrRingMoved)
 }

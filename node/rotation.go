@@ -11,6 +11,7 @@ import (
 	"waggle/leader"
 	"waggle/mesh"
 	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 // Rhythm of a rotation. The job costs nothing to speak of while there is none: who asks for one makes it due.
@@ -35,12 +36,12 @@ type rotation struct {
 // rotationJob rotates the mesh key when that is asked for, until every live broker has confirmed the last step.
 func (n *Node) rotationJob(fenced *pg.Fenced) leader.Job {
 	r := &rotation{n: n, fenced: fenced, backoff: retry.Policy{Initial: rotationLook, Max: rotationLookMax}.Start()}
-	return leader.Job{Name: pg.RotationJob, Every: rotationEvery, Timeout: rotationEvery, Batch: r.step}
+	return leader.Job{Name: pgcluster.RotationJob, Every: rotationEvery, Timeout: rotationEvery, Batch: r.step}
 }
 
 // step tries to take the next step, and waits a little when it cannot be taken yet.
 func (r *rotation) step(ctx context.Context) (rows int64, more bool, err error) {
-	ring, advanced, waiting, err := r.fenced.AdvanceRotation(ctx)
+	ring, advanced, waiting, err := pgcluster.AdvanceRotation(ctx, r.fenced)
 	switch {
 	case err != nil:
 		return 0, false, err
@@ -49,8 +50,8 @@ func (r *rotation) step(ctx context.Context) (rows int64, more bool, err error) 
 		r.n.logger.Info("mesh key rotation has advanced",
 			zap.Int64("ring", ring.Number), zap.String("step", orDone(ring.Step)))
 		r.n.spreadRing()
-		return 1, ring.Step != pg.NoRotation, nil
-	case ring.Step == pg.NoRotation:
+		return 1, ring.Step != pgcluster.NoRotation, nil
+	case ring.Step == pgcluster.NoRotation:
 		return 0, false, nil
 	}
 	if r.number != ring.Number || r.waitingSince.IsZero() {
@@ -69,8 +70,8 @@ func (r *rotation) step(ctx context.Context) (rows int64, more bool, err error) 
 	return 0, true, nil
 }
 
-func orDone(step pg.RotationStep) string {
-	if step == pg.NoRotation {
+func orDone(step pgcluster.RotationStep) string {
+	if step == pgcluster.NoRotation {
 		return "done"
 	}
 	return string(step)

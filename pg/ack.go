@@ -174,7 +174,7 @@ func (d *DB) IDsBetween(ctx context.Context, partitions, low, high []int64) ([][
 	return idsBetween(ctx, patient{d, d.pool}, partitions, low, high)
 }
 
-func idsBetween(ctx context.Context, db querier, partitions, low, high []int64) ([][]Segment, error) {
+func idsBetween(ctx context.Context, db Querier, partitions, low, high []int64) ([][]Segment, error) {
 	out := make([][]Segment, len(partitions))
 	var i int
 	var s Segment
@@ -195,7 +195,7 @@ func (d *DB) IDsAfter(ctx context.Context, partition, low int64, limit int) ([]S
 	return idsAfter(ctx, patient{d, d.pool}, partition, low, limit)
 }
 
-func idsAfter(ctx context.Context, db querier, partition, low int64, limit int) ([]Segment, error) {
+func idsAfter(ctx context.Context, db Querier, partition, low int64, limit int) ([]Segment, error) {
 	return collect(ctx, db, "ids_after", func(row pgx.CollectableRow) (s Segment, err error) {
 		err = row.Scan(&s.Base, &s.CreatedAt, &s.Count, &s.IDs)
 		return s, err
@@ -248,5 +248,5 @@ func (d *DB) ReturnClaims(ctx context.Context, claims []Claim) error {
 	for i, c := range claims {
 		partitions[i], groups[i], leases[i] = c.Partition, c.Group, c.Lease
 	}
-	return d.exec(ctx, "return_claims", partitions, groups, leases)
+	return Exec(ctx, d, statement("return_claims"), partitions, groups, leases)
 }

@@ -11,17 +11,6 @@ import (
 	"waggle/internal/domain/audit"
 )
 
-// removeLetters runs a statement that deletes dead letters, and counts them for the audit trail.
-func (d *DB) removeLetters(ctx context.Context, name statementName, args ...any) (rows int64, err error) {
-	err = d.write(ctx, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement(name), args...)
-		rows = tag.RowsAffected()
-		audit.Count(tx, "deadLetters", rows)
-		return err
-	})
-	return rows, err
-}
-
 // auditQueueDeletion reports a locked queue that is about to be deleted.
 func auditQueueDeletion(ctx context.Context, tx pgx.Tx, queue int64) error {
 	if !audit.Active(ctx) {
@@ -99,19 +88,15 @@ func auditSwitch(ctx context.Context, tx pgx.Tx, name string, on bool) error {
 
 	var was bool
 	err := tx.QueryRow(ctx, statement("audit_switch"), name).Scan(&was)
-	audit.Stage(tx, switchChange("cluster.switch", name, was, on))
+	audit.Stage(tx, SwitchChange("cluster.switch", name, was, on))
 	return err
 }
 
-func switchChange(action, name string, was, on bool) audit.Change {
+// SwitchChange describes for the audit trail that a switch of the cluster or a job was set.
+func SwitchChange(action, name string, was, on bool) audit.Change {
 	return audit.Change{
 		Cluster: true, Action: action, Target: name, Old: audit.Values{"on": was}, New: audit.Values{"on": on},
 	}
-}
-
-func (q StreamQuery) change(action string) audit.Change {
-	settings := audit.Values{"sinkQueue": q.SinkQueue, "configHash": q.ConfigHash}
-	return audit.Change{Tenant: q.Tenant, Action: action, Queue: q.SourceQueue, Target: q.Name, New: settings}
 }
 
 // audited returns the group's settings under their names in the HTTP API.

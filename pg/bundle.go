@@ -54,8 +54,6 @@ type BundleTx struct {
 	Cursors []Cursor
 	// Clock was read as the transaction began.
 	Clock Reading
-	// Stamped says that the schema stores stamps with deadlines (migration 22).
-	Stamped bool
 
 	ctx       context.Context
 	conn      Tx
@@ -171,7 +169,7 @@ func (d *DB) bundle(ctx context.Context, b *Bundle) error {
 
 // run returns the xid only while the outcome may be in doubt: from sending the commit on.
 func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gated) (doubtful int64, err error) {
-	tx := &BundleTx{ctx: ctx, conn: conn, Stamped: true, replays: b.replays}
+	tx := &BundleTx{ctx: ctx, conn: conn, replays: b.replays}
 	if err := b.first(ctx, conn, knows, gate, tx); err != nil {
 		return 0, err
 	}

@@ -29,8 +29,8 @@ func TestDeadLettersOfAMessageAreFoundByIndex(t *testing.T) {
 	require.NoError(t, err)
 	_, err = conn.Exec(t.Context(), "analyze waggle.dead_letter")
 	require.NoError(t, err)
-	for _, file := range []string{"buried_message.sql", "delete_buried.sql"} {
-		text, err := os.ReadFile("sql/admin/" + file)
+	for _, file := range []string{"sql/admin/buried_message.sql", "../broker/internal/manage/store/delete_buried.sql"} {
+		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		rows, err := conn.Query(t.Context(), "explain "+string(text), int64(7), uuid.New(), "txn-5", uuid.New())
 		require.NoError(t, err)

@@ -67,11 +67,11 @@ func (p *Partitions) Clean(ctx context.Context, idle time.Duration) (rows int64,
 		batch := found[:min(len(found), together)]
 		taken, err := p.take(ctx, batch, idle)
 		rows += taken
-		if len(batch) > 1 && ctx.Err() == nil && statementTimedOut(err) {
+		if len(batch) > 1 && ctx.Err() == nil && StatementTimedOut(err) {
 			together = len(batch) / 2
 			continue
 		}
-		if err != nil && (!statementTimedOut(err) || !p.failures.pass(ctx, err)) {
+		if err != nil && (!StatementTimedOut(err) || !p.failures.pass(ctx, err)) {
 			return rows, false, fmt.Errorf("delete idle partitions: %w", err)
 		}
 		found = found[len(batch):]

@@ -11,7 +11,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	adminstore "waggle/feature/admin/store"
 	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 const longIdle = 24 * time.Hour
@@ -72,7 +74,7 @@ func TestIdlePartitionsAreTakenAway(t *testing.T) {
 			require.Zero(t, b.count("from waggle.partition where id = $1", b.partition))
 			require.Zero(t, b.count("from waggle.cursor"))
 			require.Equal(t, 1, b.count("from waggle.partition_stat"))
-			counts, err := b.db.QueueCounts(b.ctx, []int64{b.queue})
+			counts, err := adminstore.ReadQueueCounts(b.ctx, b.db, []int64{b.queue})
 			require.NoError(t, err)
 			require.EqualValues(t, 1, counts[0].Partitions)
 			require.EqualValues(t, 10, counts[0].Messages)
@@ -140,9 +142,13 @@ func TestJobsMayRunTwiceAtOnce(t *testing.T) {
 			return func(ctx context.Context) (int64, bool, error) { return clean.Clean(ctx, longIdle) }
 		}, -1, "from waggle.partition p where p.name <> 'Default' and not exists (select from waggle.dead_letter d where d.partition_id = p.id)"},
 		{"statistics", func() func(context.Context) (int64, bool, error) { return b.fenced.Statistics().Batch }, -1, "from waggle.partition p where p.name = 'none'"},
-		{"roll_up", func() func(context.Context) (int64, bool, error) { return b.fenced.RollUpMetrics }, -1, "from waggle.partition p where p.name = 'none'"},
+		{"roll_up", func() func(context.Context) (int64, bool, error) {
+			return func(ctx context.Context) (int64, bool, error) { return metricrows.RollUpMetrics(ctx, b.fenced) }
+		}, -1, "from waggle.partition p where p.name = 'none'"},
 		{"metrics", func() func(context.Context) (int64, bool, error) {
-			return func(ctx context.Context) (int64, bool, error) { return b.fenced.CleanMetrics(ctx, time.Hour) }
+			return func(ctx context.Context) (int64, bool, error) {
+				return metricrows.CleanMetrics(ctx, b.fenced, time.Hour)
+			}
 		}, -1, "from waggle.queue_metric"},
 		{"forget_ids", func() func(context.Context) (int64, bool, error) { return b.fenced.Retention().Forget }, -1, "from waggle.partition p where p.name = 'none'"},
 	} {
@@ -194,7 +200,7 @@ func TestSeeksAndDeletedGroupsAreCountedAtOnce(t *testing.T) {
 		b.exec("update waggle.statistics_pass set walked = 1000000")
 		_, err := statistics.Pass(b.ctx)
 		require.NoError(t, err)
-		counts, err := b.db.QueueCounts(b.ctx, []int64{b.queue})
+		counts, err := adminstore.ReadQueueCounts(b.ctx, b.db, []int64{b.queue})
 		require.NoError(t, err)
 		return counts[0].Pending
 	}

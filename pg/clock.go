@@ -17,7 +17,7 @@ func (r Reading) Now() time.Time { return r.Server.Add(time.Since(r.At)) }
 // NoteClock stores a time that the server's clock has shown after an apparent step forward. If that time is later found
 // to lie in the future, the leader knows that the clock was corrected, even if it saw neither step.
 func (d *DB) NoteClock(ctx context.Context, shown time.Time) error {
-	return d.exec(ctx, "clock_note", shown)
+	return Exec(ctx, d, statement("clock_note"), shown)
 }
 
 // ClockStep returns the size and age of the last step of the server's clock that a leader has recorded. The size is

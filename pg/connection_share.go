@@ -8,14 +8,18 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/domain/health"
 	"waggle/internal/storage/connshare"
 	"waggle/pg/internal/pgsettings"
 )
 
+// LiveWithin is how old, by the server's clock, the last heartbeat of a live broker may be.
+const LiveWithin = health.LostAfter
+
 // joiningTime is how long peers may need to notice a new broker, if the mesh does not tell them.
 const joiningTime = 6 * time.Second
 
-// ErrNoRoom is how Admit asks a broker with Registration.WaitsForRoom to try again.
+// ErrNoRoom is how cluster.Admit asks a broker with Registration.WaitsForRoom to try again.
 var ErrNoRoom = errors.New("other brokers are joining, and the database has few free connections")
 
 // SetConnectionShare limits the pools and the leader session together, unless Config.ConnectionCap is set. It does not
@@ -64,8 +68,9 @@ func connectionCensus(ctx context.Context, db runner) (c connshare.Census, err e
 	return c, nil
 }
 
-// checkRoom lets one broker at a time decide, so that each counts those that registered before it.
-func checkRoom(ctx context.Context, tx pgx.Tx) error {
+// CheckRoom returns ErrNoRoom if a broker should wait before it registers in this transaction. It lets one broker at a
+// time decide, so that each counts those that registered before it.
+func CheckRoom(ctx context.Context, tx pgx.Tx) error {
 	var locked bool
 	if err := tx.QueryRow(ctx, statement("registry_join_lock")).Scan(&locked); err != nil {
 		return fmt.Errorf("take the join lock: %w", err)

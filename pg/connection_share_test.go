@@ -9,6 +9,7 @@ import (
 
 	"waggle/internal/storage/connshare"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -21,16 +22,16 @@ func TestTheCensusCountsBrokersAndTheLowestLimit(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 
-	admit := func(r pg.Registration) error {
+	admit := func(r cluster.Registration) error {
 		r.StartID, r.Build = uuid.New(), schema.ThisBuild("test")
-		return db.Admit(t.Context(), r)
+		return cluster.Admit(t.Context(), db, r)
 	}
 	census := func() connshare.Census {
 		c, err := db.ConnectionCensus(t.Context())
 		require.NoError(t, err)
 		return c
 	}
-	for _, r := range []pg.Registration{
+	for _, r := range []cluster.Registration{
 		{Name: "restarted", HTTP: "http://a"},
 		{Name: "restarted", HTTP: "http://a"},
 		{Name: "embedded"},
@@ -51,7 +52,7 @@ func TestTheCensusCountsBrokersAndTheLowestLimit(t *testing.T) {
 	database.Administer(t, fmt.Sprintf("alter role %q connection limit 8", role))
 	require.Equal(t, connshare.Census{Allowed: 8, Free: 7, Dividing: 3, Fixed: 7, Largest: 7}, census())
 
-	require.NoError(t, admit(pg.Registration{Name: "first", WaitsForRoom: true}))
-	require.ErrorIs(t, admit(pg.Registration{Name: "second", WaitsForRoom: true}), pg.ErrNoRoom)
-	require.NoError(t, admit(pg.Registration{Name: "second"}))
+	require.NoError(t, admit(cluster.Registration{Name: "first", WaitsForRoom: true}))
+	require.ErrorIs(t, admit(cluster.Registration{Name: "second", WaitsForRoom: true}), pg.ErrNoRoom)
+	require.NoError(t, admit(cluster.Registration{Name: "second"}))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	adminstore "waggle/feature/admin/store"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -14,7 +15,7 @@ func (b *logBundle) requireExactBetweenPasses() {
 	b.Helper()
 	type size struct{ segments, messages, bytes int64 }
 	count := func(byPartition bool) (sum size) {
-		counts, err := b.db.CountMessages(b.ctx, []int64{b.queue}, byPartition)
+		counts, err := adminstore.CountMessages(b.ctx, b.db, []int64{b.queue}, byPartition)
 		require.NoError(b, err)
 		for _, c := range counts {
 			sum.segments += c.Segments
@@ -48,7 +49,7 @@ func TestCountsStayExactWhenRecordsAreRewritten(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	counts, err := db.CountMessages(b.ctx, []int64{b.queue}, true)
+	counts, err := adminstore.CountMessages(b.ctx, db, []int64{b.queue}, true)
 	require.NoError(t, err)
 	require.EqualValues(t, 200, counts[0].Bytes)
 }

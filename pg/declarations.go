@@ -12,21 +12,6 @@ func (d *DB) QueuesAfter(ctx context.Context, after QueueName, limit int) ([]Que
 	return collect(ctx, d.pool, "queues_after", scanQueue, [16]byte(after.Tenant), after.Name, limit)
 }
 
-// NamedGroup is a consumer group's configuration.
-type NamedGroup struct {
-	// Queue and Name identify the group within its tenant.
-	Queue, Name string
-	// Registered and Conflation are as in Group.
-	Registered, Conflation bool
-	GroupSettings
-}
-
-// GroupsAfter returns a page of a tenant's groups, by queue and name.
-func (d *DB) GroupsAfter(ctx context.Context, queue QueueName, group string, limit int) ([]NamedGroup, error) {
-	scan := pgx.RowToStructByPos[NamedGroup]
-	return collect(ctx, d.pool, "groups_after", scan, [16]byte(queue.Tenant), queue.Name, group, limit)
-}
-
 // errTried rolls back a change that was only tried.
 var errTried = errors.New("tried")
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	adminstore "waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -20,7 +21,7 @@ func (b *logBundle) requireRetained(messages, segments int64) {
 	b.Helper()
 	b.refresh()
 	b.requireCounted()
-	counts, err := b.db.QueueCounts(b.ctx, []int64{b.queue})
+	counts, err := adminstore.ReadQueueCounts(b.ctx, b.db, []int64{b.queue})
 	require.NoError(b, err)
 	got := counts[0]
 	require.Equal(b, []int64{messages, messages, segments}, []int64{got.Messages, got.Pending, got.Segments})

@@ -4,6 +4,15 @@
 // Each statement is a file sql/<area>/<name>.sql whose header names its caller and the locks it takes. Go code refers
 // to a statement by its base name, which must be unique across areas. A test rejects unknown names and unused files.
 //
+// This package has what several packages share: pools, transactions, histories, the fence, the flush, and the
+// statements on queues, groups and cursors whose locks must agree. Other SQL is beside its caller, in a package called
+// store, or in a package for its tables: pg/cluster, pg/metricrows and pg/traces. Those run their statements through
+// store.go:
+//
+//   - Read and ReadIndexed wait for a server that is away, and repeat a read whose connection broke.
+//   - Collect, First and ForEach run once, in a transaction or on DB.General.
+//   - DB.Write and Exec pass the version gate, and find out the outcome of a lost commit.
+//
 // docs/internals/tables.md lists the tables and their lock order.
 //
 // # Flushes

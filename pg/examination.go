@@ -41,6 +41,9 @@ func OpenExamination(ctx context.Context, url string) (*Examination, error) {
 // Close ends the connection.
 func (e *Examination) Close() { pgconnect.Close(e.conn) }
 
+// Queries returns the connection, for the statements of other packages.
+func (e *Examination) Queries() Querier { return e.conn }
+
 // Address is where the server was reached.
 func (e *Examination) Address() string { return e.conn.PgConn().Conn().RemoteAddr().String() }
 
@@ -227,16 +230,6 @@ func (e *Examination) Unread(ctx context.Context, within time.Duration, limit in
 	return collect(ctx, e.conn, "examine_queues", pgx.RowToStructByPos[UnreadQueue], within.Seconds(), limit)
 }
 
-// Jobs returns every job that a leader has ever had.
-func (e *Examination) Jobs(ctx context.Context) ([]JobState, error) {
-	return collect(ctx, e.conn, "job_list", pgx.RowToStructByPos[JobState])
-}
-
-// Brokers lists the brokers that have not signed off, for ten minutes after their last heartbeat.
-func (e *Examination) Brokers(ctx context.Context) ([]Broker, error) {
-	return brokersWithin(ctx, e.conn, brokerForgottenAfter)
-}
-
 // Lag returns the groups that are furthest behind.
 func (e *Examination) Lag(ctx context.Context, limit int) ([]GroupLag, error) {
 	lags, _, err := measureLag(ctx, e.conn, nil, limit)
@@ -283,7 +276,9 @@ func (e *Examination) median(ctx context.Context, name statementName) (time.Dura
 }
 
 // one runs a statement that returns one row.
-func one[T any](ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error)) (T, error) {
+func one[T any](
+	ctx context.Context, db Querier, name statementName, scan func(pgx.CollectableRow) (T, error),
+) (T, error) {
 	rows, err := collect(ctx, db, name, scan)
 	if err == nil && len(rows) != 1 {
 		err = fmt.Errorf("%s: got %d rows, expected one", name, len(rows))

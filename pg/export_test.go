@@ -12,3 +12,10 @@ func (f *Fenced) WithLongTimeouts() *Fenced {
 		set_config('idle_in_transaction_session_timeout', '1h', true)`
 	return long
 }
+
+// These fixtures also serve the external tests.
+var (
+	OpenPools     = openPools
+	LeaveOpen     = leaveOpen
+	InsertSegment = insertSegment
+)

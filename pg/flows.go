@@ -8,7 +8,7 @@ import (
 )
 
 // ResumeFlow makes the flow of a dead letter, if it has one, wait for the copy that the transaction has appended.
-func (d *DB) ResumeFlow(ctx context.Context, tx Tx, letter *ListedDeadLetter, partition, offset int64) error {
+func ResumeFlow(ctx context.Context, tx Tx, letter *ListedDeadLetter, partition, offset int64) error {
 	original := ReplayLetter{Partition: letter.PartitionID, Group: letter.Group, Offset: letter.Offset}
 	return resumeFlows(ctx, tx, letter.QueueID, []ReplayLetter{original}, &partition, &offset)
 }

@@ -108,8 +108,8 @@ func (d *DB) versionAfterMove(ctx context.Context, conn *pgx.Conn, reached serve
 	return version, nil
 }
 
-// noteVersion records a schema version, unless the history has ended that was current before it was read.
-func (d *DB) noteVersion(before History, version int) {
+// NoteVersion records a schema version, unless the history has ended that was current before it was read.
+func (d *DB) NoteVersion(before History, version int) {
 	d.moving.Lock()
 	defer d.moving.Unlock()
 	if d.IsCurrent(before) {

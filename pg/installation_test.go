@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -52,9 +53,9 @@ func TestInstallationIsMadeOnceHoweverManyBrokersBootAtOnce(t *testing.T) {
 	require.NotEmpty(t, found[0].Home.SystemIdentifier)
 	require.NotZero(t, found[0].Home.DatabaseOID)
 	require.Nil(t, found[0].Original)
-	ring, err := db.MeshRing(t.Context())
+	ring, err := cluster.ReadMeshRing(t.Context(), db)
 	require.NoError(t, err)
-	require.Equal(t, pg.MeshRing{Number: 1, Keys: found[0].MeshKeys}, ring)
+	require.Equal(t, cluster.MeshRing{Number: 1, Keys: found[0].MeshKeys}, ring)
 	require.Equal(t, ring.Number, found[0].MeshRing)
 }
 
@@ -68,8 +69,8 @@ func TestCopiedDatabaseGetsAnIdentityOfItsOwnAndSaysSo(t *testing.T) {
 			t.Parallel()
 			db := openDB(t, pgtest.New(t).URL)
 			before := ensure(t, db)
-			broker := registration("a")
-			require.NoError(t, db.Admit(t.Context(), broker))
+			broker := cluster.Registration{StartID: uuid.New(), Name: "a", Build: schema.ThisBuild("test")}
+			require.NoError(t, cluster.Admit(t.Context(), db, broker))
 			_, err := db.Pool().Exec(t.Context(), change)
 			require.NoError(t, err)
 
@@ -83,7 +84,7 @@ func TestCopiedDatabaseGetsAnIdentityOfItsOwnAndSaysSo(t *testing.T) {
 			require.Equal(t, []uuid.UUID{before.ClusterID}, after.Former, "what is encrypted is bound to it")
 			require.NotEqual(t, before.MeshKeys, after.MeshKeys)
 			require.Equal(t, before.IDKey, after.IDKey, "ids that clients hold stay valid")
-			live, err := db.LiveBrokers(t.Context())
+			live, err := cluster.LiveBrokers(t.Context(), db)
 			require.NoError(t, err)
 			require.Empty(t, live, "the brokers of the original are not ours")
 
@@ -149,4 +150,10 @@ func TestBrokersThatFindACopyAtOnceAgreeOnOneIdentity(t *testing.T) {
 		}
 	}
 	require.Equal(t, 1, said)
+}
+
+func execDB(t *testing.T, db *pg.DB, sql string, args ...any) {
+	t.Helper()
+	_, err := db.Pool().Exec(t.Context(), sql, args...)
+	require.NoError(t, err)
 }

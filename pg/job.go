@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// brokerForgottenAfter is long after everybody else has stopped listing a broker that left or died.
-	brokerForgottenAfter = 10 * time.Minute
+	// BrokerForgottenAfter is long after everybody else has stopped listing a broker that left or died.
+	BrokerForgottenAfter = 10 * time.Minute
 	// leaseForgottenAfter leaves room for acks and extensions that arrive late, so that they get their proper answer.
 	leaseForgottenAfter = 5 * time.Minute
 	cleanBatch          = 500
@@ -59,7 +59,7 @@ func (f *Fenced) Finish(ctx context.Context, name string, rows int64, failure st
 
 // CleanRegistry forgets brokers that have not been seen for ten minutes, a batch at a time.
 func (f *Fenced) CleanRegistry(ctx context.Context) (rows int64, more bool, err error) {
-	return f.clean(ctx, "job_clean_registry", brokerForgottenAfter)
+	return f.clean(ctx, "job_clean_registry", BrokerForgottenAfter)
 }
 
 // CleanLeases forgets multi-partition leases that ended five minutes ago or earlier, a batch at a time.
@@ -82,4 +82,9 @@ func (f *Fenced) clean(ctx context.Context, name statementName, after time.Durat
 		return 0, false, fmt.Errorf("%s: %w", name, err)
 	}
 	return rows, rows == cleanBatch, nil
+}
+
+// CleanTraces forgets traces older than keep, a batch at a time.
+func (f *Fenced) CleanTraces(ctx context.Context, keep time.Duration) (rows int64, more bool, err error) {
+	return f.sweep(ctx, "job_clean_traces", keep)
 }

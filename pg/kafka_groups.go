@@ -22,23 +22,6 @@ func AwaitKafkaTurn(batch *pgx.Batch, tenant uuid.UUID, group string, shared boo
 	batch.Queue(statement("kafka_turn"), [16]byte(tenant), []string{group}, shared)
 }
 
-// KafkaMembership is the state of a Kafka group, repeated for one of its topics.
-type KafkaMembership struct {
-	// Queue is the topic.
-	Queue string
-	// State is the name that Kafka gives it.
-	State string
-	// Members counts the members whose sessions have not ended.
-	Members int64
-	// Protocol is the group.protocol of its members: classic or consumer.
-	Protocol string
-}
-
-// KafkaMemberships returns an entry for each topic in which a group has a row, if the group has live members.
-func (d *DB) KafkaMemberships(ctx context.Context, tenant uuid.UUID, group string) ([]KafkaMembership, error) {
-	return collect(ctx, d.pool, "kafka_memberships", pgx.RowToStructByPos[KafkaMembership], [16]byte(tenant), group)
-}
-
 // CleanKafkaGroups deletes a batch of Kafka groups that nobody has used for an hour, with their members. Their offsets
 // stay. If there is none, it sends one read.
 func (f *Fenced) CleanKafkaGroups(ctx context.Context) (rows int64, more bool, err error) {

@@ -202,35 +202,13 @@ func (s *LeaderSession) Unlock(ctx context.Context) error {
 	return nil
 }
 
-// Leader is who leads, as the database knows it.
-type Leader struct {
-	Epoch   int64
-	StartID uuid.UUID
-	Name    string
-	Since   time.Time
-	SeenAt  time.Time
-}
-
-// ReadLeader returns who leads, or nil when nobody has said so within the lease.
-func (d *DB) ReadLeader(ctx context.Context, lease time.Duration) (*Leader, error) {
-	l := &Leader{}
-	err := d.pool.QueryRow(ctx, statement("leader_read"), milliseconds(lease)).
-		Scan(&l.Epoch, &l.StartID, &l.Name, &l.Since, &l.SeenAt)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read leader: %w", err)
-	}
-	return l, nil
-}
-
 // unsigned is how pg_locks shows a key.
 func unsigned(key int32) int64 { return int64(uint32(key)) }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Milliseconds()) }
 
-func statementTimedOut(err error) bool {
+// StatementTimedOut reports whether the server has cancelled a statement, as its timeout does.
+func StatementTimedOut(err error) bool {
 	var refused *pgconn.PgError
 	return errors.As(err, &refused) && refused.Code == "57014"
 }

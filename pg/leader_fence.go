@@ -142,9 +142,9 @@ func (f *Fenced) sendFence(ctx context.Context, tx Tx, batch *pgx.Batch) error {
 	return nil
 }
 
-// look reads without a fence but with the settings of a job: it changes nothing, and what it finds is looked at again
+// Look reads without a fence but with the settings of a job: it changes nothing, and what it finds is looked at again
 // under the fence.
-func (f *Fenced) look(ctx context.Context, run func(context.Context, pgx.Tx) error) error {
+func (f *Fenced) Look(ctx context.Context, run func(context.Context, pgx.Tx) error) error {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	watch := f.clientWatch(ctx)

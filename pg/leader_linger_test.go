@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -28,9 +29,9 @@ func newLinger(t *testing.T) *lingerBundle {
 	return &lingerBundle{b, db, leader}
 }
 
-func (b *lingerBundle) backend() *pg.LeaderBackend {
+func (b *lingerBundle) backend() *cluster.LeaderBackend {
 	b.Helper()
-	backend, err := b.db.LeaderBackend(b.ctx)
+	backend, err := cluster.FindLeaderBackend(b.ctx, b.db)
 	require.NoError(b, err)
 	return backend
 }
@@ -40,9 +41,9 @@ func (b *lingerBundle) silence() {
 	b.exec("update waggle.leader_seen set seen_at = seen_at - interval '210 seconds'")
 }
 
-func (b *lingerBundle) end(backend *pg.LeaderBackend) bool {
+func (b *lingerBundle) end(backend *cluster.LeaderBackend) bool {
 	b.Helper()
-	ended, err := b.db.EndLeaderSession(b.ctx, backend, 2*lease/3)
+	ended, err := cluster.EndLeaderSession(b.ctx, b.db, backend, 2*lease/3)
 	require.NoError(b, err)
 	return ended
 }
@@ -88,11 +89,13 @@ func TestEndLeaderSession(t *testing.T) {
 		require.NoError(t, b.leader.Heartbeat(b.ctx))
 	})
 
-	for name, change := range map[string]func(*pg.LeaderBackend){
-		"spares a younger backend with the same pid": func(l *pg.LeaderBackend) { l.Start = l.Start.Add(-time.Microsecond) },
-		"spares another pid":                         func(l *pg.LeaderBackend) { l.PID++ },
-		"spares the leader of another epoch":         func(l *pg.LeaderBackend) { l.Epoch-- },
-		"spares the leader of another start":         func(l *pg.LeaderBackend) { l.StartID = uuid.New() },
+	for name, change := range map[string]func(*cluster.LeaderBackend){
+		"spares a younger backend with the same pid": func(l *cluster.LeaderBackend) {
+			l.Start = l.Start.Add(-time.Microsecond)
+		},
+		"spares another pid":                 func(l *cluster.LeaderBackend) { l.PID++ },
+		"spares the leader of another epoch": func(l *cluster.LeaderBackend) { l.Epoch-- },
+		"spares the leader of another start": func(l *cluster.LeaderBackend) { l.StartID = uuid.New() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -150,13 +151,13 @@ func TestLeaderSession(t *testing.T) {
 		db, err := pg.Open(b.ctx, pg.Config{URL: b.url})
 		require.NoError(t, err)
 		defer db.Close()
-		leader, err := db.ReadLeader(b.ctx, lease)
+		leader, err := pgcluster.ReadLeader(b.ctx, db, lease)
 		require.NoError(t, err)
 		require.Equal(t, "first", leader.Name)
 		require.Equal(t, epoch, leader.Epoch)
 
 		require.NoError(t, first.Unlock(b.ctx))
-		leader, err = db.ReadLeader(b.ctx, lease)
+		leader, err = pgcluster.ReadLeader(b.ctx, db, lease)
 		require.NoError(t, err)
 		require.Nil(t, leader)
 		_, next := b.lead("second", lease)
@@ -171,7 +172,7 @@ func TestLeaderSession(t *testing.T) {
 		db, err := pg.Open(b.ctx, pg.Config{URL: b.url})
 		require.NoError(t, err)
 		defer db.Close()
-		leader, err := db.ReadLeader(b.ctx, lease)
+		leader, err := pgcluster.ReadLeader(b.ctx, db, lease)
 		require.NoError(t, err)
 		require.Nil(t, leader)
 	})

@@ -44,7 +44,7 @@ func (d *DB) FindIDs(ctx context.Context, queries []IDQuery, window time.Duratio
 	return findIDs(ctx, patient{d, d.pool}, queries, window)
 }
 
-func findIDs(ctx context.Context, db querier, queries []IDQuery, window time.Duration) ([]Found, error) {
+func findIDs(ctx context.Context, db Querier, queries []IDQuery, window time.Duration) ([]Found, error) {
 	partitions, low, high := make([]int64, len(queries)), make([]int64, len(queries)), make([]int64, len(queries))
 	hashes := make([][]byte, len(queries))
 	for i, q := range queries {
@@ -61,7 +61,7 @@ func (d *DB) FirstSince(ctx context.Context, partition int64, age time.Duration)
 	return firstSince(ctx, patient{d, d.pool}, partition, age)
 }
 
-func firstSince(ctx context.Context, db querier, partition int64, age time.Duration) (int64, error) {
+func firstSince(ctx context.Context, db Querier, partition int64, age time.Duration) (int64, error) {
 	found, err := collect(ctx, db, "first_since", pgx.RowTo[int64], partition, age.Seconds())
 	if err != nil || len(found) == 0 {
 		return -1, err

@@ -87,33 +87,3 @@ func TestWithoutWALFunctions(t *testing.T) {
 	standby := pgtest.NewStandby(t, server)
 	require.ErrorIs(t, openPools(t, aurora.On(standby.Server)).CheckServer(t.Context()), schema.ErrStandby)
 }
-
-func TestStuckSessionsOfAnotherLoginNeedBothGrants(t *testing.T) {
-	t.Parallel()
-	database := pgtest.New(t)
-	_, frozen := database.NewLogin(t)
-	role, url := database.NewLogin(t)
-	peer := uuid.New()
-	database.Administer(t, `insert into waggle.broker (start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
-		values ('`+peer.String()+`', 'peer', '', '', '', 1, 1, 1, 1, 2, now() - interval '1 hour')`)
-	leaveOpen(t, frozen, insertSegment)
-	db := openPools(t, url)
-	e, err := OpenExamination(t.Context(), url)
-	require.NoError(t, err)
-	defer e.Close()
-	grants, err := e.UnstoppableRemedies(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, []string{"GRANT pg_read_all_stats TO " + role + ";", "GRANT pg_signal_backend TO " + role + ";"}, grants)
-	for _, grant := range grants {
-		ended, err := db.EndStuckSessions(t.Context(), []uuid.UUID{peer}, 0)
-		require.NoError(t, err)
-		require.Empty(t, ended)
-		database.Administer(t, grant)
-	}
-	grants, err = e.UnstoppableRemedies(t.Context())
-	require.NoError(t, err)
-	require.Empty(t, grants)
-	ended, err := db.EndStuckSessions(t.Context(), []uuid.UUID{peer}, 0)
-	require.NoError(t, err)
-	require.Len(t, ended, 1)
-}

@@ -22,7 +22,7 @@ func (d *DB) SchemaVersion(ctx context.Context) (int, error) {
 	history := d.History()
 	version, err := schema.Current(ctx, d.pool)
 	if err == nil {
-		d.noteVersion(history, version)
+		d.NoteVersion(history, version)
 	}
 	return version, err
 }
@@ -48,7 +48,7 @@ func (d *DB) MarkQueue(ctx context.Context, queue int64, format int16, options [
 		_, err := d.PrepareQueue(ctx, queue, format, options)
 		return err
 	}
-	return d.exec(ctx, "mark_queue", queue, options)
+	return Exec(ctx, d, statement("mark_queue"), queue, options)
 }
 
 // ConfigureTx is the transaction of ConfigureWith.
@@ -57,6 +57,9 @@ type ConfigureTx struct {
 	queue     int64
 	holdsGate bool
 }
+
+// Tx returns the transaction, for the statements of other packages.
+func (c ConfigureTx) Tx() Tx { return c.tx }
 
 // HoldsMessages reports whether any of the named partitions retains a message. It blocks appends to them until the transaction ends.
 func (c ConfigureTx) HoldsMessages(ctx context.Context, partitions []string) (holds bool, err error) {

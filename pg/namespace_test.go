@@ -13,6 +13,7 @@ import (
 	"waggle/internal/storage/namespace"
 	"waggle/internal/storage/pgconnect"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -167,9 +168,9 @@ func TestStuckSessionsOfAnotherInstallationAreSpared(t *testing.T) {
 
 	for name, url := range urls {
 		db := openIn(t, url, "")
-		var ended []pg.StuckSession
+		var ended []cluster.StuckSession
 		require.Eventually(t, func() bool {
-			ended, err = db.EndStuckSessions(t.Context(), []uuid.UUID{startID}, 0)
+			ended, err = cluster.EndStuckSessions(t.Context(), db, []uuid.UUID{startID}, 0)
 			return err != nil || len(ended) > 0
 		}, time.Minute, 10*time.Millisecond)
 
@@ -187,7 +188,7 @@ func TestCopiedLeaderRowDoesNotEndTheOriginalLeader(t *testing.T) {
 		create table copy.leader as table waggle.leader;
 		create table copy.leader_seen as table waggle.leader_seen`)
 
-	ended, err := openIn(t, b.url, "copy").EndLeaderSession(t.Context(), b.backend(), time.Second)
+	ended, err := cluster.EndLeaderSession(t.Context(), openIn(t, b.url, "copy"), b.backend(), time.Second)
 	require.NoError(t, err)
 	assert.False(t, ended)
 	assert.True(t, b.end(b.backend()), "its own installation can end it")

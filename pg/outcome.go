@@ -91,7 +91,7 @@ func (d *DB) askOutcome(ctx context.Context, f *Flush, in doubt) (*Flushed, erro
 }
 
 // written finds what the transaction has appended, and tells whether there is anything.
-func (f *Flush) written(ctx context.Context, db querier, in doubt, result *Flushed) (wrote bool, err error) {
+func (f *Flush) written(ctx context.Context, db Querier, in doubt, result *Flushed) (wrote bool, err error) {
 	if len(f.Appends) == 0 {
 		return false, nil
 	}

@@ -46,7 +46,7 @@ func (d *DB) PendingReplays(ctx context.Context, f PendingReplayFilter) ([]Pendi
 	return pendingReplays(ctx, d.pool, f)
 }
 
-func pendingReplays(ctx context.Context, db querier, f PendingReplayFilter) ([]PendingReplayCount, error) {
+func pendingReplays(ctx context.Context, db Querier, f PendingReplayFilter) ([]PendingReplayCount, error) {
 	return collect(ctx, db, "pending_replays", pgx.RowToStructByPos[PendingReplayCount],
 		f.Tenant, f.Queue, f.Group, f.Partition, f.TransactionID, f.ByPartition)
 }
@@ -74,26 +74,4 @@ func withReplayLag(lags []GroupLag, replays []PendingReplayCount, limit int) []G
 		return cmp.Or(cmp.Compare(b.Seconds, a.Seconds), cmp.Compare(b.Records, a.Records))
 	})
 	return lags[:min(len(lags), limit)]
-}
-
-// ViewedReplay describes a pending replay.
-type ViewedReplay struct {
-	// Group is the group's name.
-	Group string
-	// MessageID is that of the original message.
-	MessageID uuid.UUID
-	// TransactionID is that of the original message.
-	TransactionID string
-	// Sealed says that the payload is encrypted.
-	Sealed bool
-	// Payload is stored like a dead letter's. It is nil if the message has no metadata.
-	Payload []byte
-	// Error is the beginning of the dead letter's error.
-	Error []byte
-}
-
-// FindReplay returns nil if the group has no replay at that position.
-func (d *DB) FindReplay(ctx context.Context, group int64, at OffsetPlace) (*ViewedReplay, error) {
-	scan := pgx.RowToStructByPos[ViewedReplay]
-	return first(ctx, d.pool, "open_view_replay", scan, group, at.Partition, at.Offset)
 }

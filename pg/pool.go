@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -312,6 +314,8 @@ func (d *DB) Pool() *pgxpool.Pool { return d.pool.Pool }
 // Queries runs statements on a pool.
 type Queries interface {
 	runner
+	Begin(context.Context) (pgx.Tx, error)
+	BeginTx(context.Context, pgx.TxOptions) (pgx.Tx, error)
 	Ping(context.Context) error
 }
 
@@ -384,4 +388,19 @@ func Connect(ctx context.Context, url, applicationName string) (*pgx.Conn, error
 		return nil, fmt.Errorf("connect: %w", err)
 	}
 	return conn, nil
+}
+
+// LocalAddress is this end of a connection to the database: where somebody who reaches the database from another
+// machine may reach us. It is the zero address for a Unix socket.
+func (d *DB) LocalAddress(ctx context.Context) (netip.Addr, error) {
+	conn, err := d.pool.Acquire(ctx)
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("acquire connection: %w", err)
+	}
+	defer conn.Release()
+	tcp, ok := conn.Conn().PgConn().Conn().LocalAddr().(*net.TCPAddr)
+	if !ok {
+		return netip.Addr{}, nil
+	}
+	return tcp.AddrPort().Addr().Unmap(), nil
 }

@@ -30,7 +30,7 @@ func (d *DB) CheckServer(ctx context.Context) error {
 }
 
 type serverQuerier interface {
-	querier
+	Querier
 	schema.Querier
 }
 

@@ -36,7 +36,7 @@ func (e *Examination) QueueSizes(ctx context.Context, query SizeQuery) ([]*queue
 	return queueSizes(ctx, e.conn, query)
 }
 
-func queueSizes(ctx context.Context, db querier, query SizeQuery) ([]*queuesize.Report, error) {
+func queueSizes(ctx context.Context, db Querier, query SizeQuery) ([]*queuesize.Report, error) {
 	type row struct {
 		ID               int64
 		Tenant, Name     string
@@ -79,7 +79,7 @@ func queueSizes(ctx context.Context, db querier, query SizeQuery) ([]*queuesize.
 	return reports, readHolders(ctx, db, held)
 }
 
-func readGrowth(ctx context.Context, db querier, reports map[int64]*queuesize.Report) error {
+func readGrowth(ctx context.Context, db Querier, reports map[int64]*queuesize.Report) error {
 	if len(reports) == 0 {
 		return nil
 	}
@@ -96,7 +96,7 @@ func readGrowth(ctx context.Context, db querier, reports map[int64]*queuesize.Re
 	return err
 }
 
-func readHolders(ctx context.Context, db querier, reports map[int64]*queuesize.Report) error {
+func readHolders(ctx context.Context, db Querier, reports map[int64]*queuesize.Report) error {
 	if len(reports) == 0 {
 		return nil
 	}

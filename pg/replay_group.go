@@ -3,7 +3,6 @@ package pg
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -11,44 +10,6 @@ import (
 	"waggle/internal/domain/audit"
 	"waggle/internal/storage/migration"
 )
-
-// LetterFilter selects dead letters of one queue.
-type LetterFilter struct {
-	// Queue is the queue's row ID.
-	Queue int64
-	// Group is nil for all groups.
-	Group *string
-	// ErrorContains is text that the error must contain.
-	ErrorContains string
-	// From and To, if not zero, bound the time of the failure. To is exclusive.
-	From, To time.Time
-}
-
-func (f *LetterFilter) arguments() []any {
-	optional := func(at time.Time) *time.Time {
-		if at.IsZero() {
-			return nil
-		}
-		return &at
-	}
-	return []any{f.Queue, f.Group, append([]byte{}, f.ErrorContains...), optional(f.From), optional(f.To)}
-}
-
-// CountReplayable counts the dead letters that match.
-func (d *DB) CountReplayable(ctx context.Context, filter LetterFilter) (int, error) {
-	counts, err := collect(ctx, patient{d, d.pool}, "replay_count", pgx.RowTo[int], filter.arguments()...)
-	if err != nil {
-		return 0, err
-	}
-	return counts[0], nil
-}
-
-// PickReplayable returns the IDs of the oldest dead letters that match. With ownGroup it leaves out those that their
-// own group cannot receive.
-func (d *DB) PickReplayable(ctx context.Context, filter LetterFilter, ownGroup bool, limit int) ([]int64, error) {
-	arguments := append(filter.arguments(), ownGroup, limit)
-	return collect(ctx, patient{d, d.pool}, "replay_pick", pgx.RowTo[int64], arguments...)
-}
 
 // ReplayLetter is a dead letter that is about to be replayed for its group.
 type ReplayLetter struct {
@@ -68,13 +29,6 @@ type ReplayLetter struct {
 	Payload []byte
 	// KeyHash is set by the caller, and is 0 for a message without a key.
 	KeyHash uint64 `db:"-"`
-}
-
-// ReplayLetters reads the queue's dead letters with the IDs, in that order. It leaves out those that are gone, and
-// stops once their payloads exceed maxBytes.
-func (d *DB) ReplayLetters(ctx context.Context, queue int64, ids []int64, maxBytes int) ([]ReplayLetter, error) {
-	scan := pgx.RowToStructByPos[ReplayLetter]
-	return collect(ctx, patient{d, d.pool}, "replay_letters", scan, queue, ids, maxBytes)
 }
 
 // GroupReplays is the result of ReplayForGroups.

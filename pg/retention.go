@@ -62,7 +62,7 @@ func (f *walkFailures) pass(ctx context.Context, err error) bool {
 	case "08", "25", "53", "58":
 		return false
 	case "57":
-		if !statementTimedOut(err) {
+		if !StatementTimedOut(err) {
 			return false
 		}
 	}
@@ -251,7 +251,7 @@ type walkPage struct {
 func (r *Retention) look(ctx context.Context, report *RetentionReport) (page walkPage, err error) {
 	var waits agenda.Waits
 	page.Page = r.removals.Next(r.swept, r.page.now)
-	err = r.fenced.look(ctx, func(ctx context.Context, tx pgx.Tx) error {
+	err = r.fenced.Look(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		queues, err := r.queues(ctx, tx, page.Page, report)
 		if err != nil {
 			return err
@@ -437,7 +437,7 @@ func (r *Retention) forgetPage(ctx context.Context) (rows int64, last bool, err 
 	var waits agenda.Waits
 	var firsts map[int64]int64
 	page := r.expiries.Next(r.forgotten, r.forgets.now)
-	err = r.fenced.look(ctx, func(ctx context.Context, tx pgx.Tx) error {
+	err = r.fenced.Look(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		arguments := []any{r.forgotten, page.Walk, retentionOptions, page.Listed, r.firstOffsets}
 		return tx.QueryRow(ctx, statement("retention_forget_page"), arguments...).
 			Scan(&seen, &upto, &partitions, &windows, &waits, &firsts)

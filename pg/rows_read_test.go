@@ -30,7 +30,7 @@ func TestWhatALostCommitWroteIsSoughtAmongTheNewestOnly(t *testing.T) {
 	exec("begin")
 	var xid int64
 	var began time.Time
-	gate := conn.QueryRow(t.Context(), statement("flush_gate"), 1, 1, 0)
+	gate := conn.QueryRow(t.Context(), statement("flush_gate"), schema.BuildKnows, 1, 0)
 	require.NoError(t, gate.Scan(&xid, &began, nil, nil, nil))
 	exec(fmt.Sprintf(insert, "clock_timestamp()") + "generate_series(1000, 1001) n")
 	exec("commit")

@@ -36,7 +36,7 @@ type writerSample struct {
 }
 
 // sample waits briefly for undated writers: most are ordinary flushes that end within milliseconds.
-func (t *writerTracker) sample(ctx context.Context, db querier) (*writerSample, error) {
+func (t *writerTracker) sample(ctx context.Context, db Querier) (*writerSample, error) {
 	s, err := readWriters(ctx, db, t.latest.Load())
 	if err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (t *writerTracker) sample(ctx context.Context, db querier) (*writerSample, 
 }
 
 // readWriters takes a sample. previous is nil, or any sample completed before the call.
-func readWriters(ctx context.Context, db querier, previous *writerSample) (*writerSample, error) {
+func readWriters(ctx context.Context, db Querier, previous *writerSample) (*writerSample, error) {
 	s := &writerSample{taken: time.Now(), earliest: map[string]time.Time{}}
 	var id string
 	var began *time.Time

@@ -13,6 +13,7 @@ import (
 
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 func TestACrashIsToldFromWhatElseChangesALife(t *testing.T) {
@@ -179,7 +180,7 @@ func TestWhatRetentionHasEmptiedMayBeOfALostCommit(t *testing.T) {
 	lost := doubt{on: serverOf(conn.Conn()), cause: errors.New("connection lost")}
 	tx, err := conn.Begin(t.Context())
 	require.NoError(t, err)
-	gate := tx.QueryRow(t.Context(), statement("flush_gate"), 1, 1, 0)
+	gate := tx.QueryRow(t.Context(), statement("flush_gate"), schema.BuildKnows, 1, 0)
 	require.NoError(t, gate.Scan(&lost.xid, &lost.began, nil, nil, nil))
 	_, err = tx.Exec(t.Context(), `insert into waggle.segment (partition_id, base_offset, created_at, count, format, ids, body)
 		select p, 0, clock_timestamp(), 1, 1, '', '' from generate_series(1, 2) p`)

@@ -18,7 +18,7 @@ func (d *DB) PopMaintenance(ctx context.Context) (on bool, err error) {
 
 // SetPopMaintenance switches it, for all brokers and until it is switched back.
 func (d *DB) SetPopMaintenance(ctx context.Context, on bool) error {
-	err := d.exec(ctx, "setting_write", popMaintenance, on)
+	err := Exec(ctx, d, statement("setting_write"), popMaintenance, on)
 	if err != nil {
 		return fmt.Errorf("set pop maintenance: %w", err)
 	}

@@ -25,7 +25,7 @@ const settleTimeout = 10 * time.Second
 // be bound to the history of the caller's reads, or the caller must check History afterwards. SettleAfter sees to that.
 func (d *DB) Settle(ctx context.Context) error { return settle(ctx, patient{d, d.pool}) }
 
-func settle(ctx context.Context, db querier) error {
+func settle(ctx context.Context, db Querier) error {
 	_, err := collect(ctx, db, "settle", pgx.RowTo[string])
 	return err
 }

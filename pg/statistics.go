@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/domain/grant"
 	"waggle/internal/lib/retry"
 	"waggle/pg/internal/agenda"
 )
@@ -354,7 +352,7 @@ func (s *Statistics) walk(ctx context.Context, after int64, page int, report *St
 			}
 			return tx.QueryRow(ctx, statement("statistics_walk"), after, page).Scan(&wrong, &next, &seen)
 		})
-		if page > 1 && ctx.Err() == nil && statementTimedOut(err) {
+		if page > 1 && ctx.Err() == nil && StatementTimedOut(err) {
 			s.page = max(page/8, 1)
 			continue
 		}
@@ -385,7 +383,7 @@ func (s *Statistics) count(ctx context.Context, partitions []int64, rests bool, 
 			counted, cut, err = countIn(ctx, tx, batch)
 			return err
 		})
-		slow := ctx.Err() == nil && statementTimedOut(err)
+		slow := ctx.Err() == nil && StatementTimedOut(err)
 		if slow && len(batch) > 1 {
 			s.batch = max(len(batch)/8, 1)
 			continue
@@ -442,48 +440,8 @@ func (d *DB) Touch(ctx context.Context, partitions []int64) error {
 	return err
 }
 
-// QueueCounts are the counters of a queue as of the last pass.
-type QueueCounts struct {
-	Queue      int64
-	Partitions int64
-	Segments   int64
-	Messages   int64
-	Bytes      int64
-	Pending    int64
-	Processing int64
-	// Consumed is how far everybody is who counts, over all partitions. What retention takes does not lower it.
-	Consumed int64
-	// SuspendedBytes is the size of its suspended and woken jobs. It is outdated unless the queue has a size limit.
-	SuspendedBytes int64
-}
-
-// QueueCounts returns the counters of those of the queues that a pass has seen.
-func (d *DB) QueueCounts(ctx context.Context, queues []int64) ([]QueueCounts, error) {
-	return collect(ctx, d.pool, "statistics_queues", pgx.RowToStructByPos[QueueCounts], queues)
-}
-
 // StatisticsAge is how long ago a pass ended, negative when none has.
 func (d *DB) StatisticsAge(ctx context.Context) (seconds float64, err error) {
 	err = d.pool.QueryRow(ctx, statement("statistics_age")).Scan(&seconds)
 	return seconds, err
-}
-
-// Liveness is how many partitions of a queue were written to lately. Oldest and Newest bound the times of their last
-// writes; nil when nothing was ever written.
-type Liveness struct {
-	Queue           string
-	Namespace, Task string
-	Partitions      int64
-	LastHour        int64
-	LastDay         int64
-	LastWeek        int64
-	CreatedLastDay  int64
-	Oldest, Newest  *time.Time
-	Pending         int64
-}
-
-// PartitionLiveness lists the tenant's queues with most partitions as of the last pass, limit of them at most.
-func (d *DB) PartitionLiveness(ctx context.Context, tenant uuid.UUID, limit int) ([]Liveness, error) {
-	return collect(ctx, d.pool, "partition_liveness", pgx.RowToStructByPos[Liveness], tenant, limit,
-		grant.Inspectable(ctx))
 }

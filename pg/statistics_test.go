@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	adminstore "waggle/feature/admin/store"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -37,17 +38,17 @@ func (b *logBundle) requireCounted() {
 		queues = append(queues, id)
 	}
 	require.NoError(b, rows.Err())
-	live, err := b.db.CountMessages(b.ctx, queues, false)
+	live, err := adminstore.CountMessages(b.ctx, b.db, queues, false)
 	require.NoError(b, err)
-	kept, err := b.db.QueueCounts(b.ctx, queues)
+	kept, err := adminstore.ReadQueueCounts(b.ctx, b.db, queues)
 	require.NoError(b, err)
-	got := map[int64]pg.QueueCounts{}
+	got := map[int64]adminstore.QueueCounts{}
 	for _, k := range kept {
 		got[k.Queue] = k
 	}
-	want := map[int64]pg.QueueCounts{}
+	want := map[int64]adminstore.QueueCounts{}
 	for _, l := range live {
-		want[l.Queue] = pg.QueueCounts{
+		want[l.Queue] = adminstore.QueueCounts{
 			Queue: l.Queue, Partitions: l.Partitions, Segments: l.Segments, Messages: l.Messages, Bytes: l.Bytes,
 			Pending: l.Pending, Processing: l.Processing, Consumed: l.Consumed,
 		}
@@ -166,9 +167,12 @@ func TestStatisticsFindWhatIsNew(t *testing.T) {
 	b.segment(0)
 	_, err := b.fenced.Statistics().Pass(b.ctx)
 	require.NoError(t, err)
-	counts, err := b.db.QueueCounts(b.ctx, []int64{b.queue})
+	counts, err := adminstore.ReadQueueCounts(b.ctx, b.db, []int64{b.queue})
 	require.NoError(t, err)
-	require.Equal(t, []pg.QueueCounts{{Queue: b.queue, Partitions: 1, Segments: 2, Messages: 20, Bytes: 2, Pending: 20}}, counts)
+	require.Equal(t, []adminstore.QueueCounts{{
+		Queue: b.queue, Partitions: 1, Segments: 2, Messages: 20, Bytes: 2,
+		Pending: 20,
+	}}, counts)
 }
 
 // Counting many partitions of a queue with many groups takes longer than a job's statement may.
@@ -327,13 +331,13 @@ func TestStatisticsEndThoughManyPartitionsAreLeased(t *testing.T) {
 		_, more, err = statistics.Batch(b.ctx)
 		require.NoError(t, err)
 	}
-	counted, err := b.db.QueueCounts(b.ctx, []int64{b.queue})
+	counted, err := adminstore.ReadQueueCounts(b.ctx, b.db, []int64{b.queue})
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, counted[0].Processing, int64(6000))
 
-	kept, err := b.db.CountedMessages(b.ctx, b.queue)
+	kept, err := adminstore.CountedMessages(b.ctx, b.db, b.queue)
 	require.NoError(t, err)
-	live, err := b.db.CountMessages(b.ctx, []int64{b.queue}, true)
+	live, err := adminstore.CountMessages(b.ctx, b.db, []int64{b.queue}, true)
 	require.NoError(t, err)
 	for i := range live {
 		live[i].Oldest = nil

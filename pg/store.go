@@ -58,12 +58,39 @@ func ReadValue[T any](ctx context.Context, d *DB, sql string, args ...any) (valu
 	return values[0], nil
 }
 
-// Collect runs a query in a transaction and scans all its rows.
-func Collect[T any](ctx context.Context, tx Tx, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
-	return queryAll(ctx, tx, scan, sql, args)
+// Collect runs a query once, in a transaction or on DB.General, and scans all its rows.
+func Collect[T any](ctx context.Context, from Querier, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
+	return queryAll(ctx, from, scan, sql, args)
 }
 
-func queryAll[T any](ctx context.Context, db querier, scan pgx.RowToFunc[T], sql string, args []any) ([]T, error) {
+// First is Collect for the first row. It returns nil if there is none.
+func First[T any](ctx context.Context, from Querier, scan pgx.RowToFunc[T], sql string, args ...any) (*T, error) {
+	rows, err := queryAll(ctx, from, scan, sql, args)
+	if len(rows) == 0 {
+		return nil, err
+	}
+	return &rows[0], nil
+}
+
+// ForEach runs a query once, and calls visit after scanning each row into columns.
+func ForEach(ctx context.Context, from Querier, sql string, args, columns []any, visit func() error) error {
+	rows, err := from.Query(ctx, sql, args...)
+	if err != nil {
+		return err
+	}
+	_, err = pgx.ForEachRow(rows, columns, visit)
+	return err
+}
+
+// Exec is DB.Write for a single statement.
+func Exec(ctx context.Context, d *DB, sql string, args ...any) error {
+	return d.Write(ctx, func(tx Tx) error {
+		_, err := tx.Exec(ctx, sql, args...)
+		return err
+	})
+}
+
+func queryAll[T any](ctx context.Context, db Querier, scan pgx.RowToFunc[T], sql string, args []any) ([]T, error) {
 	rows, err := db.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, err

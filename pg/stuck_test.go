@@ -10,6 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
+	"waggle/pg"
+	"waggle/pg/cluster"
+	"waggle/pg/pgtest"
 )
 
 // A broker froze when it had sent a flush and not yet its end. That is no idle transaction, so no timeout before PostgreSQL 17 ends it.
@@ -66,11 +69,11 @@ func TestOnlyStuckSessionsOfDeadBrokersAreEnded(t *testing.T) {
 			if test.alive {
 				dead = dead[:1]
 			}
-			found, err := b.db.EndStuckSessions(t.Context(), dead, time.Minute)
+			found, err := cluster.EndStuckSessions(t.Context(), b.db, dead, time.Minute)
 			require.NoError(t, err)
 			require.Empty(t, found, "it has not been stuck for long")
 			testkit.AwaitTime(time.Now().Add(2 * unseen)) // the age of a session cannot be set
-			found, err = b.db.EndStuckSessions(t.Context(), dead, unseen)
+			found, err = cluster.EndStuckSessions(t.Context(), b.db, dead, unseen)
 			require.NoError(t, err)
 			require.NoError(t, idle.Ping(t.Context()), "it holds nothing")
 			locked := func() bool {
@@ -88,4 +91,34 @@ func TestOnlyStuckSessionsOfDeadBrokersAreEnded(t *testing.T) {
 			require.Eventually(t, func() bool { return !locked() }, 30*time.Second, 5*time.Millisecond)
 		})
 	}
+}
+
+func TestStuckSessionsOfAnotherLoginNeedBothGrants(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t)
+	_, frozen := database.NewLogin(t)
+	role, url := database.NewLogin(t)
+	peer := uuid.New()
+	database.Administer(t, `insert into waggle.broker (start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
+		values ('`+peer.String()+`', 'peer', '', '', '', 1, 1, 1, 1, 2, now() - interval '1 hour')`)
+	pg.LeaveOpen(t, frozen, pg.InsertSegment)
+	db := pg.OpenPools(t, url)
+	e, err := pg.OpenExamination(t.Context(), url)
+	require.NoError(t, err)
+	defer e.Close()
+	grants, err := e.UnstoppableRemedies(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []string{"GRANT pg_read_all_stats TO " + role + ";", "GRANT pg_signal_backend TO " + role + ";"}, grants)
+	for _, grant := range grants {
+		ended, err := cluster.EndStuckSessions(t.Context(), db, []uuid.UUID{peer}, 0)
+		require.NoError(t, err)
+		require.Empty(t, ended)
+		database.Administer(t, grant)
+	}
+	grants, err = e.UnstoppableRemedies(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, grants)
+	ended, err := cluster.EndStuckSessions(t.Context(), db, []uuid.UUID{peer}, 0)
+	require.NoError(t, err)
+	require.Len(t, ended, 1)
 }

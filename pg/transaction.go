@@ -29,22 +29,6 @@ func (d *DB) write(ctx context.Context, run func(pgx.Tx) error) error {
 	return d.retryWrite(ctx, func() (bool, error) { return d.writeOnce(ctx, run) })
 }
 
-// exec is write for a single statement.
-func (d *DB) exec(ctx context.Context, name statementName, args ...any) error {
-	_, err := d.execCount(ctx, name, args...)
-	return err
-}
-
-// execCount is exec, and returns the number of affected rows.
-func (d *DB) execCount(ctx context.Context, name statementName, args ...any) (rows int64, err error) {
-	err = d.write(ctx, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement(name), args...)
-		rows = tag.RowsAffected()
-		return err
-	})
-	return rows, err
-}
-
 // retryWrite repeats a transaction as write promises. once has the results of writeOnce.
 func (d *DB) retryWrite(ctx context.Context, once func() (broken bool, err error)) error {
 	reconnect, contended := reconnectRetry.Start(), contendedRetry.Start()
@@ -105,14 +89,14 @@ func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool
 	return false, err
 }
 
-// querier is a pool or a transaction.
-type querier interface {
+// Querier is a pool, a connection or a transaction.
+type Querier interface {
 	Query(context.Context, string, ...any) (pgx.Rows, error)
 }
 
 // runner is a transaction, however it was begun.
 type runner interface {
-	querier
+	Querier
 	QueryRow(context.Context, string, ...any) pgx.Row
 	Exec(context.Context, string, ...any) (pgconn.CommandTag, error)
 }
@@ -151,14 +135,18 @@ func Unreachable(err error) bool {
 var errUnprepared = errors.New("connection closed during setup")
 
 // collect reads every row of a query in one place.
-func collect[T any](ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any) ([]T, error) {
+func collect[T any](
+	ctx context.Context, db Querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any,
+) ([]T, error) {
 	if p, ok := db.(patient); ok {
 		return readAgain(ctx, p.pool, func() ([]T, error) { return collectOnce(ctx, p, name, scan, args...) })
 	}
 	return collectOnce(ctx, db, name, scan, args...)
 }
 
-func collectOnce[T any](ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any) ([]T, error) {
+func collectOnce[T any](
+	ctx context.Context, db Querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any,
+) ([]T, error) {
 	out, err := queryAll(ctx, db, scan, statement(name), args)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -166,20 +154,14 @@ func collectOnce[T any](ctx context.Context, db querier, name statementName, sca
 	return out, nil
 }
 
-// forEach runs a query, and calls visit after scanning each row into columns.
-func forEach(ctx context.Context, db querier, name statementName, args, columns []any, visit func() error) error {
-	rows, err := db.Query(ctx, statement(name), args...)
-	if err != nil {
-		return err
-	}
-
-	_, err = pgx.ForEachRow(rows, columns, visit)
-	return err
+// forEach is ForEach for a statement of this package.
+func forEach(ctx context.Context, db Querier, name statementName, args, columns []any, visit func() error) error {
+	return ForEach(ctx, db, statement(name), args, columns, visit)
 }
 
 // first returns the first row, or nil if there is none.
 func first[T any](
-	ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any,
+	ctx context.Context, db Querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any,
 ) (*T, error) {
 	rows, err := collect(ctx, db, name, scan, args...)
 	if err != nil || len(rows) == 0 {

@@ -10,7 +10,7 @@ type walkSize struct{ now, most int }
 
 // shrink tells whether the page that failed is to be tried again with fewer partitions.
 func (w *walkSize) shrink(ctx context.Context, err error) bool {
-	if w.now == 1 || ctx.Err() != nil || !statementTimedOut(err) {
+	if w.now == 1 || ctx.Err() != nil || !StatementTimedOut(err) {
 		return false
 	}
 	w.now = max(w.now/8, 1)
@@ -22,7 +22,7 @@ func (w *walkSize) grow() { w.now = min(2*w.now, w.most) }
 // goPast notes that a look at the one partition after at took too long, and returns that partition: the walk goes on behind it, and it has
 // its turn again in the next round. It is 0 when it was the last. The statement finds it. Other errors are given back.
 func (d *DB) goPast(ctx context.Context, failures *walkFailures, name statementName, at int64, err error) (next int64, _ error) {
-	if !statementTimedOut(err) || !failures.pass(ctx, err) {
+	if !StatementTimedOut(err) || !failures.pass(ctx, err) {
 		return at, err
 	}
 	if err := d.pool.QueryRow(ctx, statement(name), at).Scan(&next); err != nil {

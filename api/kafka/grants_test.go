@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"waggle/api/kafka/kafkatest"
+	adminstore "waggle/feature/admin/store"
 	"waggle/internal/domain/keyset"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
@@ -50,7 +51,7 @@ func TestGrantsKeepGroupsApart(t *testing.T) {
 	_, err := plane.Env.Broker.AddTopicGroup(t.Context(), tenant, "a", "b", []int32{0})
 	require.NoError(t, err)
 	requireClosed()
-	members, err := plane.Env.DB.KafkaMembers(t.Context(), pg.QueueName{Tenant: tenant, Name: "a"}, "b", 10)
+	members, err := adminstore.KafkaMembers(t.Context(), plane.Env.DB, pg.QueueName{Tenant: tenant, Name: "a"}, "b", 10)
 	require.NoError(t, err)
 	require.Nil(t, members[0].ID)
 	_, err = plane.Env.Broker.DeleteGroup(t.Context(), tenant, "b", new("a"), false)

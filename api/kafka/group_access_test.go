@@ -12,6 +12,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	adminstore "waggle/feature/admin/store"
 	"waggle/internal/testkit/featuretest"
 )
 
@@ -191,7 +192,7 @@ func TestGroupsOfTenantsAreSeparate(t *testing.T) {
 		require.Equal(t, kerr.GroupIDNotFound.Code, b.code(other, request), "%T", request)
 	}
 
-	memberships, err := b.plane.Env.DB.KafkaMemberships(t.Context(), other.tenant, "g")
+	memberships, err := adminstore.KafkaMemberships(t.Context(), b.plane.Env.DB, other.tenant, "g")
 	require.NoError(t, err)
 	require.Empty(t, memberships)
 

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 func TestAnAddressIsWrongIfOthersRespond(t *testing.T) {
@@ -26,8 +26,11 @@ func TestAnAddressIsWrongIfOthersRespond(t *testing.T) {
 
 func TestAReadyBrokerWithAnOldHeartbeatUsesAnotherDatabase(t *testing.T) {
 	t.Parallel()
-	row := pg.Broker{Registration: pg.Registration{StartID: uuid.New(), Name: "original"}, SeenAgo: time.Minute}
-	f := &Facts{Database: &DatabaseFacts{Registry: []pg.Broker{row}}}
+	row := cluster.Broker{
+		Registration: cluster.Registration{StartID: uuid.New(), Name: "original"},
+		SeenAgo:      time.Minute,
+	}
+	f := &Facts{Database: &DatabaseFacts{Registry: []cluster.Broker{row}}}
 	require.Empty(t, unregistered(f))
 
 	f.probes = []*probe{{startID: row.StartID.String(), flag: httpFlag, healthy: true}}

@@ -10,7 +10,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/domain/health"
-	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 // reach finds brokers that do not answer, are not well, or have gone.
@@ -97,7 +97,7 @@ func lost(f *Facts, live []liveBroker) []Finding {
 }
 
 // hears tells whether a broker lives although it has lost its database: it answers us, or another broker.
-func (f *Facts) hears(b pg.Broker) bool {
+func (f *Facts) hears(b cluster.Broker) bool {
 	tried := f.probeOf(b.StartID.String(), httpFlag)
 	if tried.healthy || tried.alive && tried.err == nil && !tried.misdirected {
 		return true

@@ -17,6 +17,7 @@ import (
 	"waggle/internal/storage/objectstore"
 	"waggle/internal/storage/pgconnect"
 	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -324,7 +325,7 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		return err
 	})
 	look("the broker registry", func(ctx context.Context) (err error) {
-		d.Registry, err = e.Brokers(ctx)
+		d.Registry, err = pgcluster.ExamineBrokers(ctx, e)
 		return err
 	})
 	look("connection limits", func(ctx context.Context) error {
@@ -350,7 +351,7 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		return err
 	})
 	look("leader jobs", func(ctx context.Context) (err error) {
-		d.Jobs, err = e.Jobs(ctx)
+		d.Jobs, err = pgcluster.ExamineJobs(ctx, e)
 		return err
 	})
 	look("queue backlogs", func(ctx context.Context) (err error) {

@@ -11,6 +11,7 @@ import (
 	"waggle/internal/storage/connshare"
 	"waggle/internal/storage/namespace"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -112,9 +113,9 @@ type DatabaseFacts struct {
 	// Differences are those of the tables that this build cannot live with.
 	Differences []schema.Difference
 	Leader      *pg.LeaderState
-	Jobs        []pg.JobState
+	Jobs        []cluster.JobState
 	// Registry also has brokers that went without a word, for a while.
-	Registry []pg.Broker
+	Registry []cluster.Broker
 	Lag      []pg.GroupLag
 	Unread   []pg.UnreadQueue
 	// Crowded are the groups at or near the limit on open messages.

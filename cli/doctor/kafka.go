@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"waggle/internal/domain/health"
-	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 // maxHiddenPartitions is where the count of a topic's hidden partitions stops.
@@ -39,7 +39,7 @@ func kafkaAddresses(f *Facts) []Finding {
 	}
 
 	var listeners int
-	var loopbacks []pg.Broker
+	var loopbacks []cluster.Broker
 	hosts, addresses := map[string]bool{}, map[string]bool{}
 	for _, b := range f.Database.Registry {
 		if b.Kafka == "" || b.SeenAgo >= stillBeating {

@@ -8,7 +8,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/testkit/featuretest"
-	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/pgtest"
 )
 
@@ -67,7 +67,7 @@ func TestWhichLoopbackAddressesAreReported(t *testing.T) {
 		"proper names":         {[2]string{"a", "b"}, [2]string{"a:1", "b:1"}, 0},
 		"the same on each one": {[2]string{"a", "b"}, [2]string{"[::1]:1", "[::1]:1"}, 2},
 	} {
-		registry := make([]pg.Broker, 2)
+		registry := make([]cluster.Broker, 2)
 		for i := range registry {
 			registry[i].HTTP, registry[i].Kafka = "http://"+test.hosts[i]+":6632", test.kafka[i]
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 // leaderSilence is a lease and a half: by then another broker leads, if one can.
@@ -73,18 +74,18 @@ func jobs(f *Facts) []Finding {
 }
 
 // underWay tells whether a run has begun and not ended.
-func underWay(j pg.JobState, now time.Time) bool {
+func underWay(j cluster.JobState, now time.Time) bool {
 	ended := func(at *time.Time) bool { return at != nil && at.After(*j.LastStart) }
 	return j.LastStart != nil && now.Sub(*j.LastStart) < longestRun && !ended(j.LastSuccess) && !ended(j.LastFailure)
 }
 
-func fromBrokers(f *Facts) []pg.JobState {
+func fromBrokers(f *Facts) []cluster.JobState {
 	if f.Leader == nil {
 		return nil
 	}
-	var all []pg.JobState
+	var all []cluster.JobState
 	for _, j := range f.Leader.Jobs {
-		job := pg.JobState{
+		job := cluster.JobState{
 			Name: j.Name, Enabled: j.Enabled, NextDue: time.Now(), LastStart: j.LastStart, LastSuccess: j.LastSuccess, LastFailure: j.LastFailure,
 		}
 		if j.NextDue != nil {

@@ -10,6 +10,7 @@ import (
 	"waggle/internal/storage/objectref"
 	"waggle/internal/storage/objectstore"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -46,7 +47,7 @@ func (d *DatabaseFacts) mayUseObjects() bool {
 	if d == nil || d.Schema == nil || d.Schema.Database.Current < schema.BuildNeeds {
 		return false
 	}
-	hasStore := func(b pg.Broker) bool { return b.ObjectStore != "" }
+	hasStore := func(b cluster.Broker) bool { return b.ObjectStore != "" }
 	return d.Schema.Database.RecordFloor >= int(objectref.Format) || slices.ContainsFunc(d.Registry, hasStore)
 }
 

@@ -12,14 +12,15 @@ import (
 	"waggle/internal/storage/objectstore"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/memstore"
-	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
 func TestObjectStorageIsExamined(t *testing.T) {
 	t.Parallel()
 	plane, store := featuretest.New(t), memstore.New()
-	require.NoError(t, plane.Env.DB.Admit(t.Context(), pg.Registration{Name: "bare", Build: schema.ThisBuild("v")}))
+	require.NoError(t,
+		cluster.Admit(t.Context(), plane.Env.DB, cluster.Registration{Name: "bare", Build: schema.ThisBuild("v")}))
 	execute(t, plane.URL, `
 		update waggle.gate set record_floor = 5;
 		insert into waggle.queue (tenant, name, options, write_format, read_floor)

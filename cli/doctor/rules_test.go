@@ -17,6 +17,7 @@ import (
 
 	"waggle/client"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -25,10 +26,13 @@ import (
 func TestRules(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	registered := func(names ...string) []pg.Broker {
-		var all []pg.Broker
+	registered := func(names ...string) []cluster.Broker {
+		var all []cluster.Broker
 		for _, name := range names {
-			all = append(all, pg.Broker{Registration: pg.Registration{Name: name, StartID: uuid.NewSHA1(uuid.Nil, []byte(name)), Build: schema.Build{Version: "1"}}})
+			all = append(all, cluster.Broker{Registration: cluster.Registration{
+				Name:    name,
+				StartID: uuid.NewSHA1(uuid.Nil, []byte(name)), Build: schema.Build{Version: "1"},
+			}})
 		}
 		return all
 	}
@@ -120,7 +124,7 @@ func TestRules(t *testing.T) {
 		"a broker that has lost its database, and lives": {
 			Facts{
 				Brokers:  []BrokerFacts{{Members: []client.MeshMember{{StartID: uuid.Nil.String(), State: "alive"}}}},
-				Database: &DatabaseFacts{Registry: []pg.Broker{{SeenAgo: time.Minute}}},
+				Database: &DatabaseFacts{Registry: []cluster.Broker{{SeenAgo: time.Minute}}},
 			}, nil,
 		},
 		"a broker that signed off":                  {viewed(seen("left", false)), nil},

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 // unregistered finds running brokers that have this cluster's ID, but do not write to its database.
@@ -51,5 +52,5 @@ func (f *Facts) lacksRow(clusterID, startID string) bool {
 	if d == nil || d.Registry == nil || d.Leader == nil || d.Leader.ClusterID.String() != clusterID {
 		return false
 	}
-	return !slices.ContainsFunc(d.Registry, func(b pg.Broker) bool { return b.StartID.String() == startID })
+	return !slices.ContainsFunc(d.Registry, func(b cluster.Broker) bool { return b.StartID.String() == startID })
 }

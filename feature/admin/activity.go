@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"time"
+
+	"waggle/pg/metricrows"
 )
 
 // ActivityPoint is the traffic of one time bucket. Queue is empty in a total.
@@ -24,7 +26,7 @@ func (r *Reader) Activity(ctx context.Context, w Window, f SeriesFilter, queues 
 	if queues != nil {
 		filter.Queues, filter.ByQueue = &queues, true
 	}
-	rows, err := r.db.QueueSeries(ctx, filter)
+	rows, err := metricrows.QueueSeries(ctx, r.db, filter)
 	if err != nil {
 		return nil, failed("read series", err)
 	}

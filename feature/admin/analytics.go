@@ -10,7 +10,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/pg"
+	"waggle/feature/admin/store"
+	"waggle/pg/metricrows"
 )
 
 // LagPoint is how old messages of a queue were when they were popped.
@@ -24,7 +25,7 @@ type LagPoint struct {
 }
 
 // lag is null where nothing was popped.
-func lag(p *pg.QueueActivity) (avg *float64, highest *int64) {
+func lag(p *metricrows.QueueActivity) (avg *float64, highest *int64) {
 	if p.LagCount == 0 {
 		return nil, nil
 	}
@@ -32,12 +33,14 @@ func lag(p *pg.QueueActivity) (avg *float64, highest *int64) {
 	return &mean, &p.LagMaxMillis
 }
 
-func (r *Reader) series(ctx context.Context, w Window, f SeriesFilter, byQueue, byBroker bool) ([]pg.QueuePoint, error) {
+func (r *Reader) series(
+	ctx context.Context, w Window, f SeriesFilter, byQueue, byBroker bool,
+) ([]metricrows.QueuePoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	rows := w.rows(f)
 	rows.ByQueue, rows.ByBroker = byQueue, byBroker
-	points, err := r.db.QueueSeries(ctx, rows)
+	points, err := metricrows.QueueSeries(ctx, r.db, rows)
 	if err != nil {
 		return nil, failed("read series", err)
 	}
@@ -175,7 +178,7 @@ type RetentionCounts struct {
 	EventCount             int64 `json:"eventCount"`
 }
 
-func (c *RetentionCounts) add(p *pg.QueueActivity) {
+func (c *RetentionCounts) add(p *metricrows.QueueActivity) {
 	c.RetentionMsgs += p.Expired
 	c.CompletedRetentionMsgs += p.Completed
 	c.EvictionMsgs += p.Evicted
@@ -380,12 +383,12 @@ func (r *Reader) sumLags(ctx context.Context, w Window, f SeriesFilter, m *Worke
 	if err != nil {
 		return err
 	}
-	sums := map[string]*pg.QueueActivity{}
+	sums := map[string]*metricrows.QueueActivity{}
 	for i := range points {
 		p := &points[i]
 		sum := sums[p.Name]
 		if sum == nil {
-			sum = &pg.QueueActivity{}
+			sum = &metricrows.QueueActivity{}
 			sums[p.Name] = sum
 		}
 		sum.PopRequests += p.PopRequests - p.PopEmpty
@@ -448,7 +451,7 @@ type SystemMetrics struct {
 func (r *Reader) SystemMetrics(ctx context.Context, w Window) (*SystemMetrics, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	points, err := r.db.BrokerSeries(ctx, w.rows(SeriesFilter{}))
+	points, err := metricrows.BrokerSeries(ctx, r.db, w.rows(SeriesFilter{}))
 	if err != nil {
 		return nil, failed("read brokers", err)
 	}
@@ -503,7 +506,7 @@ func (r *Reader) DeadLetterSignatures(ctx context.Context, tenant uuid.UUID, que
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListQueues(ctx, tenant, &queue)
+	rows, err := store.ListQueues(ctx, r.db, tenant, &queue)
 	if err != nil {
 		return nil, failed("find queue", err)
 	}
@@ -511,7 +514,7 @@ func (r *Reader) DeadLetterSignatures(ctx context.Context, tenant uuid.UUID, que
 	for _, row := range rows {
 		ids = append(ids, row.ID)
 	}
-	byQueue, err := r.db.CountDeadLetters(ctx, ids)
+	byQueue, err := store.CountDeadLetters(ctx, r.db, ids)
 	if err != nil {
 		return nil, failed("count dead letters", err)
 	}
@@ -553,7 +556,7 @@ func (r *Reader) DeadLetterSignatures(ctx context.Context, tenant uuid.UUID, que
 func (r *Reader) PostgresStats(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	object, err := r.db.PostgresStats(ctx)
+	object, err := store.PostgresStats(ctx, r.db)
 	if err != nil {
 		return nil, failed("read server statistics", err)
 	}

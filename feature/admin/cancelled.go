@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -16,7 +17,7 @@ type cancelledCounts struct{ totals, partitions map[replayPlace]int64 }
 
 func (r *Reader) countCancelled(ctx context.Context, tenant uuid.UUID, queue, group, partition *string,
 ) (cancelledCounts, error) {
-	rows, err := r.db.CountCancelled(ctx, tenant, queue, group, partition)
+	rows, err := store.CountCancelled(ctx, r.db, tenant, queue, group, partition)
 	if err != nil {
 		return cancelledCounts{}, failed("count cancelled messages", err)
 	}
@@ -113,27 +114,27 @@ func (r *Reader) subtractDeliveryCancelled(ctx context.Context, tenant uuid.UUID
 }
 
 // selectCancelled fills a selection with the cancelled messages that the group has not passed.
-func (r *Reader) selectCancelled(ctx context.Context, group *pg.ViewedGroup, selection *openSelection) error {
-	places, err := r.db.ListCancelled(ctx, group, selection.from, selection.limit+1)
+func (r *Reader) selectCancelled(ctx context.Context, group *store.ViewedGroup, selection *openSelection) error {
+	places, err := store.ListCancelled(ctx, r.db, group, selection.from, selection.limit+1)
 	if err != nil {
 		return err
 	}
 
 	for _, at := range places {
-		row := &pg.ViewedRow{ID: -1, Partition: at.Partition}
+		row := &store.ViewedRow{ID: -1, Partition: at.Partition}
 		selection.keep(&openEntry{row: row, offset: at.Offset, state: OpenCancelled})
 	}
 	return nil
 }
 
 // markCancelled replaces the state of a message that the group is known to have cancelled.
-func (r *Reader) markCancelled(ctx context.Context, at pg.OffsetPlace, group int64, view *MessageInGroup) error {
+func (r *Reader) markCancelled(ctx context.Context, at store.OffsetPlace, group int64, view *MessageInGroup) error {
 	passed := view.State == StateCompleted || view.State == StateSkipped
 	if !pg.TracksMessages(group) || !passed && view.State != StateUnread {
 		return nil
 	}
 
-	cancelled, err := r.db.IsCancelled(ctx, group, at, passed)
+	cancelled, err := store.IsCancelled(ctx, r.db, group, at, passed)
 	if cancelled {
 		view.State = StateInGroup(OpenCancelled)
 	}
@@ -141,11 +142,11 @@ func (r *Reader) markCancelled(ctx context.Context, at pg.OffsetPlace, group int
 }
 
 // meetCancelled reads which unread messages of the segments are cancelled.
-func (all standings) meetCancelled(ctx context.Context, db *pg.DB, segments []pg.SegmentRef) error {
-	var ranges []pg.GroupRange
+func (all standings) meetCancelled(ctx context.Context, db *pg.DB, segments []store.SegmentRef) error {
+	var ranges []store.GroupRange
 	for partition, span := range spansOf(segments) {
 		for _, mark := range all[partition].groups {
-			unread := pg.GroupRange{
+			unread := store.GroupRange{
 				Group: mark.GroupID, Partition: partition, Low: max(span.Low, mark.NextUnread), High: span.High,
 			}
 			if pg.TracksMessages(mark.GroupID) && unread.Low < unread.High {
@@ -154,7 +155,7 @@ func (all standings) meetCancelled(ctx context.Context, db *pg.DB, segments []pg
 		}
 	}
 
-	found, err := db.CancelledWithin(ctx, ranges)
+	found, err := store.CancelledWithin(ctx, db, ranges)
 	for _, at := range found {
 		all[at.Partition].cancelled[at] = true
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
@@ -19,10 +20,10 @@ func (j jobs) configure(request broker.ConfigureGroupRequest) {
 }
 
 // cancel cancels messages of the partition p for the group g.
-func (j jobs) cancel(offsets ...int64) *pg.ViewedGroup {
+func (j jobs) cancel(offsets ...int64) *store.ViewedGroup {
 	j.Helper()
 	ctx := pg.OneHistory(j.Context())
-	g, err := j.db.FindOpenGroup(ctx, pg.QueueName{Tenant: j.tenant, Name: "q"}, "g", new("p"))
+	g, err := store.FindOpenGroup(ctx, j.db, pg.QueueName{Tenant: j.tenant, Name: "q"}, "g", new("p"))
 	require.NoError(j, err)
 
 	for _, offset := range offsets {
@@ -52,7 +53,7 @@ func TestCancelledMessagesAreNotPending(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, pg.SQSCounts{Visible: 2, Leased: 1, Delayed: 1}, counts)
 
-	foreign, err := j.db.CountCancelled(ctx, uuid.New(), nil, nil, nil)
+	foreign, err := store.CountCancelled(ctx, j.db, uuid.New(), nil, nil, nil)
 	require.NoError(t, err)
 	require.Empty(t, foreign)
 
@@ -72,7 +73,7 @@ func TestCancelledMessagesAreNotPending(t *testing.T) {
 	}
 
 	all := standings{}
-	require.NoError(t, all.meet(ctx, j.db, []pg.SegmentRef{{Partition: g.Partition, Base: 6, Count: 2}}))
+	require.NoError(t, all.meet(ctx, j.db, []store.SegmentRef{{Partition: g.Partition, Base: 6, Count: 2}}))
 	require.Equal(t, MessagePending, all[g.Partition].judge(6).status)
 	require.Equal(t, MessageCompleted, all[g.Partition].judge(7).status)
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -17,14 +18,14 @@ const removalBatch = 64
 // demand, and only those of compacted queues.
 type removals struct {
 	reader *Reader
-	page   []pg.SegmentRef
+	page   []store.SegmentRef
 	// queues maps each compacted partition to its queue.
 	queues map[int64]int64
 	// flags holds, by index into the page, the result for each segment that has been read.
 	flags map[int][]bool
 }
 
-func (r *Reader) newRemovals(ctx context.Context, tenant uuid.UUID, page []pg.SegmentRef) (*removals, error) {
+func (r *Reader) newRemovals(ctx context.Context, tenant uuid.UUID, page []store.SegmentRef) (*removals, error) {
 	partitions := make([]int64, len(page))
 	for i := range page {
 		partitions[i] = page[i].Partition
@@ -67,7 +68,7 @@ func (r *removals) of(ctx context.Context, bodies *bodyReader, i int) ([]bool, e
 // readFrom reads the next batch of compacted segments, starting with the page's segment first.
 func (r *removals) readFrom(ctx context.Context, bodies *bodyReader, first int) error {
 	var indexes []int
-	var batch []pg.SegmentRef
+	var batch []store.SegmentRef
 	size := 0
 	for i := first; i < len(r.page) && len(batch) < removalBatch && size < readBytes; i++ {
 		if _, compacted := r.queues[r.page[i].Partition]; compacted {
@@ -108,7 +109,7 @@ func (r *Reader) markCompacted(ctx context.Context, queue, partition int64, m *D
 		return nil
 	}
 
-	stored, found, err := r.db.SegmentAt(ctx, partition, m.Offset)
+	stored, found, err := store.SegmentAt(ctx, r.db, partition, m.Offset)
 	if err != nil || !found {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/letterpos"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/lib/textsearch"
@@ -56,7 +57,7 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 	defer cancel()
 
 	firstPage := min(max(search.Limit, 1), letterPageCount) + 1 // enough if all match
-	scan := pg.DeadLetterScan{Group: given(search.Group), Limit: firstPage, MaxBytes: letterPageBytes}
+	scan := store.DeadLetterScan{Group: given(search.Group), Limit: firstPage, MaxBytes: letterPageBytes}
 	var valid bool
 	scan.FailedAt, scan.ID, valid = letterpos.Parse(search.After)
 	if !valid {
@@ -70,7 +71,7 @@ func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search
 	pattern := textsearch.New(search.Contains)
 	began := time.Now()
 	for read := 0; ; {
-		rows, err := r.db.ScanDeadLetters(ctx, scan)
+		rows, err := store.ScanDeadLetters(ctx, r.db, scan)
 		if err != nil {
 			return found, failed("search dead letters", err)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
@@ -49,7 +50,7 @@ const maxPageBytes = 32 << 20
 func (r *Reader) DeadLetters(ctx context.Context, tenant uuid.UUID, filter DeadLetterFilter) ([]DeadLetter, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListDeadLetters(ctx, pg.DeadLetterPage{
+	rows, err := store.ListDeadLetters(ctx, r.db, store.DeadLetterPage{
 		Tenant: tenant, Queue: given(filter.Queue), Group: given(filter.Group),
 		Limit: filter.Limit, Offset: filter.Offset, MaxBytes: maxPageBytes,
 	})

@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/feature/admin/store"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
@@ -195,7 +196,7 @@ func (r *Reader) delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	d, group := &Delivery{Queue: q.Queue, Group: q.Group, Partitions: []DeliveryPartition{}}, storable(q.Group)
-	row, err := r.db.DeliveryQueue(ctx, pg.QueueName{Tenant: tenant, Name: q.Queue}, group)
+	row, err := store.FindDeliveryQueue(ctx, r.db, pg.QueueName{Tenant: tenant, Name: q.Queue}, group)
 	if err != nil {
 		return nil, failed("find queue", err)
 	}
@@ -222,14 +223,14 @@ func (r *Reader) delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 		}
 	}
 	if q.Brief {
-		d.PartitionCount, err = r.db.CountPartitions(ctx, row.ID)
+		d.PartitionCount, err = store.CountPartitions(ctx, r.db, row.ID)
 		return d, failedOrNil("count partitions", err)
 	}
 	limit := maxDeliveries
 	if forBacklog {
 		limit = maxBacklogPartitions
 	}
-	partitions, err := r.db.DeliveryPartitions(ctx, row.ID, group, q.Partition, limit)
+	partitions, err := store.DeliveryPartitions(ctx, r.db, row.ID, group, q.Partition, limit)
 	if err != nil {
 		return nil, failed("read cursors", err)
 	}
@@ -246,7 +247,7 @@ func (r *Reader) delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 	}
 
 	if row.GroupID < 0 {
-		viewed := &pg.ViewedGroup{Queue: row.ID, ID: row.GroupID, Delivery: row.Delivery, Now: row.Now}
+		viewed := &store.ViewedGroup{Queue: row.ID, ID: row.GroupID, Delivery: row.Delivery, Now: row.Now}
 		if q.Partition != nil && len(partitions) == 1 {
 			viewed.Partition = partitions[0].ID
 		}
@@ -263,8 +264,8 @@ func (r *Reader) delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 
 // addCauses adds the unreadable messages, the dead letters, and the message that was asked for.
 func (r *Reader) addCauses(
-	ctx context.Context, tenant uuid.UUID, q DeliveryQuestion, d *Delivery, row *pg.DeliveryQueue,
-	partitions []pg.DeliveryPartition,
+	ctx context.Context, tenant uuid.UUID, q DeliveryQuestion, d *Delivery, row *store.DeliveryQueue,
+	partitions []store.DeliveryPartition,
 ) error {
 	if err := r.tryToOpen(ctx, d, row, partitions); err != nil {
 		return failed("read messages", err)
@@ -274,7 +275,8 @@ func (r *Reader) addCauses(
 			return failed("check objects", err)
 		}
 	}
-	letters, err := r.db.DeliveryLetters(ctx, row.ID, storable(q.Group), q.Partition, storableOrNil(q.TransactionID))
+	letters, err := store.FindDeliveryLetters(ctx, r.db, row.ID, storable(q.Group), q.Partition,
+		storableOrNil(q.TransactionID))
 	if err != nil {
 		return failed("count dead letters", err)
 	}
@@ -296,7 +298,7 @@ func (r *Reader) addCauses(
 	return failedOrNil("find suspended jobs", r.addDeliverySuspended(ctx, d, row, partitions))
 }
 
-func (d *Delivery) add(ids *wireid.Codec, p *pg.DeliveryPartition) {
+func (d *Delivery) add(ids *wireid.Codec, p *store.DeliveryPartition) {
 	d.PartitionCount, d.Pending, d.Processing = p.Partitions, p.Pending, p.Processing
 	at := DeliveryPartition{
 		Partition: p.Name, PartitionID: ids.Partition(p.ID), Next: p.Next, End: p.End, Start: p.Start,
@@ -316,13 +318,15 @@ func (d *Delivery) add(ids *wireid.Codec, p *pg.DeliveryPartition) {
 }
 
 // tryToOpen finds out whether this broker can read what comes next in the first partitions.
-func (r *Reader) tryToOpen(ctx context.Context, d *Delivery, queue *pg.DeliveryQueue, partitions []pg.DeliveryPartition) error {
+func (r *Reader) tryToOpen(
+	ctx context.Context, d *Delivery, queue *store.DeliveryQueue, partitions []store.DeliveryPartition,
+) error {
 	for i := range partitions[:min(len(partitions), maxOpened)] {
 		p := &partitions[i]
 		if p.NextUnread >= p.End {
 			continue
 		}
-		stored, found, err := r.db.SegmentAt(ctx, p.ID, p.NextUnread)
+		stored, found, err := store.SegmentAt(ctx, r.db, p.ID, p.NextUnread)
 		if err != nil {
 			return err
 		}
@@ -338,7 +342,7 @@ func (r *Reader) tryToOpen(ctx context.Context, d *Delivery, queue *pg.DeliveryQ
 
 // locate finds a message by its transaction or message id; nil when the log does not know it, or no longer.
 func (r *Reader) locate(
-	ctx context.Context, tenant uuid.UUID, p *pg.DeliveryPartition, transactionID string,
+	ctx context.Context, tenant uuid.UUID, p *store.DeliveryPartition, transactionID string,
 ) (*DeliveryMessage, error) {
 	hash := segment.HashOf(transactionID)
 	found, err := r.db.FindIDs(ctx, []pg.IDQuery{{Partition: p.ID, Low: 0, High: wireid.MaxOffset, Hash: hash[:]}}, allAges)
@@ -358,7 +362,7 @@ func (r *Reader) locate(
 	}
 
 	// After a restore, another message can have taken the place.
-	stored, isStored, err := r.db.SegmentAt(ctx, p.ID, place.Offset)
+	stored, isStored, err := store.SegmentAt(ctx, r.db, p.ID, place.Offset)
 	hasExactTime := isStored && (stored.Body != nil || len(stored.IDs) > 0)
 	if err != nil || hasExactTime && stored.CreatedAt.UnixMilli() != place.Millis {
 		return nil, err
@@ -368,14 +372,14 @@ func (r *Reader) locate(
 
 // locateRecorded is locate for a message ID that encodes no position.
 func (r *Reader) locateRecorded(
-	ctx context.Context, tenant uuid.UUID, p *pg.DeliveryPartition, id uuid.UUID,
+	ctx context.Context, tenant uuid.UUID, p *store.DeliveryPartition, id uuid.UUID,
 ) (*DeliveryMessage, error) {
 	offset, err := r.recordedOffset(ctx, tenant, p.ID, id)
 	if offset < 0 {
 		return nil, err
 	}
 
-	stored, _, err := r.db.SegmentAt(ctx, p.ID, offset)
+	stored, _, err := store.SegmentAt(ctx, r.db, p.ID, offset)
 	if err != nil {
 		return nil, err
 	}

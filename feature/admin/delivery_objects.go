@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"waggle/broker/segment"
+	"waggle/feature/admin/store"
 	"waggle/internal/storage/objectread"
 	"waggle/internal/storage/objectref"
 	"waggle/internal/storage/objectstore"
@@ -38,13 +39,13 @@ type UnreadableRange struct {
 
 // probe is a message that a group needs next.
 type probe struct {
-	pg.OffsetPlace
+	store.OffsetPlace
 	shown *DeliveryPartition
 }
 
 // checkObjects sets Unreadable or Closed in the partitions whose next messages are tiered and cannot be read.
 func (r *Reader) checkObjects(
-	ctx context.Context, d *Delivery, queue *pg.DeliveryQueue, partitions []pg.DeliveryPartition,
+	ctx context.Context, d *Delivery, queue *store.DeliveryQueue, partitions []store.DeliveryPartition,
 ) error {
 	var options map[string]any
 	if err := json.Unmarshal(queue.Options, &options); err != nil || options[objectref.TieredMarker] != true {
@@ -83,7 +84,7 @@ func (r *Reader) checkObjects(
 }
 
 // probesOf returns the oldest unfinished and the first unread message of each partition, or with conflation its newest.
-func probesOf(d *Delivery, queue *pg.DeliveryQueue, partitions []pg.DeliveryPartition) []probe {
+func probesOf(d *Delivery, queue *store.DeliveryQueue, partitions []store.DeliveryPartition) []probe {
 	var probes []probe
 	for i := range partitions {
 		p := &partitions[i]
@@ -94,7 +95,7 @@ func probesOf(d *Delivery, queue *pg.DeliveryQueue, partitions []pg.DeliveryPart
 
 		for _, offset := range offsets {
 			if offset < p.End {
-				probes = append(probes, probe{pg.OffsetPlace{Partition: p.ID, Offset: offset}, &d.Partitions[i]})
+				probes = append(probes, probe{store.OffsetPlace{Partition: p.ID, Offset: offset}, &d.Partitions[i]})
 			}
 		}
 	}
@@ -103,11 +104,11 @@ func probesOf(d *Delivery, queue *pg.DeliveryQueue, partitions []pg.DeliveryPart
 
 // tieredProbes returns the first probes whose messages are tiered, and the segment of each.
 func (r *Reader) tieredProbes(ctx context.Context, all []probe) (probes []probe, segments []pg.Segment, err error) {
-	places := make([]pg.OffsetPlace, len(all))
+	places := make([]store.OffsetPlace, len(all))
 	for i, p := range all {
 		places[i] = p.OffsetPlace
 	}
-	listed, err := r.db.SegmentReferences(ctx, places, 1)
+	listed, err := store.SegmentReferences(ctx, r.db, places, 1)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -142,8 +143,8 @@ func (r *Reader) measureDamage(ctx context.Context, bodies *bodyReader, p probe,
 	mayBeIntact := func(other *objectread.Error) bool { return other == nil || !other.Damaged }
 
 	for range maxDamagePages {
-		from := pg.OffsetPlace{Partition: p.Partition, Offset: damage.End}
-		listed, err := r.db.SegmentReferences(ctx, []pg.OffsetPlace{from}, damagePage)
+		from := store.OffsetPlace{Partition: p.Partition, Offset: damage.End}
+		listed, err := store.SegmentReferences(ctx, r.db, []store.OffsetPlace{from}, damagePage)
 		if err != nil {
 			return err
 		}

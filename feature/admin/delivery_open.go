@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/jobinfo"
-	"waggle/pg"
 )
 
 // DeliveryOpen describes the open messages of a group with key or message delivery.
@@ -73,7 +73,7 @@ type openSummary struct {
 	listed map[int64]*openTally
 	// asked is the entry at askedAt, or nil.
 	asked   *openEntry
-	askedAt pg.OffsetPlace
+	askedAt store.OffsetPlace
 }
 
 func (s *openSummary) visit(entry *openEntry) {
@@ -102,7 +102,7 @@ func (s *openSummary) askedBlocker() *openEntry {
 }
 
 // fill sets the numbers of d, and returns its fields for messages with the entries that belong there.
-func (s *openSummary) fill(d *Delivery, partitions []pg.DeliveryPartition) map[**OpenMessage]*openEntry {
+func (s *openSummary) fill(d *Delivery, partitions []store.DeliveryPartition) map[**OpenMessage]*openEntry {
 	open := d.Open
 	selected := cmp.Or(s.listed[s.askedAt.Partition], &s.all)
 	open.Total, open.InFlight, open.Counts = s.all.stored, s.all.counts.Leased, selected.counts
@@ -131,13 +131,13 @@ func (s *openSummary) fill(d *Delivery, partitions []pg.DeliveryPartition) map[*
 
 // addOpen completes the facts of a group with key or message delivery. partitions are those that were read for d.
 func (r *Reader) addOpen(
-	ctx context.Context, tenant uuid.UUID, d *Delivery, group *pg.ViewedGroup, partitions []pg.DeliveryPartition,
+	ctx context.Context, tenant uuid.UUID, d *Delivery, group *store.ViewedGroup, partitions []store.DeliveryPartition,
 ) error {
 	if len(partitions) == 0 {
 		return nil
 	}
 
-	summary := &openSummary{listed: map[int64]*openTally{}, askedAt: pg.OffsetPlace{Partition: group.Partition}}
+	summary := &openSummary{listed: map[int64]*openTally{}, askedAt: store.OffsetPlace{Partition: group.Partition}}
 	for i := range partitions {
 		summary.listed[partitions[i].ID] = &openTally{}
 	}
@@ -163,13 +163,13 @@ func (r *Reader) addOpen(
 	case m.Open != nil:
 		m.Cancelled = m.Open.Cancelling
 	default:
-		m.Cancelled, err = r.db.IsCancelled(ctx, group.ID, summary.askedAt, m.Offset < partitions[0].NextUnread)
+		m.Cancelled, err = store.IsCancelled(ctx, r.db, group.ID, summary.askedAt, m.Offset < partitions[0].NextUnread)
 	}
 	return err
 }
 
 // rateBalance returns how many deliveries the group's rate limit allows now, or nil without a limit.
-func rateBalance(row *pg.DeliveryQueue) *float64 {
+func rateBalance(row *store.DeliveryQueue) *float64 {
 	if row.RatePerSecond == 0 {
 		return nil
 	}

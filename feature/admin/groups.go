@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/internal/lib/topicpattern"
 	"waggle/pg"
 )
@@ -144,7 +145,7 @@ func (r *Reader) QueueGroups(ctx context.Context, tenant uuid.UUID, queue string
 func (r *Reader) groupsOf(ctx context.Context, tenant uuid.UUID, queue *string) ([]Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListGroups(ctx, tenant, queue)
+	rows, err := store.ListGroups(ctx, r.db, tenant, queue)
 	if err != nil {
 		return nil, failed("list groups", err)
 	}
@@ -164,7 +165,7 @@ func (r *Reader) groupsOf(ctx context.Context, tenant uuid.UUID, queue *string) 
 // startModes are the words for where a registered group began.
 var startModes = [...]string{pg.StartAll: "all", pg.StartNew: "new", pg.StartFrom: "timestamp"}
 
-func groupOf(row *pg.ListedGroup) Group {
+func groupOf(row *store.ListedGroup) Group {
 	g := Group{
 		Name: row.Name, Queue: row.Queue, Cursors: row.Cursors, Behind: row.Behind, Lag: row.Records, TimeLag: seconds(row.Seconds),
 		State: GroupStable, Conflation: row.Conflation, Settings: GroupSettings(row.ListedSettings),
@@ -190,7 +191,7 @@ func seconds(n float64) time.Duration { return time.Duration(n * float64(time.Se
 func (r *Reader) Lagging(ctx context.Context, tenant uuid.UUID, behind time.Duration) ([]Lagging, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListLagging(ctx, tenant, behind, maxLagging)
+	rows, err := store.ListLagging(ctx, r.db, tenant, behind, maxLagging)
 	if err != nil {
 		return nil, failed("list lagging partitions", err)
 	}
@@ -208,7 +209,7 @@ func (r *Reader) Lagging(ctx context.Context, tenant uuid.UUID, behind time.Dura
 func (r *Reader) Group(ctx context.Context, tenant uuid.UUID, name string) ([]GroupQueue, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.DescribeGroup(ctx, tenant, storable(name), maxPlaces)
+	rows, err := store.DescribeGroup(ctx, r.db, tenant, storable(name), maxPlaces)
 	if err != nil {
 		return nil, failed("describe group", err)
 	}
@@ -241,7 +242,7 @@ func (r *Reader) Group(ctx context.Context, tenant uuid.UUID, name string) ([]Gr
 func (r *Reader) Depth(ctx context.Context, tenant uuid.UUID, queue, group string) (*Depth, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.MeasureDepth(ctx, pg.QueueName{Tenant: tenant, Name: queue}, storable(group), maxDepths)
+	rows, err := store.MeasureDepth(ctx, r.db, pg.QueueName{Tenant: tenant, Name: queue}, storable(group), maxDepths)
 	if err != nil {
 		return nil, failed("measure depth", err)
 	}

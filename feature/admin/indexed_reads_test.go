@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	adminstore "waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -68,7 +69,7 @@ func TestDeliveryFindsTheNewestDeadLetterOfEachSelection(t *testing.T) {
 		{"few", "7", ""},
 		{"", "3000", ""},
 	} {
-		letters, err := b.db.DeliveryLetters(t.Context(), queue, "g", given(c.partition), given(c.id))
+		letters, err := adminstore.FindDeliveryLetters(t.Context(), b.db, queue, "g", given(c.partition), given(c.id))
 		require.NoError(t, err)
 
 		found := ""
@@ -127,9 +128,9 @@ func TestAListNearANameHasItsNeighboursInTheTenant(t *testing.T) {
 
 	queues, err := b.reader.BriefQueues(t.Context(), b.tenant, "200")
 	require.NoError(t, err)
-	require.Len(t, queues, 2*pg.QueueNeighbours)
+	require.Len(t, queues, 2*adminstore.QueueNeighbours)
 	for i, q := range queues {
-		require.Equal(t, fmt.Sprint(200-pg.QueueNeighbours+i), q.Name)
+		require.Equal(t, fmt.Sprint(200-adminstore.QueueNeighbours+i), q.Name)
 	}
 }
 
@@ -160,11 +161,11 @@ func TestEveryStatementFindsTheSameStartForATime(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, takeCursor())
 
-		delivery, err := b.db.DeliveryPartitions(ctx, queue, "g", nil, 1)
+		delivery, err := adminstore.DeliveryPartitions(ctx, b.db, queue, "g", nil, 1)
 		require.NoError(t, err)
 		require.Equal(t, want, delivery[0].Next)
 
-		positions, err := b.db.GroupPositions(ctx, queue, 0, queueMode)
+		positions, err := adminstore.GroupPositions(ctx, b.db, queue, 0, queueMode)
 		require.NoError(t, err)
 		require.Equal(t, want, positions[0].Next)
 
@@ -238,7 +239,7 @@ func TestTheLastPopIsFoundWithAndWithoutItsIndex(t *testing.T) {
 		"create index queue_metric_queue on waggle.queue_metric (queue_id, minutes, bucket)",
 	} {
 		b.exec(change)
-		queue, err := b.db.DeliveryQueue(t.Context(), pg.QueueName{Tenant: b.tenant, Name: "q"}, "g")
+		queue, err := adminstore.FindDeliveryQueue(t.Context(), b.db, pg.QueueName{Tenant: b.tenant, Name: "q"}, "g")
 		require.NoError(t, err)
 		require.NotNil(t, queue.LastPop)
 		require.WithinDuration(t, popped, *queue.LastPop, 0)

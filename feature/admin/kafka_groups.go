@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/google/uuid"
+
+	"waggle/feature/admin/store"
 )
 
 // KafkaGroup is the membership of a group that Kafka clients use. It is the same in all of the group's topics.
@@ -17,7 +19,7 @@ type KafkaGroup struct {
 }
 
 func (r *Reader) addKafkaGroup(ctx context.Context, tenant uuid.UUID, group string, queues []GroupQueue) error {
-	memberships, err := r.db.KafkaMemberships(ctx, tenant, group)
+	memberships, err := store.KafkaMemberships(ctx, r.db, tenant, group)
 	if err != nil {
 		return failed("describe Kafka group", err)
 	}

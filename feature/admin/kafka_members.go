@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -44,7 +45,8 @@ type KafkaMember struct {
 func (r *Reader) KafkaMembership(ctx context.Context, tenant uuid.UUID, queue, group string) (*KafkaMembership, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.KafkaMembers(ctx, pg.QueueName{Tenant: tenant, Name: queue}, storable(group), maxKafkaMembers)
+	rows, err := store.KafkaMembers(ctx, r.db, pg.QueueName{Tenant: tenant, Name: queue}, storable(group),
+		maxKafkaMembers)
 	if err != nil {
 		return nil, failed("list Kafka members", err)
 	}

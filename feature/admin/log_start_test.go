@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
+	"waggle/feature/admin/store"
 )
 
 func TestMessagesBelowALogStartInsideASegmentAreNotShown(t *testing.T) {
@@ -32,7 +33,7 @@ func TestMessagesBelowALogStartInsideASegmentAreNotShown(t *testing.T) {
 	require.Len(t, listed.Messages, 2)
 
 	for offset, shown := range map[int64]bool{1: false, 2: true} {
-		stored, _, err := b.db.SegmentAt(t.Context(), partition, offset)
+		stored, _, err := store.SegmentAt(t.Context(), b.db, partition, offset)
 		require.NoError(t, err)
 		require.Equal(t, shown, stored.Body != nil)
 	}

@@ -12,6 +12,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -68,7 +69,7 @@ func (r *Reader) message(ctx context.Context, tenant, partition uuid.UUID, trans
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	places, err := r.places(ctx, tenant, []pg.SegmentRef{{Partition: id}})
+	places, err := r.places(ctx, tenant, []store.SegmentRef{{Partition: id}})
 	if err != nil {
 		return nil, failed("find message", err)
 	}
@@ -164,7 +165,7 @@ func (r *Reader) readRecorded(
 
 // readAt reads the record at an offset; with an id, only if that is the message's.
 func (r *Reader) readAt(ctx context.Context, m *Message, at *place, offset int64, id *uuid.UUID) (int64, error) {
-	stored, found, err := r.db.SegmentAt(ctx, at.PartitionID, offset)
+	stored, found, err := store.SegmentAt(ctx, r.db, at.PartitionID, offset)
 	if err != nil || !found || stored.Body == nil {
 		return -1, err
 	}
@@ -208,7 +209,8 @@ func (r *Reader) exhume(m *Message, at *place, letter *pg.BuriedMessage) {
 // judge fills in what the groups think.
 func (r *Reader) judge(ctx context.Context, tenant uuid.UUID, m *Message, at *place, offset int64) error {
 	known := standings{}
-	if err := known.meet(ctx, r.db, []pg.SegmentRef{{Partition: at.PartitionID, Base: offset, Count: 1}}); err != nil {
+	if err := known.meet(ctx, r.db,
+		[]store.SegmentRef{{Partition: at.PartitionID, Base: offset, Count: 1}}); err != nil {
 		return err
 	}
 	judged := known[at.PartitionID].judge(offset)

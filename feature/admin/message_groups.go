@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/seal"
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -125,7 +126,7 @@ func (r *Reader) messageGroups(
 	}
 
 	limit := min(max(q.Limit, 1), maxMessageGroups)
-	positions, err := r.db.MessagePositions(ctx, m.position(), storable(q.After), limit+1)
+	positions, err := store.MessagePositions(ctx, r.db, m.position(), storable(q.After), limit+1)
 	if err != nil {
 		return nil, failed("read cursors", err)
 	}
@@ -167,7 +168,7 @@ func (r *Reader) locateMessage(ctx context.Context, tenant, partition uuid.UUID,
 	if !ok {
 		return nil, nil
 	}
-	places, err := r.places(ctx, tenant, []pg.SegmentRef{{Partition: partitionID}})
+	places, err := r.places(ctx, tenant, []store.SegmentRef{{Partition: partitionID}})
 	if err != nil || places[partitionID] == nil {
 		return nil, err
 	}
@@ -190,12 +191,12 @@ func (r *Reader) locateMessage(ctx context.Context, tenant, partition uuid.UUID,
 	return &locatedMessage{at: at, offset: letter.Offset, pushedAt: letter.PushedAt}, nil
 }
 
-func (m *locatedMessage) position() pg.OffsetPlace {
-	return pg.OffsetPlace{Partition: m.at.PartitionID, Offset: m.offset}
+func (m *locatedMessage) position() store.OffsetPlace {
+	return store.OffsetPlace{Partition: m.at.PartitionID, Offset: m.offset}
 }
 
 // viewByCursor returns the state that the message has unless it is among the group's open messages.
-func (m *locatedMessage) viewByCursor(g *pg.MessagePosition, keys *seal.Keyring) MessageInGroup {
+func (m *locatedMessage) viewByCursor(g *store.MessagePosition, keys *seal.Keyring) MessageInGroup {
 	view := MessageInGroup{
 		Group: g.Name, Delivery: g.Delivery, Kafka: g.KafkaOffset != nil,
 		Paused: g.Paused, Filtered: g.Filtered, Conflation: g.Conflation,
@@ -229,12 +230,12 @@ func (m *locatedMessage) viewByCursor(g *pg.MessagePosition, keys *seal.Keyring)
 }
 
 // precedesStart is false for a message that cannot be decoded, whose time is not known.
-func (m *locatedMessage) precedesStart(g *pg.MessagePosition) bool {
+func (m *locatedMessage) precedesStart(g *store.MessagePosition) bool {
 	return g.StartAt != nil && !m.pushedAt.IsZero() && m.pushedAt.Before(*g.StartAt)
 }
 
 // passedState is the state of a message that the group has behind it.
-func (m *locatedMessage) passedState(g *pg.MessagePosition) StateInGroup {
+func (m *locatedMessage) passedState(g *store.MessagePosition) StateInGroup {
 	switch {
 	case g.KafkaOffset != nil:
 		return StateCompleted
@@ -248,7 +249,7 @@ func (m *locatedMessage) passedState(g *pg.MessagePosition) StateInGroup {
 }
 
 // setPartitionState describes a message that is ahead of a group with partition delivery.
-func (m *locatedMessage) setPartitionState(g *pg.MessagePosition, view *MessageInGroup) {
+func (m *locatedMessage) setPartitionState(g *store.MessagePosition, view *MessageInGroup) {
 	next := max(g.Committed+1, g.LogStart)
 	leased := g.Lease != nil && *g.Lease != uuid.Nil
 	delayed := g.Lease != nil && !leased
@@ -273,10 +274,13 @@ func (m *locatedMessage) setPartitionState(g *pg.MessagePosition, view *MessageI
 
 // addOpenState replaces the state if the message is one of the group's open messages or pending replays.
 func (r *Reader) addOpenState(
-	ctx context.Context, tenant uuid.UUID, m *locatedMessage, g *pg.MessagePosition, view *MessageInGroup,
+	ctx context.Context, tenant uuid.UUID, m *locatedMessage, g *store.MessagePosition, view *MessageInGroup,
 ) error {
 	at := m.position()
-	group := &pg.ViewedGroup{Queue: m.at.QueueID, ID: g.ID, Delivery: g.Delivery, Partition: at.Partition, Now: g.Now}
+	group := &store.ViewedGroup{
+		Queue: m.at.QueueID, ID: g.ID, Delivery: g.Delivery, Partition: at.Partition,
+		Now: g.Now,
+	}
 	selection := &openSelection{from: at, limit: 1}
 	lister, err := r.viewOpen(ctx, tenant, group, selection)
 	if err != nil || len(selection.entries) == 0 || selection.entries[0].position() != at {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -52,12 +53,12 @@ type GroupView struct {
 
 // standing is what is known of the groups of one partition, and of its dead letters where those were read.
 type standing struct {
-	groups  []pg.MessageMark
+	groups  []store.MessageMark
 	letters map[int64]bool
 	// open has the open messages of the segments that were met.
 	open openIndex
 	// cancelled has their cancelled messages that a group has not read yet.
-	cancelled map[pg.GroupOffset]bool
+	cancelled map[store.GroupOffset]bool
 }
 
 // judgement is a message as its partition's groups see it together.
@@ -133,10 +134,10 @@ func (s *standing) views(offset int64) []GroupView {
 }
 
 // statusFor returns a message's status for one group, and the end of its lease if it is processing.
-func (s *standing) statusFor(mark *pg.MessageMark, offset int64) (MessageStatus, time.Time) {
+func (s *standing) statusFor(mark *store.MessageMark, offset int64) (MessageStatus, time.Time) {
 	switch {
 	case offset <= mark.Committed,
-		s.cancelled[pg.GroupOffset{Group: mark.GroupID, Partition: mark.Partition, Offset: offset}]:
+		s.cancelled[store.GroupOffset{Group: mark.GroupID, Partition: mark.Partition, Offset: offset}]:
 		return MessageCompleted, time.Time{}
 	case mark.LeasedTo != nil && offset <= *mark.LeasedTo:
 		return MessageProcessing, *mark.LeaseExpires
@@ -158,18 +159,18 @@ func (s *standing) statusFor(mark *pg.MessageMark, offset int64) (MessageStatus,
 type standings map[int64]*standing
 
 // meet reads what is not known yet of the segments' partitions, and their dead letters and open messages.
-func (all standings) meet(ctx context.Context, db *pg.DB, segments []pg.SegmentRef) error {
+func (all standings) meet(ctx context.Context, db *pg.DB, segments []store.SegmentRef) error {
 	var fresh []int64
 	for _, s := range segments {
 		if all[s.Partition] == nil {
 			all[s.Partition] = &standing{
-				letters: map[int64]bool{}, open: openIndex{}, cancelled: map[pg.GroupOffset]bool{},
+				letters: map[int64]bool{}, open: openIndex{}, cancelled: map[store.GroupOffset]bool{},
 			}
 			fresh = append(fresh, s.Partition)
 		}
 	}
 	if len(fresh) > 0 {
-		marks, err := db.MessageMarks(ctx, fresh)
+		marks, err := store.MessageMarks(ctx, db, fresh)
 		if err != nil {
 			return err
 		}
@@ -177,7 +178,7 @@ func (all standings) meet(ctx context.Context, db *pg.DB, segments []pg.SegmentR
 			all[mark.Partition].groups = append(all[mark.Partition].groups, mark)
 		}
 	}
-	letters, err := db.MessageLetters(ctx, segments)
+	letters, err := store.MessageLetters(ctx, db, segments)
 	if err != nil {
 		return err
 	}
@@ -191,8 +192,8 @@ func (all standings) meet(ctx context.Context, db *pg.DB, segments []pg.SegmentR
 }
 
 // spansOf returns the offsets that the segments cover in each partition.
-func spansOf(segments []pg.SegmentRef) map[int64]pg.GroupRange {
-	spans := map[int64]pg.GroupRange{}
+func spansOf(segments []store.SegmentRef) map[int64]store.GroupRange {
+	spans := map[int64]store.GroupRange{}
 	for _, s := range segments {
 		span, seen := spans[s.Partition]
 		if !seen || s.Base < span.Low {
@@ -205,13 +206,14 @@ func spansOf(segments []pg.SegmentRef) map[int64]pg.GroupRange {
 }
 
 // meetOpen reads which messages of the segments are open for groups with key or message delivery.
-func (all standings) meetOpen(ctx context.Context, db *pg.DB, segments []pg.SegmentRef) error {
-	var ranges []pg.GroupRange
+func (all standings) meetOpen(ctx context.Context, db *pg.DB, segments []store.SegmentRef) error {
+	var ranges []store.GroupRange
 	for partition, span := range spansOf(segments) {
 		for _, mark := range all[partition].groups {
 			low, high := max(span.Low, mark.Committed+1), min(span.High, mark.NextUnread)
 			if low < high {
-				ranges = append(ranges, pg.GroupRange{Group: mark.GroupID, Partition: partition, Low: low, High: high})
+				ranges = append(ranges,
+					store.GroupRange{Group: mark.GroupID, Partition: partition, Low: low, High: high})
 			}
 		}
 	}
@@ -228,6 +230,7 @@ func (all standings) meetOpen(ctx context.Context, db *pg.DB, segments []pg.Segm
 
 // mode reads which groups there are in the queues that a filter means.
 func (r *Reader) mode(ctx context.Context, tenant uuid.UUID, queue, namespace, task *string) (Mode, error) {
-	has, groups, err := r.db.MessageMode(ctx, pg.MessageFilter{Tenant: tenant, Queue: queue, Namespace: namespace, Task: task})
+	has, groups, err := store.MessageMode(ctx, r.db,
+		store.MessageFilter{Tenant: tenant, Queue: queue, Namespace: namespace, Task: task})
 	return Mode{HasQueueMode: has, Groups: groups}, err
 }

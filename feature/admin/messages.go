@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
@@ -94,7 +95,7 @@ type pick struct {
 
 // picks are what was chosen for a page, in its order.
 type picks struct {
-	segments []pg.SegmentRef
+	segments []store.SegmentRef
 	messages []pick
 }
 
@@ -104,7 +105,7 @@ func (r *Reader) Messages(ctx context.Context, tenant uuid.UUID, filter MessageF
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var page MessagePage
-	chosen := pg.MessageFilter{
+	chosen := store.MessageFilter{
 		Tenant: tenant, Queue: given(filter.Queue), Partition: given(filter.Partition), Namespace: given(filter.Namespace), Task: given(filter.Task),
 	}
 	mode, err := r.mode(ctx, tenant, chosen.Queue, chosen.Namespace, chosen.Task)
@@ -112,7 +113,7 @@ func (r *Reader) Messages(ctx context.Context, tenant uuid.UUID, filter MessageF
 		return page, failed("list messages", err)
 	}
 	page.Mode = mode
-	partitions, err := r.db.MessagePartitions(ctx, chosen, fewPartitions+1)
+	partitions, err := store.MessagePartitions(ctx, r.db, chosen, fewPartitions+1)
 	if err != nil || len(partitions) == 0 {
 		return page, failedOrNil("list messages", err)
 	}
@@ -120,7 +121,7 @@ func (r *Reader) Messages(ctx context.Context, tenant uuid.UUID, filter MessageF
 		partitions = nil
 	}
 	known := standings{}
-	window := pg.SegmentWindow{
+	window := store.SegmentWindow{
 		Filter: chosen, Partitions: partitions, From: filter.From, Before: filter.Before, Limit: segmentPage,
 	}
 	if filter.Status == "" && filter.Offset < segmentPage { // a segment usually has a message to show
@@ -144,12 +145,14 @@ func failedOrNil(doing string, err error) error {
 }
 
 // choose walks the segments, newest first, until it has the page.
-func (r *Reader) choose(ctx context.Context, window pg.SegmentWindow, filter MessageFilter, known standings) (picks, error) {
+func (r *Reader) choose(
+	ctx context.Context, window store.SegmentWindow, filter MessageFilter, known standings,
+) (picks, error) {
 	var out picks
 	skip := filter.Offset
 	bodies := r.bodies(bodyWait)
 	for seen := 0; seen < maxSegments && len(out.messages) < filter.Limit; {
-		page, err := r.db.MessageSegments(ctx, window)
+		page, err := store.MessageSegments(ctx, r.db, window)
 		if err != nil {
 			return out, err
 		}
@@ -187,7 +190,7 @@ func (r *Reader) choose(ctx context.Context, window pg.SegmentWindow, filter Mes
 
 // take adds what the page shows of a segment, and returns how many messages are still to be skipped. removed is nil
 // if the segment has no removed records.
-func (p *picks) take(s pg.SegmentRef, filter MessageFilter, skip int, at *standing, removed []bool) int {
+func (p *picks) take(s store.SegmentRef, filter MessageFilter, skip int, at *standing, removed []bool) int {
 	if filter.Status == "" && removed == nil && skip >= s.Count-s.Deleted {
 		return skip - (s.Count - s.Deleted)
 	}
@@ -253,7 +256,7 @@ func (r *Reader) show(ctx context.Context, tenant uuid.UUID, found picks, known 
 	return out, nil
 }
 
-func segmentPlaces(segments []pg.SegmentRef) []pg.Place {
+func segmentPlaces(segments []store.SegmentRef) []pg.Place {
 	places := make([]pg.Place, len(segments))
 	for i, s := range segments {
 		places[i] = pg.Place{Partition: s.Partition, Base: s.Base}
@@ -272,7 +275,7 @@ func (p *place) origin() MessageOrigin {
 	return MessageOrigin{PartitionID: p.wire, Partition: p.Partition, Queue: p.Queue, Namespace: p.Namespace, Task: p.Task}
 }
 
-func (r *Reader) places(ctx context.Context, tenant uuid.UUID, segments []pg.SegmentRef) (map[int64]*place, error) {
+func (r *Reader) places(ctx context.Context, tenant uuid.UUID, segments []store.SegmentRef) (map[int64]*place, error) {
 	var ids []int64
 	for _, s := range segments {
 		ids = append(ids, s.Partition)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
-	"waggle/pg"
+	"waggle/feature/admin/store"
 )
 
 // records stores a segment of messages {"n":first} and so on, with the transaction ids t-first….
@@ -89,30 +89,63 @@ func TestAMessageIsJudgedByAllWhoHaveASay(t *testing.T) {
 	t.Parallel()
 	soon, later := time.Now().Add(time.Minute), time.Now().Add(time.Hour)
 	upto := func(n int64) *int64 { return &n }
-	mark := func(group string, committed int64) pg.MessageMark {
-		return pg.MessageMark{Group: group, Committed: committed}
+	mark := func(group string, committed int64) store.MessageMark {
+		return store.MessageMark{Group: group, Committed: committed}
 	}
-	leased := func(group string, committed, to int64, until time.Time) pg.MessageMark {
-		return pg.MessageMark{Group: group, Committed: committed, LeasedTo: upto(to), LeaseExpires: &until}
+	leased := func(group string, committed, to int64, until time.Time) store.MessageMark {
+		return store.MessageMark{Group: group, Committed: committed, LeasedTo: upto(to), LeaseExpires: &until}
 	}
 	for name, c := range map[string]struct {
-		groups  []pg.MessageMark
+		groups  []store.MessageMark
 		letter  bool
 		want    MessageStatus
 		expires time.Time
 	}{
-		"nobody":                                   {want: MessagePending},
-		"queue mode ahead":                         {groups: []pg.MessageMark{mark(queueMode, 5)}, want: MessageCompleted},
-		"queue mode behind":                        {groups: []pg.MessageMark{mark(queueMode, 4)}, want: MessagePending},
-		"queue mode at it":                         {groups: []pg.MessageMark{leased(queueMode, 4, 5, soon)}, want: MessageProcessing, expires: soon},
-		"a lease that ends before":                 {groups: []pg.MessageMark{leased(queueMode, 2, 4, soon)}, want: MessagePending},
-		"a group outranks queue mode":              {groups: []pg.MessageMark{mark(queueMode, 9), mark("a", 4)}, want: MessagePending},
-		"all groups must be past":                  {groups: []pg.MessageMark{mark("a", 9), mark("b", 4)}, want: MessagePending},
-		"all groups are past":                      {groups: []pg.MessageMark{mark("a", 9), mark("b", 5), mark(queueMode, -1)}, want: MessageCompleted},
-		"one group is at it":                       {groups: []pg.MessageMark{mark("a", 9), leased("b", 4, 8, later)}, want: MessageProcessing, expires: later},
-		"the last lease counts":                    {groups: []pg.MessageMark{leased("a", 4, 8, later), leased("b", 4, 8, soon)}, want: MessageProcessing, expires: later},
-		"queue mode's lease is none of the groups": {groups: []pg.MessageMark{leased(queueMode, 4, 8, later), mark("b", 4)}, want: MessagePending},
-		"a dead letter":                            {groups: []pg.MessageMark{mark("a", 9)}, letter: true, want: MessageDeadLetter},
+		"nobody": {want: MessagePending},
+		"queue mode ahead": {
+			groups: []store.MessageMark{mark(queueMode, 5)},
+			want:   MessageCompleted,
+		},
+		"queue mode behind": {
+			groups: []store.MessageMark{mark(queueMode, 4)},
+			want:   MessagePending,
+		},
+		"queue mode at it": {
+			groups: []store.MessageMark{leased(queueMode, 4, 5, soon)},
+			want:   MessageProcessing, expires: soon,
+		},
+		"a lease that ends before": {
+			groups: []store.MessageMark{leased(queueMode, 2, 4, soon)},
+			want:   MessagePending,
+		},
+		"a group outranks queue mode": {
+			groups: []store.MessageMark{mark(queueMode, 9), mark("a", 4)},
+			want:   MessagePending,
+		},
+		"all groups must be past": {
+			groups: []store.MessageMark{mark("a", 9), mark("b", 4)},
+			want:   MessagePending,
+		},
+		"all groups are past": {groups: []store.MessageMark{
+			mark("a", 9), mark("b", 5),
+			mark(queueMode, -1),
+		}, want: MessageCompleted},
+		"one group is at it": {groups: []store.MessageMark{
+			mark("a", 9),
+			leased("b", 4, 8, later),
+		}, want: MessageProcessing, expires: later},
+		"the last lease counts": {groups: []store.MessageMark{
+			leased("a", 4, 8, later),
+			leased("b", 4, 8, soon),
+		}, want: MessageProcessing, expires: later},
+		"queue mode's lease is none of the groups": {groups: []store.MessageMark{
+			leased(queueMode, 4, 8, later),
+			mark("b", 4),
+		}, want: MessagePending},
+		"a dead letter": {
+			groups: []store.MessageMark{mark("a", 9)}, letter: true,
+			want: MessageDeadLetter,
+		},
 	} {
 		s := &standing{groups: c.groups, letters: map[int64]bool{5: c.letter}}
 		got := s.judge(5)

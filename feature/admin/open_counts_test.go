@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/pg"
+	"waggle/feature/admin/store"
 )
 
 // requireCounts checks the queue's current counts and those of the statistics pass.
@@ -170,7 +170,7 @@ func TestGroupReadsShowTheSettings(t *testing.T) {
 func TestRateBalanceRefillsUpToTheBurst(t *testing.T) {
 	t.Parallel()
 	balance := func(rate, tokens float64, age time.Duration) *float64 {
-		row := &pg.DeliveryQueue{Now: past, RateTokens: tokens, RateAt: new(past.Add(-age))}
+		row := &store.DeliveryQueue{Now: past, RateTokens: tokens, RateAt: new(past.Add(-age))}
 		row.RatePerSecond = rate
 		return rateBalance(row)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -14,12 +15,12 @@ type groupOffset struct{ group, partition, offset int64 }
 
 // readOpenIndex returns the open messages in the ranges. Read the groups' cursors first: a message that a group had
 // read by then, and that is not open now, is settled.
-func readOpenIndex(ctx context.Context, db *pg.DB, ranges []pg.GroupRange) (openIndex, error) {
+func readOpenIndex(ctx context.Context, db *pg.DB, ranges []store.GroupRange) (openIndex, error) {
 	if len(ranges) == 0 {
 		return nil, nil
 	}
 
-	rows, err := db.OpenWithin(ctx, ranges)
+	rows, err := store.OpenWithin(ctx, db, ranges)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
@@ -133,7 +134,8 @@ func (r *Reader) openMessages(
 		return nil, err
 	}
 
-	group, err := r.db.FindOpenGroup(ctx, pg.QueueName{Tenant: tenant, Name: q.Queue}, storable(q.Group), q.Partition)
+	group, err := store.FindOpenGroup(ctx, r.db, pg.QueueName{Tenant: tenant, Name: q.Queue}, storable(q.Group),
+		q.Partition)
 	switch {
 	case err != nil:
 		return nil, failed("find group", err)
@@ -144,10 +146,6 @@ func (r *Reader) openMessages(
 	}
 
 	page := &OpenMessagePage{Delivery: group.Delivery, At: Moment(group.Now), Messages: []OpenMessage{}}
-	if exists, err := r.db.HasReplayTable(ctx); !exists {
-		return page, failedOrNil("read the schema version", err)
-	}
-
 	selection := &openSelection{from: start, state: q.State, limit: max(q.Limit, 1)}
 	if q.State == OpenCancelled {
 		if err := r.selectCancelled(ctx, group, selection); err != nil {
@@ -185,7 +183,7 @@ func (r *Reader) openMessages(
 
 // openSelection keeps up to limit entries from a position on, in a state or in any if that is empty.
 type openSelection struct {
-	from  pg.OffsetPlace
+	from  store.OffsetPlace
 	state OpenState
 	limit int
 
@@ -215,19 +213,19 @@ func (s *openSelection) keep(entry *openEntry) {
 
 func (s *openSelection) chosen() []*openEntry { return s.entries }
 
-func formatAfter(last pg.OffsetPlace) string {
+func formatAfter(last store.OffsetPlace) string {
 	return fmt.Sprintf(cursorFormat, last.Partition, last.Offset)
 }
 
 // parseAfter returns the position at which a page begins.
-func parseAfter(after string) (at pg.OffsetPlace, err error) {
+func parseAfter(after string) (at store.OffsetPlace, err error) {
 	if after == "" {
 		return at, nil
 	}
 
 	_, err = fmt.Sscanf(after, cursorFormat, &at.Partition, &at.Offset)
 	if err != nil || formatAfter(at) != after || at.Partition < 0 || at.Offset < 0 || at.Offset > wireid.MaxOffset {
-		return pg.OffsetPlace{}, ErrBadAfter
+		return store.OffsetPlace{}, ErrBadAfter
 	}
 	at.Offset++
 	return at, nil
@@ -268,12 +266,12 @@ type openVisitor interface {
 
 // viewOpen scans a group's open messages, and returns a lister for those that the visitor has chosen.
 func (r *Reader) viewOpen(
-	ctx context.Context, tenant uuid.UUID, group *pg.ViewedGroup, visitor openVisitor,
+	ctx context.Context, tenant uuid.UUID, group *store.ViewedGroup, visitor openVisitor,
 ) (*openLister, error) {
 	lister := &openLister{reader: r, queue: group.Queue, group: group.ID}
-	var partitions []pg.SegmentRef
+	var partitions []store.SegmentRef
 
-	err := r.db.ViewOpenMessages(ctx, group.ID, func(view pg.OpenView) error {
+	err := store.ViewOpenMessages(ctx, r.db, group.ID, func(view store.OpenView) error {
 		scan := &openScan{group: group, visit: visitor.visit}
 		err := view.Each(ctx, group.Partition, scan.add)
 		if err != nil {
@@ -285,7 +283,7 @@ func (r *Reader) viewOpen(
 		for _, entry := range visitor.chosen() {
 			if entry != nil {
 				ids = append(ids, entry.row.ID)
-				partitions = append(partitions, pg.SegmentRef{Partition: entry.row.Partition})
+				partitions = append(partitions, store.SegmentRef{Partition: entry.row.Partition})
 			}
 		}
 		lister.errors, err = view.Errors(ctx, ids)
@@ -368,14 +366,14 @@ func (m *OpenMessage) identify(partition int64, stored *pg.Segment, opened *segm
 }
 
 // load reads the segment that holds a position, unless that was read last.
-func (l *openLister) load(ctx context.Context, at pg.OffsetPlace) error {
+func (l *openLister) load(ctx context.Context, at store.OffsetPlace) error {
 	// A segment comes without its body for an offset below the log start, which may be inside it.
 	loaded := l.partition == at.Partition && l.stored.Body != nil
 	if loaded && at.Offset >= l.stored.Base && at.Offset < l.stored.Base+int64(l.stored.Count) {
 		return nil
 	}
 
-	stored, _, err := l.reader.db.SegmentAt(ctx, at.Partition, at.Offset)
+	stored, _, err := store.SegmentAt(ctx, l.reader.db, at.Partition, at.Offset)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"waggle/pg"
+	"waggle/feature/admin/store"
 )
 
 // OpenState is what an open message is waiting for.
@@ -53,7 +53,7 @@ const (
 
 // openEntry is one open message.
 type openEntry struct {
-	row    *pg.ViewedRow
+	row    *store.ViewedRow
 	offset int64
 	key    uint64
 	state  OpenState
@@ -64,29 +64,29 @@ type openEntry struct {
 }
 
 // compare orders the entry relative to a position, by partition and offset.
-func (e *openEntry) compare(at pg.OffsetPlace) int {
+func (e *openEntry) compare(at store.OffsetPlace) int {
 	return cmp.Or(cmp.Compare(e.row.Partition, at.Partition), cmp.Compare(e.offset, at.Offset))
 }
 
-func (e *openEntry) position() pg.OffsetPlace {
-	return pg.OffsetPlace{Partition: e.row.Partition, Offset: e.offset}
+func (e *openEntry) position() store.OffsetPlace {
+	return store.OffsetPlace{Partition: e.row.Partition, Offset: e.offset}
 }
 
 // openScan turns a group's rows, ordered by partition and first offset, into entries with their states, ordered by
 // partition and offset. It leaves out those that retention has removed, unless they are leased: these still hold their
 // key and count towards maxInFlight.
 type openScan struct {
-	group *pg.ViewedGroup
+	group *store.ViewedGroup
 	visit func(*openEntry)
 	// pending are the entries that a later row may precede, and reached is where the last row began.
 	pending []*openEntry
-	reached pg.OffsetPlace
+	reached store.OffsetPlace
 	// heads has the earliest entry of each key in that partition.
 	heads map[uint64]*openEntry
 }
 
-func (s *openScan) add(row pg.ViewedRow) {
-	s.advance(pg.OffsetPlace{Partition: row.Partition, Offset: row.First})
+func (s *openScan) add(row store.ViewedRow) {
+	s.advance(store.OffsetPlace{Partition: row.Partition, Offset: row.First})
 
 	state := stateOfRow(&row, s.group.Now)
 	hashes := row.Hashes
@@ -103,10 +103,10 @@ func (s *openScan) add(row pg.ViewedRow) {
 	}
 }
 
-func (s *openScan) finish() { s.advance(pg.OffsetPlace{Partition: math.MaxInt64}) }
+func (s *openScan) finish() { s.advance(store.OffsetPlace{Partition: math.MaxInt64}) }
 
 // advance visits the entries before a position.
-func (s *openScan) advance(to pg.OffsetPlace) {
+func (s *openScan) advance(to store.OffsetPlace) {
 	if to == s.reached {
 		return
 	}
@@ -151,7 +151,7 @@ func (s *openScan) evictKeys() {
 	}
 }
 
-func stateOfRow(row *pg.ViewedRow, now time.Time) OpenState {
+func stateOfRow(row *store.ViewedRow, now time.Time) OpenState {
 	waits := row.Due != nil && row.Due.After(now)
 	switch {
 	case waits && row.Leased:

@@ -8,13 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/pg"
+	"waggle/feature/admin/store"
 )
 
 func TestAKeyBlocksOnlyLaterMessagesOfItsPartition(t *testing.T) {
 	t.Parallel()
-	row := func(partition, first, members int64, keys ...uint64) pg.ViewedRow {
-		r := pg.ViewedRow{Partition: partition, First: first, Members: members}
+	row := func(partition, first, members int64, keys ...uint64) store.ViewedRow {
+		r := store.ViewedRow{Partition: partition, First: first, Members: members}
 		for _, key := range keys {
 			r.Hashes = append(binary.BigEndian.AppendUint64(r.Hashes, key), make([]byte, 8)...)
 		}
@@ -22,11 +22,11 @@ func TestAKeyBlocksOnlyLaterMessagesOfItsPartition(t *testing.T) {
 	}
 	leased := row(1, 10, 0b11, 7, 7)
 	leased.Leased, leased.Due = true, new(past.Add(time.Second))
-	rows := []pg.ViewedRow{row(1, 10, 0b100, 8), leased, row(1, 12, -1<<63, 7), row(2, 0, 0b111, 7, 0, 0)}
+	rows := []store.ViewedRow{row(1, 10, 0b100, 8), leased, row(1, 12, -1<<63, 7), row(2, 0, 0b111, 7, 0, 0)}
 
 	var offsets []int64
 	var states []OpenState
-	scan := &openScan{group: &pg.ViewedGroup{Delivery: "key", Now: past}, visit: func(entry *openEntry) {
+	scan := &openScan{group: &store.ViewedGroup{Delivery: "key", Now: past}, visit: func(entry *openEntry) {
 		offsets, states = append(offsets, entry.offset), append(states, entry.state)
 	}}
 	for _, r := range rows {
@@ -42,10 +42,10 @@ func TestAScanOfManyKeysIsBoundedAndFindsTheBusiest(t *testing.T) {
 	t.Parallel()
 	const rows, hotKey = maxTrackedKeys/60 + 1, 1
 	var tally openTally
-	scan := &openScan{group: &pg.ViewedGroup{Delivery: "key"}, visit: tally.add}
+	scan := &openScan{group: &store.ViewedGroup{Delivery: "key"}, visit: tally.add}
 
 	for n := range int64(rows) {
-		row := pg.ViewedRow{Partition: 1, First: n * 64, Members: -1, Hashes: make([]byte, 64*memberHashBytes)}
+		row := store.ViewedRow{Partition: 1, First: n * 64, Members: -1, Hashes: make([]byte, 64*memberHashBytes)}
 		for i := range int64(64) {
 			binary.BigEndian.PutUint64(row.Hashes[i*memberHashBytes:], uint64(row.First+i+1))
 		}
@@ -65,10 +65,10 @@ func TestAfterContinuesBehindItsPosition(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
-		last := pg.OffsetPlace{Partition: random.Int64(), Offset: random.Int64N(1 << 32)}
+		last := store.OffsetPlace{Partition: random.Int64(), Offset: random.Int64N(1 << 32)}
 		next, err := parseAfter(formatAfter(last))
 		require.NoError(t, err)
-		require.Equal(t, pg.OffsetPlace{Partition: last.Partition, Offset: last.Offset + 1}, next)
+		require.Equal(t, store.OffsetPlace{Partition: last.Partition, Offset: last.Offset + 1}, next)
 	}
 
 	for _, bad := range []string{"x", "1", "1.2x", "-1.2", "1.-2", "1.9223372036854775807", " 1.2"} {
@@ -83,7 +83,7 @@ func FuzzParseAfter(f *testing.F) {
 		next, err := parseAfter(after)
 		if err == nil && after != "" {
 			require.Positive(t, next.Offset)
-			require.Equal(t, after, formatAfter(pg.OffsetPlace{Partition: next.Partition, Offset: next.Offset - 1}))
+			require.Equal(t, after, formatAfter(store.OffsetPlace{Partition: next.Partition, Offset: next.Offset - 1}))
 		}
 	})
 }

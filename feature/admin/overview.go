@@ -8,30 +8,31 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/pg"
+	"waggle/feature/admin/store"
+	"waggle/pg/metricrows"
 )
 
 // CountedQueue is a queue with its sums.
 type CountedQueue struct {
-	pg.ListedQueue
-	pg.MessageCounts
+	store.ListedQueue
+	store.MessageCounts
 	id uuid.UUID
 }
 
 // counted returns the queues that the filter selects with the counters of the last statistics pass, and the age of
 // these in seconds, -1 when there has been none. It does not count dead letters.
 func (r *Reader) counted(ctx context.Context, f SeriesFilter) ([]CountedQueue, float64, error) {
-	var rows []pg.ListedQueue
+	var rows []store.ListedQueue
 	var err error
 	if f.Tenant == nil {
-		rows, err = r.db.ListAllQueues(ctx)
+		rows, err = store.ListAllQueues(ctx, r.db)
 	} else {
-		rows, err = r.db.ListQueues(ctx, *f.Tenant, f.Queue)
+		rows, err = store.ListQueues(ctx, r.db, *f.Tenant, f.Queue)
 	}
 	if err != nil {
 		return nil, 0, failed("list queues", err)
 	}
-	rows = slices.DeleteFunc(rows, func(q pg.ListedQueue) bool { return !f.matches(&q) })
+	rows = slices.DeleteFunc(rows, func(q store.ListedQueue) bool { return !f.matches(&q) })
 
 	ids := make([]int64, len(rows))
 	queues := make([]CountedQueue, len(rows))
@@ -40,12 +41,12 @@ func (r *Reader) counted(ctx context.Context, f SeriesFilter) ([]CountedQueue, f
 		ids[i], at[row.ID] = row.ID, i
 		queues[i] = CountedQueue{ListedQueue: row, id: r.ids.Queue(row.ID)}
 	}
-	counts, err := r.db.QueueCounts(ctx, ids)
+	counts, err := store.ReadQueueCounts(ctx, r.db, ids)
 	if err != nil {
 		return nil, 0, failed("read counters", err)
 	}
 	for _, c := range counts {
-		queues[at[c.Queue]].MessageCounts = pg.MessageCounts{
+		queues[at[c.Queue]].MessageCounts = store.MessageCounts{
 			Queue: c.Queue, Partitions: c.Partitions, Segments: c.Segments, Messages: c.Messages, Bytes: c.Bytes, Pending: c.Pending,
 			Processing: c.Processing, Completed: max(c.Messages-c.Pending-c.Processing, 0), Consumed: c.Consumed,
 		}
@@ -64,7 +65,7 @@ func (r *Reader) addDeadLetters(ctx context.Context, queues []CountedQueue) erro
 		ids[i] = queues[i].ID
 	}
 
-	letters, err := r.db.CountDeadLetters(ctx, ids)
+	letters, err := store.CountDeadLetters(ctx, r.db, ids)
 	if err != nil {
 		return failed("count dead letters", err)
 	}
@@ -117,7 +118,7 @@ type MessageTotals struct {
 	DeadLetter int64 `json:"deadLetter"`
 }
 
-func (t *MessageTotals) add(n *pg.MessageCounts) {
+func (t *MessageTotals) add(n *store.MessageCounts) {
 	t.Total += n.Messages
 	t.Pending += n.Pending
 	t.Processing += n.Processing
@@ -230,7 +231,7 @@ func (r *Reader) Overview(ctx context.Context, tenant uuid.UUID) (Overview, erro
 	}
 	o.Lag.Time, o.Lag.Offset = spreadOf(times), spreadOf(offsets)
 	now := time.Now()
-	series, err := r.db.QueueSeries(ctx, pg.SeriesFilter{
+	series, err := metricrows.QueueSeries(ctx, r.db, metricrows.SeriesFilter{
 		Minutes: 1, Step: 1, From: now.Add(-throughputWindow), To: now.Add(time.Minute), Tenant: &tenant,
 	})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -27,7 +28,7 @@ func (r *Reader) Pending(ctx context.Context, tenant uuid.UUID, queue string) (m
 	if err != nil {
 		return nil, err
 	}
-	loads, err := r.db.QueueLoads(ctx, ids)
+	loads, err := store.QueueLoads(ctx, r.db, ids)
 	if err != nil {
 		return nil, failed("count leased messages", err)
 	}
@@ -61,7 +62,7 @@ func (r *Reader) Pending(ctx context.Context, tenant uuid.UUID, queue string) (m
 
 // inspectableQueues returns the row ID of the named queue or, without a name, of all that the caller may inspect.
 func (r *Reader) inspectableQueues(ctx context.Context, tenant uuid.UUID, name string) ([]int64, error) {
-	rows, err := r.db.ListQueues(ctx, tenant, given(name))
+	rows, err := store.ListQueues(ctx, r.db, tenant, given(name))
 	if err != nil {
 		return nil, failed("list queues", err)
 	}

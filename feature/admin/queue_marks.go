@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/google/uuid"
+
+	"waggle/feature/admin/store"
 )
 
 // Paused lists what is paused in a tenant.
@@ -28,7 +30,7 @@ type PausedGroup struct {
 func (r *Reader) Paused(ctx context.Context, tenant uuid.UUID) (Paused, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListPaused(ctx, tenant)
+	rows, err := store.ListPaused(ctx, r.db, tenant)
 	if err != nil {
 		return Paused{}, failed("list paused queues", err)
 	}
@@ -59,7 +61,7 @@ type DeadLetterCounts struct {
 func (r *Reader) DeadLetterCounts(ctx context.Context, tenant uuid.UUID) (DeadLetterCounts, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.DeadLettersByQueue(ctx, tenant)
+	rows, err := store.DeadLettersByQueue(ctx, r.db, tenant)
 	if err != nil {
 		return DeadLetterCounts{}, failed("count dead letters", err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/queuesize"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
@@ -111,14 +112,14 @@ type PartitionDetail struct {
 func (r *Reader) BriefQueues(ctx context.Context, tenant uuid.UUID, near string) ([]QueueSummary, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListQueuesNear(ctx, tenant, near)
+	rows, err := store.ListQueuesNear(ctx, r.db, tenant, near)
 	if err != nil {
 		return nil, failed("list queues", err)
 	}
 	return r.uncounted(rows), nil
 }
 
-func (r *Reader) uncounted(rows []pg.ListedQueue) []QueueSummary {
+func (r *Reader) uncounted(rows []store.ListedQueue) []QueueSummary {
 	queues := make([]QueueSummary, len(rows))
 	for i := range rows {
 		queues[i].QueueIdentity = r.identify(&rows[i])
@@ -131,7 +132,7 @@ func (r *Reader) uncounted(rows []pg.ListedQueue) []QueueSummary {
 func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListQueues(ctx, tenant, nil)
+	rows, err := store.ListQueues(ctx, r.db, tenant, nil)
 	if err != nil {
 		return nil, failed("list queues", err)
 	}
@@ -142,15 +143,15 @@ func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, 
 		ids[i] = rows[i].ID
 	}
 
-	counted, err := r.db.QueueCounts(ctx, ids)
+	counted, err := store.ReadQueueCounts(ctx, r.db, ids)
 	if err != nil {
 		return nil, failed("read counters", err)
 	}
-	objects, err := r.db.ObjectBytes(ctx, rows)
+	objects, err := store.ObjectBytes(ctx, r.db, rows)
 	if err != nil {
 		return nil, failed("read object sizes", err)
 	}
-	byQueue := make(map[int64]*pg.QueueCounts, len(counted))
+	byQueue := make(map[int64]*store.QueueCounts, len(counted))
 	for i := range counted {
 		byQueue[counted[i].Queue] = &counted[i]
 	}
@@ -172,7 +173,7 @@ func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, 
 func (r *Reader) Queue(ctx context.Context, tenant uuid.UUID, name string) (*QueueDetail, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListQueues(ctx, tenant, &name)
+	rows, err := store.ListQueues(ctx, r.db, tenant, &name)
 	if err != nil {
 		return nil, failed("find queue", err)
 	}
@@ -194,7 +195,7 @@ func (r *Reader) Queue(ctx context.Context, tenant uuid.UUID, name string) (*Que
 	queue.EverEncrypted = marks.EverEncrypted
 
 	if queuesize.PolicyOf(row.Options).MaxBytes > 0 {
-		counters, err := r.db.QueueCounts(ctx, []int64{row.ID})
+		counters, err := store.ReadQueueCounts(ctx, r.db, []int64{row.ID})
 		if err != nil {
 			return nil, failed("read counters", err)
 		}
@@ -203,7 +204,7 @@ func (r *Reader) Queue(ctx context.Context, tenant uuid.UUID, name string) (*Que
 		}
 	}
 
-	partitions, err := r.db.ListPartitions(ctx, row.ID)
+	partitions, err := store.ListPartitions(ctx, r.db, row.ID)
 	if err != nil {
 		return nil, failed("list partitions", err)
 	}
@@ -211,7 +212,7 @@ func (r *Reader) Queue(ctx context.Context, tenant uuid.UUID, name string) (*Que
 	if err != nil {
 		return nil, failed("count messages", err)
 	}
-	byPartition := make(map[int64]*pg.MessageCounts, len(counted))
+	byPartition := make(map[int64]*store.MessageCounts, len(counted))
 	for i := range counted {
 		byPartition[counted[i].Partition] = &counted[i]
 	}
@@ -227,18 +228,18 @@ func (r *Reader) Queue(ctx context.Context, tenant uuid.UUID, name string) (*Que
 }
 
 // count counts the messages of a queue's partitions. Where there are too many, their counters have to do.
-func (r *Reader) count(ctx context.Context, queue int64) ([]pg.MessageCounts, error) {
+func (r *Reader) count(ctx context.Context, queue int64) ([]store.MessageCounts, error) {
 	short, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
-	counted, err := r.db.CountMessages(short, []int64{queue}, true)
+	counted, err := store.CountMessages(short, r.db, []int64{queue}, true)
 	if err != nil && short.Err() != nil && ctx.Err() == nil {
-		return r.db.CountedMessages(ctx, queue)
+		return store.CountedMessages(ctx, r.db, queue)
 	}
 	return counted, err
 }
 
 // add fills a partition's numbers and sums them up.
-func (q *QueueDetail) add(partition *PartitionDetail, n *pg.MessageCounts) {
+func (q *QueueDetail) add(partition *PartitionDetail, n *store.MessageCounts) {
 	partition.Counts = Counts{
 		Total: n.Messages, Pending: n.Pending, Processing: n.Processing, Completed: n.Completed, DeadLetter: n.DeadLetter,
 	}
@@ -258,7 +259,7 @@ func (q *QueueDetail) add(partition *PartitionDetail, n *pg.MessageCounts) {
 	q.Segments += n.Segments
 }
 
-func (r *Reader) identify(row *pg.ListedQueue) QueueIdentity {
+func (r *Reader) identify(row *store.ListedQueue) QueueIdentity {
 	return QueueIdentity{
 		ID: r.ids.Queue(row.ID), Name: row.Name, Namespace: row.Namespace, Task: row.Task, CreatedAt: row.CreatedAt,
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/wireid"
+	"waggle/feature/admin/store"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
@@ -310,7 +311,8 @@ func TestAPageOfDeadLettersIsBoundedInBytesButNeverEmpty(t *testing.T) {
 	}
 	// 1,000 of each payload and 14 of each error.
 	for limit, want := range map[int64]int{1: 1, 1014: 1, 1015: 2, 2028: 2, 2029: 3, 100_000: 5} {
-		letters, err := b.db.ListDeadLetters(t.Context(), pg.DeadLetterPage{Tenant: b.tenant, Limit: 100, MaxBytes: limit})
+		letters, err := store.ListDeadLetters(t.Context(), b.db,
+			store.DeadLetterPage{Tenant: b.tenant, Limit: 100, MaxBytes: limit})
 		require.NoError(t, err)
 		require.Len(t, letters, want, "%d bytes", limit)
 	}

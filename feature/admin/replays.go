@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
@@ -171,8 +172,8 @@ func (r *Reader) addDeliveryReplays(ctx context.Context, tenant uuid.UUID, q Del
 
 // describeReplay completes a message from its replay, because the log may no longer have it. A replay that was settled
 // meanwhile stays without IDs.
-func (l *openLister) describeReplay(ctx context.Context, at pg.OffsetPlace, m *OpenMessage) error {
-	replay, err := l.reader.db.FindReplay(ctx, l.group, at)
+func (l *openLister) describeReplay(ctx context.Context, at store.OffsetPlace, m *OpenMessage) error {
+	replay, err := store.FindReplay(ctx, l.reader.db, l.group, at)
 	if replay == nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/feature/admin/store"
 	"waggle/internal/lib/textsearch"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
@@ -180,8 +181,8 @@ func (s *scan) mayContinue() bool {
 }
 
 func (s *scan) run(ctx context.Context) error {
-	filter := pg.MessageFilter{Tenant: s.tenant, Queue: given(s.search.Queue), Partition: given(s.search.Partition)}
-	partitions, err := s.reader.db.MessagePartitions(ctx, filter, fewPartitions+1)
+	filter := store.MessageFilter{Tenant: s.tenant, Queue: given(s.search.Queue), Partition: given(s.search.Partition)}
+	partitions, err := store.MessagePartitions(ctx, s.reader.db, filter, fewPartitions+1)
 	if err != nil || len(partitions) == 0 {
 		return err
 	}
@@ -194,7 +195,7 @@ func (s *scan) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		page, err := s.reader.db.MessageSegments(ctx, window)
+		page, err := store.MessageSegments(ctx, s.reader.db, window)
 		if err != nil {
 			return err
 		}
@@ -215,10 +216,12 @@ func (s *scan) run(ctx context.Context) error {
 
 // nextWindow selects the segments that follow the position. Without a list of partitions the database passes over the
 // segments of other queues, so the window then ends where these would be too many.
-func (s *scan) nextWindow(ctx context.Context, filter pg.MessageFilter, partitions []int64) (pg.SegmentWindow, error) {
-	window := pg.SegmentWindow{
+func (s *scan) nextWindow(
+	ctx context.Context, filter store.MessageFilter, partitions []int64,
+) (store.SegmentWindow, error) {
+	window := store.SegmentWindow{
 		Filter: filter, Partitions: partitions, From: s.search.From, Before: s.search.Before, Limit: scanPage,
-		After: &pg.SegmentRef{CreatedAt: s.position.at, Partition: s.position.partition, Base: s.position.offset},
+		After: &store.SegmentRef{CreatedAt: s.position.at, Partition: s.position.partition, Base: s.position.offset},
 	}
 	if s.search.Content.isEmpty() && s.search.Status == "" {
 		window.Limit = min(s.search.Limit+1, scanPage)
@@ -231,7 +234,7 @@ func (s *scan) nextWindow(ctx context.Context, filter pg.MessageFilter, partitio
 	if s.search.Before.Before(newest) {
 		newest = s.search.Before
 	}
-	floor, err := s.reader.db.SegmentTimeFloor(ctx, newest, s.limits.passedSegments)
+	floor, err := store.SegmentTimeFloor(ctx, s.reader.db, newest, s.limits.passedSegments)
 	if floor.After(window.From) {
 		window.From = floor
 	}
@@ -239,7 +242,7 @@ func (s *scan) nextWindow(ctx context.Context, filter pg.MessageFilter, partitio
 }
 
 // scanSegments reads bodies in batches that grow with the scan, so that a search with many matches reads little.
-func (s *scan) scanSegments(ctx context.Context, page []pg.SegmentRef) error {
+func (s *scan) scanSegments(ctx context.Context, page []store.SegmentRef) error {
 	for len(page) > 0 && s.mayContinue() {
 		wanted := max(s.search.Limit+1, int(s.result.Scanned))
 		n, messages, size := 1, page[0].Count, page[0].Bytes
@@ -257,7 +260,7 @@ func (s *scan) scanSegments(ctx context.Context, page []pg.SegmentRef) error {
 	return nil
 }
 
-func (s *scan) scanBatch(ctx context.Context, batch []pg.SegmentRef) error {
+func (s *scan) scanBatch(ctx context.Context, batch []store.SegmentRef) error {
 	places, err := s.reader.places(ctx, s.tenant, batch)
 	if err != nil {
 		return err
@@ -293,7 +296,7 @@ func (s *scan) scanBatch(ctx context.Context, batch []pg.SegmentRef) error {
 }
 
 // scanSegment examines the messages of a segment that follow the position, up to a match that does not fit.
-func (s *scan) scanSegment(at *place, ref pg.SegmentRef, stored *pg.Segment, readError string) {
+func (s *scan) scanSegment(at *place, ref store.SegmentRef, stored *pg.Segment, readError string) {
 	opened, err := s.reader.openSegment(at.QueueID, at.PartitionID, stored)
 	readable := err == nil && opened.Len() >= ref.Count
 	s.readBytes += max(objectref.BodySize(stored.Body), opened.Size())

@@ -8,7 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/pg"
+	"waggle/feature/admin/store"
+	"waggle/pg/metricrows"
 )
 
 // round keeps two decimals, as rates are read by people.
@@ -115,7 +116,7 @@ type Status struct {
 }
 
 // matches tells whether the filter selects the queue.
-func (f SeriesFilter) matches(q *pg.ListedQueue) bool {
+func (f SeriesFilter) matches(q *store.ListedQueue) bool {
 	same := func(want *string, have string) bool { return want == nil || *want == have }
 	return same(f.Queue, q.Name) && same(f.Namespace, q.Namespace) && same(f.Task, q.Task)
 }
@@ -142,12 +143,12 @@ func (r *Reader) Status(ctx context.Context, w Window, f SeriesFilter) (*Status,
 	if err := r.fillHistory(ctx, s, w, f); err != nil {
 		return nil, err
 	}
-	leases, err := r.db.CountLeases(ctx, ids)
+	leases, err := store.CountLeases(ctx, r.db, ids)
 	if err != nil {
 		return nil, failed("count leases", err)
 	}
 	s.Leases.Active, s.Leases.PartitionsWithLeases, s.Leases.TotalBatchSize = leases.Active, leases.Partitions, leases.Batch
-	letters, err := r.db.SumDeadLetters(ctx, ids)
+	letters, err := store.SumDeadLetters(ctx, r.db, ids)
 	if err != nil {
 		return nil, failed("sum dead letters", err)
 	}
@@ -160,16 +161,16 @@ func (r *Reader) Status(ctx context.Context, w Window, f SeriesFilter) (*Status,
 
 // fillHistory fills in what the rows of the window say.
 func (r *Reader) fillHistory(ctx context.Context, s *Status, w Window, f SeriesFilter) error {
-	points, err := r.db.QueueSeries(ctx, w.rows(f))
+	points, err := metricrows.QueueSeries(ctx, r.db, w.rows(f))
 	if err != nil {
 		return failed("read series", err)
 	}
-	brokers, err := r.db.BrokerSeries(ctx, w.rows(f))
+	brokers, err := metricrows.BrokerSeries(ctx, r.db, w.rows(f))
 	if err != nil {
 		return failed("read brokers", err)
 	}
-	byBucket := map[time.Time]pg.BrokerActivity{}
-	byBroker := map[string]pg.BrokerActivity{}
+	byBucket := map[time.Time]metricrows.BrokerActivity{}
+	byBroker := map[string]metricrows.BrokerActivity{}
 	var names []string
 	for _, p := range brokers {
 		byBucket[p.Bucket.UTC()] = sumBrokers(byBucket[p.Bucket.UTC()], p.BrokerActivity)
@@ -179,7 +180,7 @@ func (r *Reader) fillHistory(ctx context.Context, s *Status, w Window, f SeriesF
 		byBroker[p.Broker] = sumBrokers(byBroker[p.Broker], p.BrokerActivity)
 		s.Errors.DBErrors += p.DBErrors
 	}
-	var total pg.QueueActivity
+	var total metricrows.QueueActivity
 	for _, p := range points {
 		b := byBucket[p.Bucket.UTC()]
 		s.Throughput = append(s.Throughput, throughputOf(w, p, b))
@@ -195,7 +196,7 @@ func (r *Reader) fillHistory(ctx context.Context, s *Status, w Window, f SeriesF
 	}
 	each := w.rows(f)
 	each.ByBroker = true
-	shares, err := r.db.QueueSeries(ctx, each)
+	shares, err := metricrows.QueueSeries(ctx, r.db, each)
 	if err != nil {
 		return failed("read series by broker", err)
 	}
@@ -212,8 +213,8 @@ func (r *Reader) fillHistory(ctx context.Context, s *Status, w Window, f SeriesF
 	return nil
 }
 
-func sumBrokers(a, b pg.BrokerActivity) pg.BrokerActivity {
-	return pg.BrokerActivity{
+func sumBrokers(a, b metricrows.BrokerActivity) metricrows.BrokerActivity {
+	return metricrows.BrokerActivity{
 		Samples: a.Samples + b.Samples, CPUUser: a.CPUUser + b.CPUUser, CPUSystem: a.CPUSystem + b.CPUSystem, Elapsed: a.Elapsed + b.Elapsed,
 		Memory: a.Memory + b.Memory, PoolSize: a.PoolSize + b.PoolSize, PoolIdle: a.PoolIdle + b.PoolIdle, DBErrors: a.DBErrors + b.DBErrors,
 	}
@@ -228,7 +229,7 @@ func percent(part, whole time.Duration) float64 {
 
 const megabyte = 1 << 20
 
-func throughputOf(w Window, p pg.QueuePoint, b pg.BrokerActivity) Throughput {
+func throughputOf(w Window, p metricrows.QueuePoint, b metricrows.BrokerActivity) Throughput {
 	rate := func(n int64) float64 { return round(float64(n) / w.seconds()) }
 	return Throughput{
 		Timestamp: Bucket(p.Bucket), Ingested: p.PushMessages, Processed: p.AckSuccess, PopMessages: p.PopMessages,

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	suspended "waggle/feature/admin/internal/suspended/store"
+	"waggle/feature/admin/store"
 	"waggle/internal/domain/taskinfo"
 	"waggle/pg"
 )
@@ -19,7 +20,7 @@ func maySuspend(id int64, name string) bool { return pg.TracksMessages(id) && na
 
 // addDeliverySuspended counts the group's suspended jobs, and marks the message that was asked for.
 func (r *Reader) addDeliverySuspended(
-	ctx context.Context, d *Delivery, queue *pg.DeliveryQueue, partitions []pg.DeliveryPartition,
+	ctx context.Context, d *Delivery, queue *store.DeliveryQueue, partitions []store.DeliveryPartition,
 ) (err error) {
 	if !maySuspend(queue.GroupID, d.Group) {
 		return nil
@@ -30,13 +31,13 @@ func (r *Reader) addDeliverySuspended(
 		return err
 	}
 
-	at := pg.OffsetPlace{Partition: partitions[0].ID, Offset: d.Message.Offset}
+	at := store.OffsetPlace{Partition: partitions[0].ID, Offset: d.Message.Offset}
 	d.Message.Suspended, err = suspended.IsAt(ctx, r.db, d.Group, at)
 	return err
 }
 
 // markSuspended replaces the state if the message is a suspended job of the group.
-func (r *Reader) markSuspended(ctx context.Context, at pg.OffsetPlace, group int64, view *MessageInGroup) error {
+func (r *Reader) markSuspended(ctx context.Context, at store.OffsetPlace, group int64, view *MessageInGroup) error {
 	if !maySuspend(group, view.Group) {
 		return nil
 	}

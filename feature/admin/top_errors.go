@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/pg"
+	"waggle/feature/admin/store"
 )
 
 const (
@@ -15,7 +15,7 @@ const (
 )
 
 // topErrors adds up clear and encrypted errors by their text, and returns the most frequent.
-func (r *Reader) topErrors(stored []pg.ErrorCount) []ErrorCount {
+func (r *Reader) topErrors(stored []store.ErrorCount) []ErrorCount {
 	counts := map[string]int64{}
 	for _, e := range stored {
 		text := r.keys.ShowErrorStart(e.Queue, e.Text)

@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/internal/domain/grant"
-	"waggle/pg"
+	pgtraces "waggle/pg/traces"
 )
 
 // Trace is what a client said of a message. Data is JSON as it came.
@@ -47,7 +47,7 @@ func (r *Reader) Traces(ctx context.Context, tenant, partition uuid.UUID, transa
 	defer cancel()
 	text := storable(transactionID)
 	hash := segment.HashOf(text)
-	rows, err := r.db.TracesOfMessage(ctx, tenant, id, hash[:], text, maxTraces, maxPageBytes)
+	rows, err := pgtraces.TracesOfMessage(ctx, r.db, tenant, id, hash[:], text, maxTraces, maxPageBytes)
 	if err != nil {
 		return nil, failed("list traces", err)
 	}
@@ -64,11 +64,11 @@ func (r *Reader) TracesNamed(ctx context.Context, tenant uuid.UUID, name string,
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	name = storable(name)
-	total, err := r.db.CountTraces(ctx, tenant, name)
+	total, err := pgtraces.CountTraces(ctx, r.db, tenant, name)
 	if err != nil {
 		return nil, 0, failed("count traces", err)
 	}
-	rows, err := r.db.TracesByName(ctx, tenant, name, limit, offset, maxPageBytes)
+	rows, err := pgtraces.TracesByName(ctx, r.db, tenant, name, limit, offset, maxPageBytes)
 	if err != nil {
 		return nil, 0, failed("list traces", err)
 	}
@@ -79,7 +79,7 @@ func (r *Reader) TracesNamed(ctx context.Context, tenant uuid.UUID, name string,
 func (r *Reader) TraceNames(ctx context.Context, tenant uuid.UUID, limit, offset int) ([]TraceName, int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, total, err := r.db.TraceNames(ctx, tenant, limit, offset)
+	rows, total, err := pgtraces.TraceNames(ctx, r.db, tenant, limit, offset)
 	if err != nil {
 		return nil, 0, failed("list trace names", err)
 	}
@@ -90,7 +90,7 @@ func (r *Reader) TraceNames(ctx context.Context, tenant uuid.UUID, limit, offset
 	return names, total, nil
 }
 
-func (r *Reader) traces(rows []pg.ListedTrace) []Trace {
+func (r *Reader) traces(rows []pgtraces.ListedTrace) []Trace {
 	traces := make([]Trace, len(rows))
 	for i := range rows {
 		row := &rows[i]

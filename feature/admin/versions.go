@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -82,7 +83,7 @@ type versionScan struct {
 	// partition and offset are where the scan continues. Among dead letters, offset is the next ID.
 	partition, offset int64
 	// positions are those already read for partition and the ones after it.
-	positions []pg.GroupPosition
+	positions []store.GroupPosition
 	counts    map[versionKey]*VersionCount
 	done      bool
 }
@@ -101,7 +102,7 @@ func (s *versionScan) step(ctx context.Context) (err error) {
 		return s.countLetters(ctx)
 	}
 	if len(s.positions) == 0 {
-		if s.positions, err = s.reader.db.GroupPositions(ctx, s.queue, s.partition, queueMode); err != nil {
+		if s.positions, err = store.GroupPositions(ctx, s.reader.db, s.queue, s.partition, queueMode); err != nil {
 			return err
 		}
 	}
@@ -113,13 +114,13 @@ func (s *versionScan) step(ctx context.Context) (err error) {
 		s.partition, s.offset = next, 0
 	}
 	groups := s.positions
-	if n := slices.IndexFunc(groups, func(p pg.GroupPosition) bool { return p.Partition != s.partition }); n >= 0 {
+	if n := slices.IndexFunc(groups, func(p store.GroupPosition) bool { return p.Partition != s.partition }); n >= 0 {
 		groups = groups[:n]
 	}
-	slowest := slices.MinFunc(groups, func(a, b pg.GroupPosition) int { return cmp.Compare(a.Next, b.Next) })
+	slowest := slices.MinFunc(groups, func(a, b store.GroupPosition) int { return cmp.Compare(a.Next, b.Next) })
 	var segments []pg.Segment
 	if s.offset = max(s.offset, slowest.Next); s.offset < slowest.End {
-		if segments, err = s.reader.db.MetadataSegments(ctx, s.partition, s.offset); err != nil {
+		if segments, err = store.MetadataSegments(ctx, s.reader.db, s.partition, s.offset); err != nil {
 			return err
 		}
 	}
@@ -142,24 +143,26 @@ func (s *versionScan) step(ctx context.Context) (err error) {
 }
 
 // openIn reads which messages of consecutive segments are open for groups with key or message delivery.
-func (s *versionScan) openIn(ctx context.Context, segments []pg.Segment, groups []pg.GroupPosition) (openIndex, error) {
+func (s *versionScan) openIn(
+	ctx context.Context, segments []pg.Segment, groups []store.GroupPosition,
+) (openIndex, error) {
 	if len(segments) == 0 {
 		return nil, nil
 	}
 	last := segments[len(segments)-1]
 
-	var ranges []pg.GroupRange
+	var ranges []store.GroupRange
 	for _, g := range groups {
 		low, high := max(s.offset, g.Next), min(last.Base+int64(last.Count), g.NextUnread)
 		if low < high {
-			ranges = append(ranges, pg.GroupRange{Group: g.GroupID, Partition: g.Partition, Low: low, High: high})
+			ranges = append(ranges, store.GroupRange{Group: g.GroupID, Partition: g.Partition, Low: low, High: high})
 		}
 	}
 	return readOpenIndex(ctx, s.reader.db, ranges)
 }
 
 // unfinished counts the offsets in [from, to) that a group has not settled.
-func unfinished(g pg.GroupPosition, open openIndex, from, to int64) int64 {
+func unfinished(g store.GroupPosition, open openIndex, from, to int64) int64 {
 	n := max(to-max(from, g.Next, g.NextUnread), 0)
 	for offset := max(from, g.Next); offset < min(to, g.NextUnread); offset++ {
 		if _, found := open[groupOffset{g.GroupID, g.Partition, offset}]; found {
@@ -169,7 +172,7 @@ func unfinished(g pg.GroupPosition, open openIndex, from, to int64) int64 {
 	return n
 }
 
-func (s *versionScan) countSegment(stored *pg.Segment, groups []pg.GroupPosition, open openIndex) error {
+func (s *versionScan) countSegment(stored *pg.Segment, groups []store.GroupPosition, open openIndex) error {
 	add := func(version uint32, from, to int64) {
 		for _, g := range groups {
 			if n := unfinished(g, open, from, to); n > 0 {
@@ -196,7 +199,7 @@ func (s *versionScan) countSegment(stored *pg.Segment, groups []pg.GroupPosition
 }
 
 func (s *versionScan) countLetters(ctx context.Context) error {
-	letters, err := s.reader.db.MetadataLetters(ctx, s.queue, s.offset)
+	letters, err := store.MetadataLetters(ctx, s.reader.db, s.queue, s.offset)
 	for i := range letters {
 		l := &letters[i]
 		var version uint32

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 // Window is a span of time and how it is cut into buckets.
@@ -42,7 +42,7 @@ func NewWindow(from, to time.Time) Window {
 
 // cut gives the window buckets of so many minutes, or of an hour where there are no shorter ones.
 func (w Window) cut(step int) Window {
-	if w.Step = step; time.Since(w.From) > pg.MinutesKept-time.Hour {
+	if w.Step = step; time.Since(w.From) > metricrows.MinutesKept-time.Hour {
 		w.Step = max(step, 60)
 	}
 	return w
@@ -57,13 +57,13 @@ type SeriesFilter struct {
 }
 
 // rows says which rows answer the window: sums of hours where a bucket is no shorter, so that days are cheap to read.
-func (w Window) rows(f SeriesFilter) pg.SeriesFilter {
+func (w Window) rows(f SeriesFilter) metricrows.SeriesFilter {
 	minutes := 1
 	if w.Step >= 60 {
 		minutes = 60
 	}
 	step := time.Duration(w.Step) * time.Minute
-	return pg.SeriesFilter{
+	return metricrows.SeriesFilter{
 		Minutes: minutes, Step: w.Step, From: w.From.Truncate(step), To: w.To.Add(time.Minute), Tenant: f.Tenant, Queue: f.Queue,
 		Namespace: f.Namespace, Task: f.Task,
 	}

@@ -8,7 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/pg"
+	"waggle/feature/admin/store"
+	"waggle/pg/metricrows"
 )
 
 // GroupKeys are what queues may be grouped by, with the key that a queue has then.
@@ -120,7 +121,7 @@ func newWorkloadRow(key string, buckets int) *WorkloadRow {
 	return row
 }
 
-func (row *WorkloadRow) add(bucket int, p *pg.QueuePoint) {
+func (row *WorkloadRow) add(bucket int, p *metricrows.QueuePoint) {
 	row.Series.PushMessages[bucket] += p.PushMessages
 	row.Series.PopMessages[bucket] += p.PopMessages
 	row.Series.AckSuccess[bucket] += p.AckSuccess
@@ -172,7 +173,7 @@ func (r *Reader) Liveness(ctx context.Context, tenant uuid.UUID, limit int) (*Li
 	if err != nil {
 		return nil, failed("read age of counters", err)
 	}
-	queues, err := r.db.PartitionLiveness(ctx, tenant, limit)
+	queues, err := store.PartitionLiveness(ctx, r.db, tenant, limit)
 	if err != nil {
 		return nil, failed("read liveness", err)
 	}

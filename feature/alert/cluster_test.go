@@ -10,6 +10,7 @@ import (
 	"waggle/internal/domain/health"
 	"waggle/internal/testkit"
 	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 var enabled = Settings{Queue: "alerts"}
@@ -27,7 +28,7 @@ func TestOnlyABrokerThatDisappearedIsLost(t *testing.T) {
 		f.silence(brokers[name], time.Minute)
 	}
 	f.start("restarted", enabled, &Local{})
-	require.NoError(t, f.plane.Env.DB.Leave(t.Context(), brokers["stopped"].config.StartID))
+	require.NoError(t, cluster.Leave(t.Context(), f.plane.Env.DB, brokers["stopped"].config.StartID))
 	f.mesh[brokers["cut-off"].config.StartID] = true
 
 	f.job.connectedAt = time.Now().Add(time.Hour)
@@ -40,7 +41,7 @@ func TestOnlyABrokerThatDisappearedIsLost(t *testing.T) {
 
 	again := f.start("killed", enabled, &Local{})
 	require.Equal(t, []string{"resolved broker-lost:killed"}, f.run())
-	require.NoError(t, f.plane.Env.DB.Leave(t.Context(), again.config.StartID))
+	require.NoError(t, cluster.Leave(t.Context(), f.plane.Env.DB, again.config.StartID))
 	require.Empty(t, f.run(), "its successor has shut down cleanly")
 }
 
@@ -108,7 +109,7 @@ func TestALeaderWithoutTheFlagUsesThatOfAPeer(t *testing.T) {
 	f.report(leader)
 	require.Equal(t, []string{"firing dead-timers:q"}, f.run())
 
-	require.NoError(t, f.plane.Env.DB.Leave(t.Context(), peer.config.StartID))
+	require.NoError(t, cluster.Leave(t.Context(), f.plane.Env.DB, peer.config.StartID))
 	f.report(leader)
 	f.sql(`delete from waggle.timer`)
 	require.Empty(t, f.run(), "no broker asks for alerts")

@@ -19,6 +19,7 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/feature"
+	adminstore "waggle/feature/admin/store"
 	"waggle/feature/cron"
 	"waggle/feature/timer"
 	"waggle/internal/domain/audit"
@@ -99,7 +100,7 @@ func (f *fixture) atomicity() {
 	defer f.refuseEntries()()
 	require.Error(f.t, f.create("q"))
 
-	queues, err := f.db.ListQueues(f.ctx, f.tenant, nil)
+	queues, err := adminstore.ListQueues(f.ctx, f.db, f.tenant, nil)
 	require.NoError(f.t, err)
 	require.Empty(f.t, queues)
 	require.Zero(f.t, f.logged())

@@ -17,6 +17,7 @@ import (
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/faketime"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/pgtest"
 )
 
@@ -229,7 +230,7 @@ func (s *site) doctor() string {
 }
 
 // freezeSession leaves a transaction of a dead broker open. The function tries to end its session.
-func freezeSession(t *testing.T, server *faketime.Server) func() []pg.StuckSession {
+func freezeSession(t *testing.T, server *faketime.Server) func() []cluster.StuckSession {
 	url := pgtest.New(t, pgtest.On(server.Server)).URL
 	db, err := pg.Open(t.Context(), pg.Config{URL: url})
 	require.NoError(t, err)
@@ -241,8 +242,8 @@ func freezeSession(t *testing.T, server *faketime.Server) func() []pg.StuckSessi
 		values ('%s', 'frozen', '', '', '', 10, 22, 4, 1, 2, false, now(), now() - interval '1 day')`, startID))
 	testkit.RunSQL(t, conn, "begin")
 
-	return func() []pg.StuckSession {
-		ended, err := db.EndStuckSessions(t.Context(), []uuid.UUID{startID}, time.Hour)
+	return func() []cluster.StuckSession {
+		ended, err := cluster.EndStuckSessions(t.Context(), db, []uuid.UUID{startID}, time.Hour)
 		require.NoError(t, err)
 		return ended
 	}

@@ -24,6 +24,7 @@ import (
 	"waggle/feature/peer"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 // Path is the route that serves a Service.
@@ -51,7 +52,7 @@ type Config struct {
 	// Self is this broker's start ID.
 	Self uuid.UUID
 	// Brokers lists the cluster.
-	Brokers func(context.Context) ([]pg.ListedBroker, error)
+	Brokers func(context.Context) ([]cluster.ListedBroker, error)
 	// Send makes a request to a peer.
 	Send func(*http.Request) (*http.Response, error)
 }

@@ -17,7 +17,7 @@ import (
 
 	"waggle/client"
 	"waggle/feature/peer"
-	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 var forwarded = http.Header{peer.ForwardedHeader: {"1"}}
@@ -76,7 +76,7 @@ func TestEveryPeerMustConfirm(t *testing.T) {
 	want := http.Header{"Authorization": {"Bearer token"}, peer.ForwardedHeader: {"1"}}
 	want.Set(client.TenantHeader, "tenant")
 
-	self, left, other := pg.ListedBroker{}, pg.ListedBroker{Left: true}, pg.ListedBroker{}
+	self, left, other := cluster.ListedBroker{}, cluster.ListedBroker{Left: true}, cluster.ListedBroker{}
 	self.StartID, left.StartID, other.StartID = uuid.New(), uuid.New(), uuid.New()
 	other.HTTP = "http://other"
 
@@ -86,8 +86,8 @@ func TestEveryPeerMustConfirm(t *testing.T) {
 		s := start(t, Config{
 			Self:  self.StartID,
 			Store: func(context.Context) error { return nil },
-			Brokers: func(context.Context) ([]pg.ListedBroker, error) {
-				return []pg.ListedBroker{self, left, other}, nil
+			Brokers: func(context.Context) ([]cluster.ListedBroker, error) {
+				return []cluster.ListedBroker{self, left, other}, nil
 			},
 			Send: func(r *http.Request) (*http.Response, error) {
 				assert.Equal(t, "other", r.URL.Host)

@@ -18,6 +18,7 @@ import (
 	"waggle/feature/idle/store"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 const (
@@ -29,12 +30,15 @@ const (
 
 // Queues takes the activity of one interval, and returns what still needs rows. The empty pops of the other queues are
 // returned under the ID 0, for the cluster's totals.
-func (r *Recorder) Queues(ctx context.Context, queues []pg.QueueActivity) []pg.QueueActivity {
+func (r *Recorder) Queues(ctx context.Context, queues []metricrows.QueueActivity) []metricrows.QueueActivity {
 	states := make([]store.State, len(queues))
 	observed, parked := map[store.State]int64{}, map[int64]int64{}
 	for i, q := range queues {
 		states[i], parked[q.Queue] = r.stateOf(q), q.Parked
-		waiting := pg.QueueActivity{Queue: q.Queue, Parked: q.Parked, PopRequests: q.PopEmpty, PopEmpty: q.PopEmpty}
+		waiting := metricrows.QueueActivity{
+			Queue: q.Queue, Parked: q.Parked, PopRequests: q.PopEmpty,
+			PopEmpty: q.PopEmpty,
+		}
 		if q == waiting && states[i].Parked > 0 {
 			observed[states[i]] = q.PopEmpty
 		}
@@ -42,7 +46,7 @@ func (r *Recorder) Queues(ctx context.Context, queues []pg.QueueActivity) []pg.Q
 	r.parked = parked
 	r.record(ctx, observed)
 
-	var rest []pg.QueueActivity
+	var rest []metricrows.QueueActivity
 	var emptyPops int64
 	for i, q := range queues {
 		if r.covers(states[i]) {
@@ -52,13 +56,13 @@ func (r *Recorder) Queues(ctx context.Context, queues []pg.QueueActivity) []pg.Q
 		}
 	}
 	if emptyPops > 0 {
-		rest = append(rest, pg.QueueActivity{PopRequests: emptyPops, PopEmpty: emptyPops})
+		rest = append(rest, metricrows.QueueActivity{PopRequests: emptyPops, PopEmpty: emptyPops})
 	}
 	return rest
 }
 
 // stateOf ignores, for one interval, the workers that may just be between two long polls.
-func (r *Recorder) stateOf(q pg.QueueActivity) store.State {
+func (r *Recorder) stateOf(q metricrows.QueueActivity) store.State {
 	state := store.State{Group: tally.Group{Queue: q.Queue}, Parked: r.parked[q.Queue]}
 	if absent := state.Parked - q.Parked; absent < 0 || absent > q.PopEmpty {
 		state.Parked = q.Parked
@@ -88,5 +92,5 @@ func (r *Recorder) Workers(ctx context.Context, sightings []tally.Sighting) []ta
 // Expire is a batch of the leader's job. The periods of workers, and those under an hour, are kept as long as metrics
 // by the minute. The others are kept for the given time.
 func Expire(ctx context.Context, fenced *pg.Fenced, keep time.Duration) (rows int64, more bool, err error) {
-	return store.Expire(ctx, fenced, pg.MinutesKept, keep)
+	return store.Expire(ctx, fenced, metricrows.MinutesKept, keep)
 }

@@ -10,12 +10,14 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"waggle/broker"
+	adminstore "waggle/feature/admin/store"
 	"waggle/feature/groupstats"
 	"waggle/feature/idle"
 	"waggle/internal/domain/tally"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -52,14 +54,14 @@ func (f *fixture) number(sql string) (n int) {
 
 // flush writes a minute of the queue, and reports whether that took a row.
 func (f *fixture) flush(parked, emptyPops int64) bool {
-	activity := pg.QueueActivity{Queue: f.queue, Parked: parked, PopRequests: emptyPops, PopEmpty: emptyPops}
-	rest := f.recorder.Queues(f.Context(), []pg.QueueActivity{activity})
-	require.NoError(f, f.db.WriteMetrics(f.Context(), "b", rest, pg.BrokerActivity{}))
+	activity := metricrows.QueueActivity{Queue: f.queue, Parked: parked, PopRequests: emptyPops, PopEmpty: emptyPops}
+	rest := f.recorder.Queues(f.Context(), []metricrows.QueueActivity{activity})
+	require.NoError(f, metricrows.WriteMetrics(f.Context(), f.db, "b", rest, metricrows.BrokerActivity{}))
 	return len(rest) > 0 && rest[0] == activity
 }
 
-func (f *fixture) series(tenant uuid.UUID, minutes, step int) []pg.QueuePoint {
-	points, err := f.db.QueueSeries(f.Context(), pg.SeriesFilter{
+func (f *fixture) series(tenant uuid.UUID, minutes, step int) []metricrows.QueuePoint {
+	points, err := metricrows.QueueSeries(f.Context(), f.db, metricrows.SeriesFilter{
 		Minutes: minutes, Step: step, From: time.Now().Add(-3 * time.Hour), To: time.Now(), Tenant: &tenant,
 	})
 	require.NoError(f, err)
@@ -80,15 +82,16 @@ func TestReadersSeeAnIdleQueueThatHasNoRows(t *testing.T) {
 	points := f.series(broker.DefaultTenant, 1, 1)
 	require.Len(t, points, 10)
 	for _, p := range points {
-		require.Equal(t, pg.QueueActivity{Parked: 3, PopRequests: 6, PopEmpty: 6}, p.QueueActivity)
+		require.Equal(t, metricrows.QueueActivity{Parked: 3, PopRequests: 6, PopEmpty: 6}, p.QueueActivity)
 	}
 	require.Empty(t, f.series(uuid.New(), 1, 1))
 
-	last, err := f.db.QueueMinutes(t.Context(), 10)
+	last, err := metricrows.QueueMinutes(t.Context(), f.db, 10)
 	require.NoError(t, err)
-	require.Equal(t, pg.QueueActivity{Parked: 3, PopEmpty: 6}, last[0].QueueActivity)
+	require.Equal(t, metricrows.QueueActivity{Parked: 3, PopEmpty: 6}, last[0].QueueActivity)
 
-	described, err := f.db.DeliveryQueue(t.Context(), pg.QueueName{Tenant: broker.DefaultTenant, Name: "q"}, "g")
+	described, err := adminstore.FindDeliveryQueue(t.Context(), f.db,
+		pg.QueueName{Tenant: broker.DefaultTenant, Name: "q"}, "g")
 	require.NoError(t, err)
 	require.Equal(t, &points[0].Bucket, described.LastPop)
 
@@ -137,11 +140,11 @@ func TestRowsAreWrittenAgainWhenAPeriodCannotGoOn(t *testing.T) {
 	require.True(t, f.flush(0, 2), "no pop waits any more")
 
 	settle()
-	busy := []pg.QueueActivity{{Queue: f.queue, Parked: 1, PushMessages: 1}}
+	busy := []metricrows.QueueActivity{{Queue: f.queue, Parked: 1, PushMessages: 1}}
 	require.Equal(t, busy, f.recorder.Queues(t.Context(), busy))
 
 	settle()
-	waiting := []pg.QueueActivity{{Queue: f.queue, Parked: 1}}
+	waiting := []metricrows.QueueActivity{{Queue: f.queue, Parked: 1}}
 	require.Equal(t, waiting, f.recorder.Queues(pg.InHistory(t.Context(), f.db.CurrentHistory()), waiting),
 		"another history")
 

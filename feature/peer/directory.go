@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/lib/retry"
-	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 const (
@@ -20,9 +20,9 @@ const (
 	outageAfter = 15 * time.Second
 )
 
-// Registry is the part of pg.DB that a Directory reads.
+// Registry is what a Directory reads. cluster.Listing implements it.
 type Registry interface {
-	ListedBrokers(ctx context.Context) ([]pg.ListedBroker, error)
+	ListedBrokers(ctx context.Context) ([]pgcluster.ListedBroker, error)
 	PrimarySince(ctx context.Context, self uuid.UUID) (time.Time, error)
 }
 
@@ -43,7 +43,7 @@ type entries map[uuid.UUID]entry
 
 // entry is the last row of a broker, and what follows from its rows so far.
 type entry struct {
-	pg.ListedBroker
+	pgcluster.ListedBroker
 	trusted bool
 	// primarySince identifies the server on which a pending row was read.
 	primarySince time.Time
@@ -63,7 +63,7 @@ func NewDirectory(registry Registry, cluster, self uuid.UUID) *Directory {
 func (d *Directory) Trusts(startID uuid.UUID) bool { return d.current()[startID].trusted }
 
 // Read reads the registry, and returns the rows of trusted brokers.
-func (d *Directory) Read(ctx context.Context) ([]pg.ListedBroker, error) {
+func (d *Directory) Read(ctx context.Context) ([]pgcluster.ListedBroker, error) {
 	if err := d.lock(ctx); err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (d *Directory) lock(ctx context.Context) error {
 
 func (d *Directory) unlock() { <-d.reading }
 
-func (d *Directory) read(ctx context.Context) ([]pg.ListedBroker, error) {
+func (d *Directory) read(ctx context.Context) ([]pgcluster.ListedBroker, error) {
 	d.attemptedAt = time.Now()
 	rows, err := d.registry.ListedBrokers(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func (d *Directory) read(ctx context.Context) ([]pg.ListedBroker, error) {
 
 	now, before := time.Now(), d.current()
 	next := make(entries, len(rows))
-	var trusted []pg.ListedBroker
+	var trusted []pgcluster.ListedBroker
 	var primarySince time.Time
 	for _, row := range rows {
 		e := before[row.StartID]
@@ -150,7 +150,7 @@ func (d *Directory) read(ctx context.Context) ([]pg.ListedBroker, error) {
 }
 
 // writtenHere judges the latest row of a broker that is not trusted yet.
-func (e *entry) writtenHere(row pg.ListedBroker, primarySince time.Time) bool {
+func (e *entry) writtenHere(row pgcluster.ListedBroker, primarySince time.Time) bool {
 	if e.primarySince.Equal(primarySince) {
 		// A mere change is not enough: the leader moves heartbeats back that lie in the future.
 		return row.SeenAt.After(e.SeenAt)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	pgcluster "waggle/pg/cluster"
 )
 
 // registry is a table in memory. Its tests run under synctest, so their sleeps are virtual.
@@ -20,7 +21,7 @@ type registry struct {
 	cluster uuid.UUID
 
 	mu           sync.Mutex // guards what follows
-	rows         []*pg.ListedBroker
+	rows         []*pgcluster.ListedBroker
 	primarySince time.Time
 	err          error
 	statements   int
@@ -30,7 +31,7 @@ func newRegistry() *registry {
 	return &registry{cluster: uuid.New(), primarySince: time.Now().Add(-time.Hour)}
 }
 
-func (r *registry) ListedBrokers(context.Context) (rows []pg.ListedBroker, err error) {
+func (r *registry) ListedBrokers(context.Context) (rows []pgcluster.ListedBroker, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -39,7 +40,7 @@ func (r *registry) ListedBrokers(context.Context) (rows []pg.ListedBroker, err e
 		row.SeenAgo = time.Since(row.SeenAt)
 		rows = append(rows, *row)
 	}
-	return slices.DeleteFunc(rows, func(row pg.ListedBroker) bool { return row.SeenAgo > pg.LiveWithin }), r.err
+	return slices.DeleteFunc(rows, func(row pgcluster.ListedBroker) bool { return row.SeenAgo > pg.LiveWithin }), r.err
 }
 
 func (r *registry) PrimarySince(context.Context, uuid.UUID) (time.Time, error) {
@@ -52,11 +53,11 @@ func (r *registry) PrimarySince(context.Context, uuid.UUID) (time.Time, error) {
 
 type member struct {
 	*Directory
-	*pg.ListedBroker
+	*pgcluster.ListedBroker
 }
 
 func (r *registry) add(name string) member {
-	row := &pg.ListedBroker{SeenAt: time.Now()}
+	row := &pgcluster.ListedBroker{SeenAt: time.Now()}
 	row.StartID, row.HTTP = uuid.New(), "http://"+name
 	r.rows = append(r.rows, row)
 	return member{NewDirectory(r, r.cluster, row.StartID), row}

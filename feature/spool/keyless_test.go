@@ -11,6 +11,7 @@ import (
 	spoolstore "waggle/feature/spool/store"
 	"waggle/internal/testkit"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -79,13 +80,13 @@ func TestABrokerWithoutAKeySpoolsNothingInAnOutageWhileAPeerHasOne(t *testing.T)
 	s.clearText.check(t.Context())
 	f.spool(s, "1")
 
-	peer := pg.Registration{StartID: uuid.New(), Name: "peer", Build: schema.ThisBuild("test")}
-	require.NoError(t, db.Admit(t.Context(), peer))
+	peer := cluster.Registration{StartID: uuid.New(), Name: "peer", Build: schema.ThisBuild("test")}
+	require.NoError(t, cluster.Admit(t.Context(), db, peer))
 	require.NoError(t, spoolstore.AnnounceKey(t.Context(), db, peer.StartID))
 	s.clearText.check(t.Context())
 	f.requireRefused(s, "q", fault.DatabaseUnreachable)
 
-	require.NoError(t, db.Leave(t.Context(), peer.StartID))
+	require.NoError(t, cluster.Leave(t.Context(), db, peer.StartID))
 	s.clearText.check(t.Context())
 	f.spool(s, "2")
 }

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker"
+	"waggle/feature/spool/store"
 )
 
 // A replay transaction takes frames until it has this many messages or bytes.
@@ -114,7 +115,7 @@ func (p *pass) run(ctx context.Context) error {
 	// A checkpoint that was only read may not have reached the synchronous standbys. This write waits for them.
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
-	return p.spool.config.DB.ConfirmSpool(ctx, p.header.id, p.stored.String())
+	return store.ConfirmSpool(ctx, p.spool.config.DB, p.header.id, p.stored.String())
 }
 
 func (p *pass) readHeader(from io.ReaderAt) (err error) {
@@ -200,14 +201,14 @@ func (p *pass) finish(ctx context.Context) {
 		s.logger.Info("spool file replayed", zap.String("file", f.path), zap.Int("messages", f.messages))
 		ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 		defer cancel()
-		_ = s.config.DB.RetireSpool(ctx, p.header.id) // a failure leaves one small row behind
+		_ = store.RetireSpool(ctx, s.config.DB, p.header.id) // a failure leaves one small row behind
 	}
 }
 
 func (s *Spool) loadCheckpoint(ctx context.Context, file uuid.UUID) (checkpoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
-	text, err := s.config.DB.SpoolCheckpoint(ctx, file)
+	text, err := store.SpoolCheckpoint(ctx, s.config.DB, file)
 	if err != nil {
 		return checkpoint{}, err
 	}

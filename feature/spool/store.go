@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	spoolstore "waggle/feature/spool/store"
 	"waggle/pg"
 )
 
@@ -86,10 +87,10 @@ func (p *pass) commit(ctx context.Context, b batch) error {
 		IgnoreSizeLimit: true,
 		RecordPlaces:    true,
 		Claim: func(_ context.Context, tx *pg.BundleTx) error {
-			return tx.AdvanceSpool(p.header.id, p.stored.String(), next.String())
+			return spoolstore.AdvanceSpool(ctx, tx, p.header.id, p.stored.String(), next.String())
 		},
 	})
-	if errors.Is(err, pg.ErrCheckpointChanged) { // usually a peer is replaying the same file
+	if errors.Is(err, spoolstore.ErrCheckpointChanged) { // usually a peer is replaying the same file
 		return errPaused
 	}
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 	"waggle/feature/tiering"
 	"waggle/feature/tiering/store"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -69,8 +70,11 @@ func TestAFallbackIsReportedWhileItsBrokerLives(t *testing.T) {
 	const reports = "setting where name like 'fallback:%'"
 	f := newFixture(t)
 	f.configure("q", options{"storage": "direct"})
-	entry := pg.Registration{StartID: uuid.New(), Name: "b1", Build: schema.ThisBuild("v"), ObjectStore: "s3://b/p"}
-	require.NoError(t, f.db.Admit(f.ctx, entry))
+	entry := cluster.Registration{
+		StartID: uuid.New(), Name: "b1", Build: schema.ThisBuild("v"),
+		ObjectStore: "s3://b/p",
+	}
+	require.NoError(t, cluster.Admit(f.ctx, f.db, entry))
 	f.exec("update waggle.broker set seen_at = now() + interval '1 hour'")
 
 	var current error

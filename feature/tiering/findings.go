@@ -7,6 +7,7 @@ import (
 	"waggle/internal/domain/health"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 // CurrentFindings returns the Findings of the current Status. It is cheap enough to call every few seconds.
@@ -33,7 +34,7 @@ func Findings(ctx context.Context, db *pg.DB, report *Report) ([]*health.Finding
 		return state.Check(), nil
 	}
 
-	live, err := db.LiveBrokers(ctx)
+	live, err := cluster.LiveBrokers(ctx, db)
 	if err != nil {
 		return nil, err
 	}

@@ -18,12 +18,12 @@ import (
 var signs = map[string]*regexp.Regexp{
 	indexed: regexp.MustCompile(`\.(probes|flushes|bundles)\b|ReadIndexed|\b(BundleTx|AckTx)\b|` +
 		`[*&](pg\.)?(Flush|Bundle)\b`),
-	general: regexp.MustCompile(`\.(pool|Pool\(\))[.,}]|pg\.Read(Value)?[(\[]|\bAckTx\b|` +
-		`\b(d|db|DB)\.([wW]rite\w*|exec|execCount)\(`),
+	general: regexp.MustCompile(`\.(pool|Pool\(\)|General\(\))[.,})]|pg\.(Read|ReadValue|Exec)[(\[]|\bAckTx\b|` +
+		`\b(d|db|DB)\.[wW]rite\w*\(|\bExec\(ctx, d,`),
 	job:     regexp.MustCompile(`\bFenced\b|\.[dD]o\(ctx`),
-	survey:  regexp.MustCompile(`\.look\(ctx|"leader_job_settings"\), "0", true`),
+	survey:  regexp.MustCompile(`\.Look\(ctx|"leader_job_settings"\), "0", true`),
 	tiering: regexp.MustCompile(`\bw Writer\b`),
-	single:  regexp.MustCompile(`\*(Examination|Migration)\b`),
+	single:  regexp.MustCompile(`\*(pg\.)?(Examination|Migration)\b`),
 }
 
 // anyPool is for a statement whose callers show no sign.

@@ -48,6 +48,29 @@ func TestEachMigrationHasTheNameOfItsFile(t *testing.T) {
 	}
 }
 
+func TestStatementsOfStoresHaveFilesAndAreUsed(t *testing.T) {
+	t.Parallel()
+	call := regexp.MustCompile(`\bsql\("(\w+)"\)`)
+	for _, folder := range []string{
+		"pg/cluster", "pg/metricrows", "pg/traces", "feature/admin/store", "feature/spool/store",
+		"broker/internal/commit/store", "broker/internal/logread/store", "broker/internal/manage/store",
+		"broker/internal/topic/store", "broker/internal/txn/store",
+	} {
+		source := strings.Join(slices.Collect(maps.Values(goSources(t, folder))), "")
+		for _, match := range call.FindAllStringSubmatch(source, -1) {
+			require.FileExists(t, filepath.Join(folder, match[1]+".sql"))
+		}
+
+		files, err := filepath.Glob(folder + "/*.sql")
+		require.NoError(t, err)
+		require.NotEmpty(t, files)
+		for _, file := range files {
+			name := strconv.Quote(strings.TrimSuffix(filepath.Base(file), ".sql"))
+			require.True(t, strings.Contains(source, name), "%s is unused", file)
+		}
+	}
+}
+
 // goSources returns the text of each file of a package but its tests, by name.
 func goSources(t *testing.T, folder string) map[string]string {
 	paths, err := filepath.Glob(folder + "/*.go")

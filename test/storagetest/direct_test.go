@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/testkit"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -19,7 +20,7 @@ func TestADirectQueueNeedsTheStoreAndItsFormat(t *testing.T) {
 	require.ErrorContains(t, f.configure("q", toDirect), "storage=direct needs the object store")
 	require.ErrorAs(t, f.preview("q", toDirect), new(*broker.StorageConflictError))
 
-	require.NoError(t, f.Env.DB.Leave(t.Context(), bare))
+	require.NoError(t, cluster.Leave(t.Context(), f.Env.DB, bare))
 	require.NoError(t, f.preview("q", toDirect))
 	require.NoError(t, f.configure("q", toDirect))
 	_, err := f.migration().RecordsDown(t.Context(), schema.Queues{}, 4)

@@ -16,7 +16,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
-	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -76,8 +76,8 @@ func (f *fixture) push(queue string) {
 }
 
 func (f *fixture) register(name, store string) uuid.UUID {
-	entry := pg.Registration{StartID: uuid.New(), Name: name, Build: schema.ThisBuild("v"), ObjectStore: store}
-	require.NoError(f, f.Env.DB.Admit(f.Context(), entry))
+	entry := cluster.Registration{StartID: uuid.New(), Name: name, Build: schema.ThisBuild("v"), ObjectStore: store}
+	require.NoError(f, cluster.Admit(f.Context(), f.Env.DB, entry))
 	return entry.StartID
 }
 

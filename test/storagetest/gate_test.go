@@ -10,6 +10,7 @@ import (
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
+	"waggle/pg/cluster"
 	"waggle/pg/schema"
 )
 
@@ -23,11 +24,11 @@ func TestTieringNeedsTheStoreOnEveryBroker(t *testing.T) {
 	require.Equal(t, []string{"bare (v)"}, conflict.Brokers)
 	require.ErrorAs(t, f.preview("new", toTiered), &conflict)
 
-	require.NoError(t, db.Leave(t.Context(), bare))
+	require.NoError(t, cluster.Leave(t.Context(), db, bare))
 	mistyped := f.register("mistyped", "s3://c")
 	require.ErrorContains(t, f.configure("q", toTiered), "the same bucket and prefix")
 
-	require.NoError(t, db.Leave(t.Context(), mistyped))
+	require.NoError(t, cluster.Leave(t.Context(), db, mistyped))
 	require.NoError(t, f.preview("q", toTiered))
 	require.Equal(t, 1, f.floor())
 	require.NoError(t, f.configure("q", toTiered))

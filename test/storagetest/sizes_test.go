@@ -6,24 +6,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	adminstore "waggle/feature/admin/store"
 	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
-	"waggle/pg"
 )
 
 // requireSize checks each report of the bytes of the only queue, which has one partition.
 func (f *fixture) requireSize(want int64) {
 	db := f.Env.DB
-	counts, err := db.CountMessages(f.Context(), []int64{f.number(`select id from waggle.queue`)}, false)
+	counts, err := adminstore.CountMessages(f.Context(), db, []int64{f.number(`select id from waggle.queue`)}, false)
 	require.NoError(f, err)
 	require.Equal(f, want, counts[0].Bytes)
 
 	partition := []int64{f.number(`select id from waggle.partition`)}
 	for _, partitions := range [][]int64{nil, partition} {
-		segments, err := db.MessageSegments(f.Context(), pg.SegmentWindow{
-			Filter: pg.MessageFilter{Tenant: tenant}, Partitions: partitions,
+		segments, err := adminstore.MessageSegments(f.Context(), db, adminstore.SegmentWindow{
+			Filter: adminstore.MessageFilter{Tenant: tenant}, Partitions: partitions,
 			Before: time.Now().Add(time.Hour), Limit: 9,
 		})
 		require.NoError(f, err)
@@ -61,9 +61,9 @@ func TestSizesDoNotDependOnWhereBodiesAre(t *testing.T) {
 	testkit.RunSQL(t, f.conn, `update waggle.partition_stat set start = -1`) // counts again
 	f.requireSize(both)
 
-	queues, err := db.ListAllQueues(t.Context())
+	queues, err := adminstore.ListAllQueues(t.Context(), db)
 	require.NoError(t, err)
-	objects, err := db.ObjectBytes(t.Context(), queues)
+	objects, err := adminstore.ObjectBytes(t.Context(), db, queues)
 	require.NoError(t, err)
 	require.Equal(t, both, objects[queues[0].ID])
 

@@ -13,6 +13,7 @@ import (
 	"waggle/api/kafka/kafkatest"
 	"waggle/broker"
 	"waggle/feature/admin"
+	adminstore "waggle/feature/admin/store"
 	"waggle/pg"
 )
 
@@ -50,7 +51,7 @@ func TestOffsetsAreCursors(t *testing.T) {
 	require.NoError(t, f.broker.FlushTouched(t.Context()))
 	eventually(t, func() bool { return f.number(`select count(*) from waggle.touched`) > 0 })
 
-	groups, err := f.Brokers[0].Env.DB.ListGroups(t.Context(), f.tenant, nil)
+	groups, err := adminstore.ListGroups(t.Context(), f.Brokers[0].Env.DB, f.tenant, nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 6, groups[0].Records, "the lag")
 	require.EqualValues(t, 4, f.counted("waggle_kafka_commits_total"))

@@ -435,7 +435,7 @@ func (svc *Service) lookUpOffsets(
 func stateOf(c pg.Cursor) ackrule.Cursor {
 	return ackrule.Cursor{
 		Committed: c.Committed, BatchEnd: c.BatchEnd, Live: c.Live, Retry: c.Retry, Conflates: c.Conflation,
-		FailedOffset: c.FailedOffset, FailedUnknown: c.FailedOffset == pg.AnyOffset,
+		FailedOffset: c.FailedOffset,
 	}
 }
 

@@ -44,8 +44,6 @@ type Cursor struct {
 	// Retry counts the failures of the message at FailedOffset. A failure of another message starts a new count.
 	Retry        int
 	FailedOffset int64
-	// FailedUnknown says that the schema cannot store FailedOffset. The count then lasts until the cursor advances.
-	FailedUnknown bool
 	// StrictQueen selects Queen's rules. Without back-off or sequential acks, one count serves all messages until a
 	// lease is completed or a message is given up. A message that runs out of retries completes those before it, and a
 	// negative ack without a live lease succeeds.
@@ -120,8 +118,8 @@ func Decide(o *options.Options, c Cursor, items []Item) Decision {
 	}
 
 	signal := firstSignal(c, items)
-	isOtherMessage := c.Live && signal != noSignal && signal != c.FailedOffset && !c.FailedUnknown
-	canIsolate := !c.StrictQueen && !c.FailedUnknown && !c.Conflates && !sequential
+	isOtherMessage := c.Live && signal != noSignal && signal != c.FailedOffset
+	canIsolate := !c.StrictQueen && !c.Conflates && !sequential
 	// Two messages that fail in turn would restart each other's count for ever.
 	failsInTurn := isOtherMessage && c.Retry > 0 && signal < c.FailedOffset
 	c.sparesEarlier = canIsolate

@@ -14,6 +14,7 @@ import (
 	"waggle/broker/internal/options"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
+	"waggle/pg/cluster"
 )
 
 // StorageConflictError refuses options that conflict with tiered storage.
@@ -116,27 +117,6 @@ func ChangeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg
 	return row, nil
 }
 
-func enableStorage(ctx context.Context, tx pg.ConfigureTx, storage string) error {
-	setting := "storage=" + storage
-
-	unfit, err := tx.EnableReferences(ctx)
-	if err != nil || len(unfit) == 0 {
-		return err
-	}
-
-	refusal := &StorageConflictError{Code: "object_store_required", option: "storage"}
-	for _, other := range unfit {
-		refusal.Brokers = append(refusal.Brokers, other.Name+" ("+other.Build.Version+")")
-	}
-	refusal.reason = setting + " needs the object store on every live broker: restart " +
-		strings.Join(refusal.Brokers, ", ") + " with --object-store, then configure again"
-	if slices.ContainsFunc(unfit, func(b pg.Broker) bool { return b.ObjectStore != unfit[0].ObjectStore }) {
-		refusal.reason = setting + " needs the same bucket and prefix on every live broker: " +
-			"compare --object-store of " + strings.Join(refusal.Brokers, ", ")
-	}
-	return refusal
-}
-
 // createTiered creates the queues of a push or pop if new queues are tiered, which a plain insert cannot do.
 func (c *Catalog) createTiered(ctx context.Context, queues []pg.NewQueue, document []byte) error {
 	if !c.TiersNewQueues() {
@@ -156,4 +136,45 @@ func (c *Catalog) createTiered(ctx context.Context, queues []pg.NewQueue, docume
 		}
 	}
 	return nil
+}
+
+func enableStorage(ctx context.Context, tx pg.ConfigureTx, storage string) error {
+	live, err := cluster.LiveBrokersIn(ctx, tx.Tx())
+	if err != nil {
+		return err
+	}
+	unfit := unfitForReferences(live)
+	if len(unfit) == 0 {
+		return tx.EnableReferences(ctx)
+	}
+
+	setting := "storage=" + storage
+	refusal := &StorageConflictError{Code: "object_store_required", option: "storage"}
+	for _, other := range unfit {
+		refusal.Brokers = append(refusal.Brokers, other.Name+" ("+other.Build.Version+")")
+	}
+	refusal.reason = setting + " needs the object store on every live broker: restart " +
+		strings.Join(refusal.Brokers, ", ") + " with this release and --object-store, then configure again"
+	if storesDiffer(unfit) {
+		refusal.reason = setting + " needs the same bucket and prefix on every live broker: " +
+			"compare --object-store of " + strings.Join(refusal.Brokers, ", ")
+	}
+	return refusal
+}
+
+// unfitForReferences returns the brokers that could not read a reference: all of them if their stores differ.
+func unfitForReferences(live []cluster.Broker) (unfit []cluster.Broker) {
+	for _, broker := range live {
+		if broker.ObjectStore == "" || broker.Build.RecordKnows < int(objectref.Format) {
+			unfit = append(unfit, broker)
+		}
+	}
+	if len(unfit) == 0 && storesDiffer(live) {
+		return live
+	}
+	return unfit
+}
+
+func storesDiffer(brokers []cluster.Broker) bool {
+	return slices.ContainsFunc(brokers, func(b cluster.Broker) bool { return b.ObjectStore != brokers[0].ObjectStore })
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"waggle/broker/internal/catalog"
+	"waggle/broker/internal/commit/store"
 	"waggle/broker/internal/contract"
 	"waggle/internal/domain/retryqueue"
 	"waggle/pg"
@@ -35,7 +36,7 @@ func (u *Tx) keepSealed(ctx context.Context) error {
 
 	// Without the mark, an autoAck pop on a broker that lacks the key would skip the messages.
 	for _, q := range unmarked {
-		mark := func() error { return u.svc.db.MarkEncrypted(ctx, q.ID) }
+		mark := func() error { return store.MarkEncrypted(ctx, u.svc.db, q.ID) }
 		if err := u.svc.slots.ForQueue(ctx, q.Activity, mark); err != nil {
 			return err
 		}
@@ -47,7 +48,7 @@ func (u *Tx) keepSealed(ctx context.Context) error {
 // heirsOfEncryption returns the unencrypted queues that receive decrypted records, and that replace a deleted
 // encrypted queue or are the retry queue of an encrypted one.
 func (u *Tx) heirsOfEncryption(ctx context.Context) ([]int64, error) {
-	var origins []pg.Origin
+	var origins []store.Origin
 	seen := map[int64]bool{}
 	for _, p := range u.parts {
 		q := p.queue
@@ -57,13 +58,13 @@ func (u *Tx) heirsOfEncryption(ctx context.Context) ([]int64, error) {
 
 		seen[q.ID] = true
 		for _, name := range append(retryqueue.Parents(q.Name), q.Name) {
-			origins = append(origins, pg.Origin{QueueName: pg.QueueName{Tenant: q.Tenant, Name: name}, Heir: q.ID})
+			origins = append(origins, store.Origin{QueueName: pg.QueueName{Tenant: q.Tenant, Name: name}, Heir: q.ID})
 		}
 	}
 	if len(origins) == 0 {
 		return nil, nil
 	}
-	return u.svc.db.InheritEncryption(ctx, origins)
+	return store.InheritEncryption(ctx, u.svc.db, origins)
 }
 
 func (p *part) hasDecryptedRecord() bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/logread/store"
 	"waggle/broker/internal/logwatch"
 	"waggle/internal/lib/budget"
 	"waggle/pg"
@@ -57,7 +58,7 @@ func TestIdleFetchesShareAPollThatIsLate(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			return []pg.LogState{state}, nil
 		})
-		r.Subscribe([]pg.LogName{{Queue: "q"}}).Record([]pg.LogPage{{LogState: state}}, time.Now())
+		r.Subscribe([]pg.LogName{{Queue: "q"}}).Record([]store.LogPage{{LogState: state}}, time.Now())
 
 		var fetches sync.WaitGroup
 		for range 50 {
@@ -84,7 +85,7 @@ func TestALaterStatementLeavesNoGap(t *testing.T) {
 		"a new partition": {Partition: 2, High: 9},
 	} {
 		f := &fetch{logs: []Log{{LogState: pg.LogState{Partition: 1, High: 9}, Next: 5}}}
-		f.takePage(0, 0, &pg.LogPage{LogState: later}, nil, nil)
+		f.takePage(0, 0, &store.LogPage{LogState: later}, nil, nil)
 		require.EqualValues(t, 5, f.logs[0].Next, name)
 		require.True(t, f.isServed(0), name)
 	}

@@ -4,11 +4,12 @@ import (
 	"context"
 	"time"
 
+	"waggle/broker/internal/logread/store"
 	"waggle/pg"
 )
 
 // checkPositions takes the state of each log from the first statement, and finds the entries that cannot be read.
-func (f *fetch) checkPositions(ctx context.Context, pages []pg.LogPage) error {
+func (f *fetch) checkPositions(ctx context.Context, pages []store.LogPage) error {
 	var verified []int
 	var partitions, offsets []int64
 	for i := range pages {
@@ -71,7 +72,7 @@ func (r *Reader) verifyPosition(ctx context.Context, marks pg.Marks, entry *Entr
 	if isBeyond || stored > entry.LastMillis {
 		var err error
 		end, since := min(entry.Offset, marks.High), time.UnixMilli(entry.LastMillis+1)
-		rewind, err = r.config.DB.FetchRewind(ctx, log.Partition, marks.Start, end, since)
+		rewind, err = store.FetchRewind(ctx, r.config.DB, log.Partition, marks.Start, end, since)
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/logread/store"
 	"waggle/broker/internal/logwatch"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
@@ -108,8 +109,8 @@ func (f *fetch) isServed(i int) bool {
 }
 
 // list sends one statement for the entries at the given indexes.
-func (f *fetch) list(ctx context.Context, open []int) (pages []pg.LogPage, began time.Time, err error) {
-	queries := make([]pg.LogQuery, len(open))
+func (f *fetch) list(ctx context.Context, open []int) (pages []store.LogPage, began time.Time, err error) {
+	queries := make([]store.LogQuery, len(open))
 	for k, i := range open {
 		entry, log := &f.request.Entries[i], &f.logs[i]
 		partition := log.Partition
@@ -117,16 +118,16 @@ func (f *fetch) list(ctx context.Context, open []int) (pages []pg.LogPage, began
 			partition = f.config.Source.PartitionID(f.names[i])
 		}
 
-		query := pg.LogQuery{Queue: entry.Queue, Partition: entry.Partition, Offset: log.Next}
+		query := store.LogQuery{Queue: entry.Queue, Partition: entry.Partition, Offset: log.Next}
 		query.Bytes = max(entry.MaxBytes-log.bytes, 1)
 		query.CachedFrom, query.CachedTo = f.config.Cache.Run(partition, log.Next, cachedRecordsAhead)
 		queries[k] = query
 	}
 	limit := min(max(listedSegments/len(queries), minListedSegments), maxListedSegments)
 
-	read := f.config.DB.FetchLogs
+	read := store.FetchLogs
 	if f.request.Frequent {
-		read = f.config.DB.ReadLogs
+		read = store.ReadLogs
 		if err := f.statements.Acquire(ctx, 1); err != nil {
 			return nil, began, fmt.Errorf("wait to read logs: %w", err)
 		}
@@ -134,7 +135,7 @@ func (f *fetch) list(ctx context.Context, open []int) (pages []pg.LogPage, began
 	}
 
 	began = time.Now()
-	pages, err = read(ctx, f.request.Tenant, queries, limit, min(f.request.Memory, StatementBytes))
+	pages, err = read(ctx, f.config.DB, f.request.Tenant, queries, limit, min(f.request.Memory, StatementBytes))
 	if err != nil {
 		return nil, began, fmt.Errorf("read logs: %w", err)
 	}
@@ -142,7 +143,7 @@ func (f *fetch) list(ctx context.Context, open []int) (pages []pg.LogPage, began
 }
 
 // takePages passes the result of list to the sink. It reports whether an entry has received records or is served.
-func (f *fetch) takePages(ctx context.Context, open []int, pages []pg.LogPage) (progressed bool, err error) {
+func (f *fetch) takePages(ctx context.Context, open []int, pages []store.LogPage) (progressed bool, err error) {
 	cached, err := f.completeSegments(ctx, pages)
 	if err != nil {
 		return false, err
@@ -159,7 +160,7 @@ func (f *fetch) takePages(ctx context.Context, open []int, pages []pg.LogPage) (
 
 // completeSegments returns the cache's entry, or nil, for each listed segment. It reads the bodies of those that came
 // without one and are not cached. A segment that has been emptied or replaced since the listing stays without a body.
-func (r *Reader) completeSegments(ctx context.Context, pages []pg.LogPage) ([][]*tail.Entry, error) {
+func (r *Reader) completeSegments(ctx context.Context, pages []store.LogPage) ([][]*tail.Entry, error) {
 	cached := make([][]*tail.Entry, len(pages))
 	var places []pg.Place
 	var missing []*pg.Segment
@@ -195,7 +196,7 @@ func (r *Reader) completeSegments(ctx context.Context, pages []pg.LogPage) ([][]
 	return cached, nil
 }
 
-func (f *fetch) takePage(history pg.History, i int, page *pg.LogPage, cached []*tail.Entry, failed failures) {
+func (f *fetch) takePage(history pg.History, i int, page *store.LogPage, cached []*tail.Entry, failed failures) {
 	log := &f.logs[i]
 	// After the first statement, a deletion or retention may overtake the read. The next request reports that.
 	if log.Problem != 0 || page.Partition != log.Partition || page.Start > log.Next {

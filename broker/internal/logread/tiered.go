@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/logread/store"
 	"waggle/broker/internal/logwatch"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/budget"
@@ -90,7 +91,7 @@ func (f *fetch) allowedWait(limit time.Duration) time.Duration {
 }
 
 // resolve replaces the references among the segments that are not in the segment cache.
-func (f *fetch) resolve(ctx context.Context, open []int, pages []pg.LogPage, cached [][]*tail.Entry) failures {
+func (f *fetch) resolve(ctx context.Context, open []int, pages []store.LogPage, cached [][]*tail.Entry) failures {
 	var absent []*pg.Segment
 	for k, i := range open {
 		if f.logs[i].Problem != 0 {

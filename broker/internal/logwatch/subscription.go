@@ -3,6 +3,7 @@ package logwatch
 import (
 	"time"
 
+	logstore "waggle/broker/internal/logread/store"
 	"waggle/pg"
 )
 
@@ -78,7 +79,7 @@ func (s *Subscription) Observe() []Observation {
 }
 
 // Record shares the result of the subscriber's own statement, which began at the given time.
-func (s *Subscription) Record(pages []pg.LogPage, began time.Time) {
+func (s *Subscription) Record(pages []logstore.LogPage, began time.Time) {
 	s.watcher.mu.Lock()
 	defer s.watcher.mu.Unlock()
 

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	logstore "waggle/broker/internal/logread/store"
 	"waggle/pg"
 )
 
@@ -25,8 +26,8 @@ func signalled(s *Subscription) bool {
 	}
 }
 
-func pageAt(high int64) []pg.LogPage {
-	return []pg.LogPage{{LogState: pg.LogState{Queue: 1, High: high}}}
+func pageAt(high int64) []logstore.LogPage {
+	return []logstore.LogPage{{LogState: pg.LogState{Queue: 1, High: high}}}
 }
 
 func TestAHintReachesOnlyItsSubscribers(t *testing.T) {

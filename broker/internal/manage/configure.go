@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/manage/store"
 	"waggle/pg"
 )
 
@@ -103,7 +104,7 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant uuid.UUID, name stri
 func (svc *Service) DeleteQueueRow(
 	ctx context.Context, tenant uuid.UUID, name string, only int64,
 ) (existed bool, err error) {
-	letters := pg.LetterDeletion{Queue: pg.QueueName{Tenant: tenant, Name: name}, Row: only}
+	letters := store.LetterDeletion{Queue: pg.QueueName{Tenant: tenant, Name: name}, Row: only}
 	if _, err := svc.deleteDeadLetters(ctx, letters); err != nil {
 		return false, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/manage/store"
 	"waggle/internal/domain/audit"
 	"waggle/pg"
 )
@@ -32,7 +33,7 @@ func (svc *Service) DeleteMessage(
 	if err != nil {
 		message = uuid.Nil
 	}
-	letters, err = svc.db.DeleteBuried(ctx, tenant, partition, contract.CleanText(transactionID), message)
+	letters, err = store.DeleteBuried(ctx, svc.db, tenant, partition, contract.CleanText(transactionID), message)
 	return letters, contract.MarkUnreachable(err)
 }
 
@@ -55,7 +56,7 @@ func (svc *Service) DeleteDeadLetters(
 	if err != nil {
 		return 0, err
 	}
-	return svc.deleteDeadLetters(ctx, pg.LetterDeletion{Queue: name, Row: row, Group: group, Before: before})
+	return svc.deleteDeadLetters(ctx, store.LetterDeletion{Queue: name, Row: row, Group: group, Before: before})
 }
 
 // noRow matches no queue. A deletion of nothing still runs its transaction, which waits for synchronous standbys.
@@ -74,7 +75,7 @@ func (svc *Service) currentRow(ctx context.Context, name pg.QueueName) (int64, e
 	return rows[0].ID, nil
 }
 
-func (svc *Service) deleteDeadLetters(ctx context.Context, of pg.LetterDeletion) (letters int64, err error) {
+func (svc *Service) deleteDeadLetters(ctx context.Context, of store.LetterDeletion) (letters int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Bulk)
 	defer cancel()
 
@@ -88,7 +89,7 @@ func (svc *Service) deleteDeadLetters(ctx context.Context, of pg.LetterDeletion)
 	defer func() { work.End(ctx, err) }()
 
 	for {
-		n, err := svc.db.DeleteDeadLetters(ctx, of, DeadLetterBatch)
+		n, err := store.DeleteDeadLetters(ctx, svc.db, of, DeadLetterBatch)
 		letters += n
 		if err != nil || n < DeadLetterBatch {
 			return letters, contract.MarkUnreachable(err)

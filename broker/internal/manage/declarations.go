@@ -13,6 +13,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/manage/store"
 	"waggle/broker/internal/options"
 	"waggle/pg"
 )
@@ -172,7 +173,8 @@ func (svc *Service) DeclaredGroups(ctx context.Context, tenant uuid.UUID, queue,
 ) ([]DeclaredGroup, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	rows, err := svc.db.GroupsAfter(ctx, pg.QueueName{Tenant: tenant, Name: queue}, contract.CleanText(group), limit)
+	rows, err := store.GroupsAfter(ctx, svc.db, pg.QueueName{Tenant: tenant, Name: queue}, contract.CleanText(group),
+		limit)
 	if err != nil {
 		return nil, contract.MarkUnreachable(err)
 	}

@@ -93,7 +93,7 @@ func (svc *Service) recordCopy(
 			return err
 		}
 	}
-	return svc.db.ResumeFlow(ctx, tx, letter, copied.Partition, copied.Offset)
+	return pg.ResumeFlow(ctx, tx, letter, copied.Partition, copied.Offset)
 }
 
 // takeHeader returns a copy of the metadata without a header, and the header's value.

@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/manage/store"
 	"waggle/internal/domain/audit"
-	"waggle/pg"
 )
 
 // errorScan is what a request has found of the dead letters whose error has its text.
@@ -21,7 +21,7 @@ type errorScan struct {
 
 // replayByError is ReplayMany with ErrorContains, for a queue whose errors the database may be unable to read. Clients
 // repeat the request until none remain, so it reads the errors of the whole selection, as the database would.
-func (svc *Service) replayByError(ctx context.Context, r *ReplayManyRequest, selection pg.LetterFilter,
+func (svc *Service) replayByError(ctx context.Context, r *ReplayManyRequest, selection store.LetterFilter,
 ) (ReplayCounts, error) {
 	found, err := svc.scanErrors(ctx, r, selection)
 	if err != nil || r.DryRun {
@@ -42,11 +42,11 @@ func (svc *Service) replayByError(ctx context.Context, r *ReplayManyRequest, sel
 	return found.counts, err
 }
 
-func (svc *Service) scanErrors(ctx context.Context, r *ReplayManyRequest, selection pg.LetterFilter,
+func (svc *Service) scanErrors(ctx context.Context, r *ReplayManyRequest, selection store.LetterFilter,
 ) (found errorScan, _ error) {
-	page := pg.ReplayScan{Filter: selection, Limit: MaxReplayBatch, MaxBytes: replayBytes, WithoutPayloads: true}
+	page := store.ReplayScan{Filter: selection, Limit: MaxReplayBatch, MaxBytes: replayBytes, WithoutPayloads: true}
 	for {
-		letters, err := svc.db.ScanReplayable(ctx, page)
+		letters, err := store.ScanReplayable(ctx, svc.db, page)
 		if err != nil || len(letters) == 0 {
 			return found, contract.MarkUnreachable(err)
 		}
@@ -66,7 +66,7 @@ func (svc *Service) scanErrors(ctx context.Context, r *ReplayManyRequest, select
 	}
 }
 
-func (s *errorScan) add(r *ReplayManyRequest, match *pg.ScannedLetter) {
+func (s *errorScan) add(r *ReplayManyRequest, match *store.ScannedLetter) {
 	s.counts.Remaining++
 
 	isRefused := r.Scope == ScopeGroup && !match.Receivable
@@ -79,7 +79,7 @@ func (s *errorScan) add(r *ReplayManyRequest, match *pg.ScannedLetter) {
 }
 
 // errorMatches reports whether the dead letter's error has the request's text. It fails if that cannot be decrypted.
-func (svc *Service) errorMatches(r *ReplayManyRequest, queue int64, l *pg.ScannedLetter) (bool, error) {
+func (svc *Service) errorMatches(r *ReplayManyRequest, queue int64, l *store.ScannedLetter) (bool, error) {
 	text, err := svc.keys.OpenError(queue, l.Error)
 	if err != nil {
 		return false, err

@@ -17,6 +17,7 @@ import (
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/manage/store"
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/internal/domain/audit"
@@ -110,7 +111,7 @@ func (svc *Service) replayForGroup(
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 
-	letters, err := svc.db.ReplayLetters(ctx, letter.QueueID, []int64{letter.ID}, replayBytes)
+	letters, err := store.ReplayLetters(ctx, svc.db, letter.QueueID, []int64{letter.ID}, replayBytes)
 	if err != nil {
 		return Replayed{}, contract.ReadFailure(err)
 	}
@@ -161,14 +162,14 @@ func (svc *Service) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts
 			return counts, err
 		}
 	}
-	counts.Remaining, err = svc.db.CountReplayable(ctx, selection)
+	counts.Remaining, err = store.CountReplayable(ctx, svc.db, selection)
 	return counts, contract.MarkUnreachable(err)
 }
 
 // selectLetters checks the request and finds its queue.
 func (svc *Service) selectLetters(ctx context.Context, r *ReplayManyRequest,
-) (selection pg.LetterFilter, everEncrypted bool, _ error) {
-	selection = pg.LetterFilter{ErrorContains: r.ErrorContains, From: r.From, To: r.To}
+) (selection store.LetterFilter, everEncrypted bool, _ error) {
+	selection = store.LetterFilter{ErrorContains: r.ErrorContains, From: r.From, To: r.To}
 	if err := r.Scope.check(); err != nil {
 		return selection, false, err
 	}
@@ -196,12 +197,14 @@ func (svc *Service) selectLetters(ctx context.Context, r *ReplayManyRequest,
 	return selection, stored.EncryptionEnabled || stored.EverEncrypted, nil
 }
 
-func (svc *Service) replaySelected(ctx context.Context, r *ReplayManyRequest, selection pg.LetterFilter) (int, error) {
+func (svc *Service) replaySelected(
+	ctx context.Context, r *ReplayManyRequest, selection store.LetterFilter,
+) (int, error) {
 	// Dead letters that their group cannot receive must not keep the others waiting. They are tried last, and give
 	// the reason why some remain.
-	ids, err := svc.db.PickReplayable(ctx, selection, r.Scope == ScopeGroup, r.Limit)
+	ids, err := store.PickReplayable(ctx, svc.db, selection, r.Scope == ScopeGroup, r.Limit)
 	if err == nil && len(ids) == 0 && r.Scope == ScopeGroup {
-		ids, err = svc.db.PickReplayable(ctx, selection, false, 1)
+		ids, err = store.PickReplayable(ctx, svc.db, selection, false, 1)
 	}
 	if err != nil {
 		return 0, contract.MarkUnreachable(err)
@@ -248,7 +251,7 @@ func (svc *Service) replayNextForQueue(ctx context.Context, r *ReplayManyRequest
 // replayNextForGroups replays as many of the dead letters as fit one transaction.
 func (svc *Service) replayNextForGroups(ctx context.Context, r *ReplayManyRequest, queue int64, ids []int64,
 ) (replayed int, rest []int64, err error) {
-	letters, err := svc.db.ReplayLetters(ctx, queue, ids, replayBytes)
+	letters, err := store.ReplayLetters(ctx, svc.db, queue, ids, replayBytes)
 	if err != nil || len(letters) == 0 {
 		return 0, nil, contract.MarkUnreachable(err)
 	}

@@ -6,10 +6,10 @@ import (
 
 	"waggle/broker/internal/codec"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/manage/store"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/letterpos"
 	"waggle/internal/domain/taskinfo"
-	"waggle/pg"
 )
 
 // A scan for a task reads no further page once it has reached one of these limits.
@@ -31,7 +31,7 @@ type taskScan struct {
 
 // replayTask is ReplayMany with a Task. Headers may be encrypted, so the broker reads the dead letters, a part in each
 // request. The parts do not overlap, and their counts add up. That also holds after an error, if Replayed is not 0.
-func (svc *Service) replayTask(ctx context.Context, r *ReplayManyRequest, selection pg.LetterFilter,
+func (svc *Service) replayTask(ctx context.Context, r *ReplayManyRequest, selection store.LetterFilter,
 ) (ReplayCounts, error) {
 	found, err := svc.scanForTask(ctx, r, selection)
 	if err != nil || len(found.ids) == 0 {
@@ -50,17 +50,20 @@ func (svc *Service) replayTask(ctx context.Context, r *ReplayManyRequest, select
 	return counts, err
 }
 
-func (svc *Service) scanForTask(ctx context.Context, r *ReplayManyRequest, selection pg.LetterFilter,
+func (svc *Service) scanForTask(ctx context.Context, r *ReplayManyRequest, selection store.LetterFilter,
 ) (found taskScan, err error) {
 	failedAt, id, valid := letterpos.Parse(r.After)
 	if !valid {
 		return found, contract.InvalidSetting("after", "must be the nextAfter value of the previous response")
 	}
-	page := pg.ReplayScan{Filter: selection, FailedAt: failedAt, ID: id, Limit: MaxReplayBatch, MaxBytes: replayBytes}
+	page := store.ReplayScan{
+		Filter: selection, FailedAt: failedAt, ID: id, Limit: MaxReplayBatch,
+		MaxBytes: replayBytes,
+	}
 
 	var count, bytes int
 	for began := time.Now(); count < taskScanCount && bytes < taskScanBytes; {
-		letters, err := svc.db.ScanReplayable(ctx, page)
+		letters, err := store.ScanReplayable(ctx, svc.db, page)
 		if err != nil || len(letters) == 0 {
 			return found, contract.MarkUnreachable(err)
 		}
@@ -82,7 +85,7 @@ func (svc *Service) scanForTask(ctx context.Context, r *ReplayManyRequest, selec
 }
 
 // examineLetter only counts a match that its group cannot receive, so that it does not keep the others waiting.
-func (svc *Service) examineLetter(r *ReplayManyRequest, queue int64, l *pg.ScannedLetter, found *taskScan) {
+func (svc *Service) examineLetter(r *ReplayManyRequest, queue int64, l *store.ScannedLetter, found *taskScan) {
 	matches, err := svc.errorMatches(r, queue, l)
 	if err != nil {
 		found.counts.Unreadable++

@@ -8,6 +8,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/manage/store"
 	"waggle/pg"
 )
 
@@ -42,7 +43,7 @@ func (svc *Service) forgetSQSSends(ctx context.Context, key catalog.QueueKey, qu
 	// The messages are gone even if the caller has left.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
-	version, err := svc.db.ForgetSQSSends(ctx, queueID, before)
+	version, err := store.ForgetSQSSends(ctx, svc.db, queueID, before)
 	if errors.Is(err, pg.ErrNoQueue) {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/pg"
+	"waggle/pg/traces"
 )
 
 // TraceRequest is an event that a client attaches to a message. Data is validated JSON.
@@ -56,7 +57,7 @@ func (svc *Service) Trace(ctx context.Context, req TraceRequest) (uuid.UUID, err
 	}
 	text := contract.CleanText(req.TransactionID)
 	hash := segment.HashOf(text)
-	owned, err := svc.db.WriteTrace(ctx, pg.NewTrace{
+	owned, err := traces.WriteTrace(ctx, svc.db, traces.NewTrace{
 		ID: id, Tenant: req.Tenant, Partition: partition, TransactionHash: hash[:], TransactionID: text, Group: group,
 		EventType: contract.CleanText(req.EventType), Data: data, Names: distinctTexts(req.Names),
 	})

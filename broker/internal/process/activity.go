@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"waggle/pg"
+	"waggle/pg/metricrows"
 )
 
 // Activity counts the work for one queue, and has its share of the connection slots. It outlives the cached versions of
@@ -157,8 +157,8 @@ func (a *Activity) CountAcks(success, failed int64) {
 	a.all.ackMessages.Add(success + failed)
 }
 
-func (a *Activity) take(queue int64) pg.QueueActivity {
-	return pg.QueueActivity{
+func (a *Activity) take(queue int64) metricrows.QueueActivity {
+	return metricrows.QueueActivity{
 		Queue: queue, PushRequests: a.pushRequests.Swap(0), PushMessages: a.pushMessages.Swap(0),
 		PopRequests: a.popRequests.Swap(0), PopMessages: a.popMessages.Swap(0), PopEmpty: a.popEmpty.Swap(0),
 		AckRequests: a.ackRequests.Swap(0), AckSuccess: a.ackSuccess.Swap(0), AckFailed: a.ackFailed.Swap(0),
@@ -187,7 +187,7 @@ func (a *Activities) Totals() Totals {
 }
 
 // QueueActivity has the counts of one queue for a period.
-type QueueActivity = pg.QueueActivity
+type QueueActivity = metricrows.QueueActivity
 
 // GiveBackActivity restores counts that could not be stored, so that they are reported again.
 func (a *Activities) GiveBackActivity(lost []QueueActivity) {

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/topic/store"
 	"waggle/pg"
 )
 
@@ -57,7 +58,7 @@ func (svc *Service) Changed(ctx context.Context, tenant uuid.UUID, entries []Cha
 	for i := range entries {
 		queues[i] = contract.CleanText(entries[i].Queue)
 	}
-	found, err := svc.db.FetchResolve(ctx, tenant, queues, none)
+	found, err := store.FetchResolve(ctx, svc.db, tenant, queues, none)
 	if err != nil {
 		return Changes{}, contract.ReadFailure(err)
 	}
@@ -79,7 +80,7 @@ func (svc *Service) changedIn(ctx context.Context, queue int64, entry *ChangedEn
 		storable := contract.CleanText(*after)
 		after = &storable
 	}
-	rows, err := svc.db.ChangedPartitions(ctx, queue, entry.Since, after, entry.Limit+1)
+	rows, err := store.ChangedPartitions(ctx, svc.db, queue, entry.Since, after, entry.Limit+1)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
+	"waggle/broker/internal/topic/store"
 	"waggle/pg"
 )
 
@@ -88,7 +89,7 @@ func (svc *Service) FindTopicsByID(ctx context.Context, tenant uuid.UUID, ids []
 
 // ListTopics returns up to limit of the tenant's queues whose names Kafka allows. Marked queues come first.
 func (svc *Service) ListTopics(ctx context.Context, tenant uuid.UUID, limit int) ([]TopicSummary, error) {
-	rows, err := svc.db.ListTopics(ctx, tenant, limit)
+	rows, err := store.ListTopics(ctx, svc.db, tenant, limit)
 	if err != nil {
 		return nil, contract.MarkUnreachable(err)
 	}

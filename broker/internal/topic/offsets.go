@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/topic/store"
 	"waggle/pg"
 )
 
@@ -90,7 +91,7 @@ func (svc *Service) topicOffsets(ctx context.Context, tenant uuid.UUID, queries 
 		return answers, nil
 	}
 
-	found, err := svc.db.OffsetsAt(ctx, ids, times)
+	found, err := store.OffsetsAt(ctx, svc.db, ids, times)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}

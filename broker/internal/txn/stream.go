@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/catalog"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/txn/store"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
@@ -34,11 +35,11 @@ var ErrStateTooLarge = fmt.Errorf(
 // What a stream query is, what became of its registration, and a row of its state.
 type (
 	// StreamQuery describes a stream query for RegisterStream.
-	StreamQuery = pg.StreamQuery
+	StreamQuery = store.StreamQuery
 	// StreamRegistration is the result of RegisterStream.
-	StreamRegistration = pg.StreamRegistration
+	StreamRegistration = store.StreamRegistration
 	// StateRow is one key of a query's state.
-	StateRow = pg.StateRow
+	StateRow = store.StateRow
 )
 
 // RegisterStream creates or finds a stream query. It returns ErrLimit if the tenant has too many.
@@ -61,9 +62,9 @@ func (svc *Service) RegisterStream(ctx context.Context, q StreamQuery, reset boo
 		sink := contract.CleanText(*q.SinkQueue)
 		q.SinkQueue = &sink
 	}
-	r, err := svc.db.RegisterStream(ctx, q, reset, maxStreams)
+	r, err := store.RegisterStream(ctx, svc.db, q, reset, maxStreams)
 	switch {
-	case errors.Is(err, pg.ErrTooManyStreams):
+	case errors.Is(err, store.ErrTooManyStreams):
 		return r, fmt.Errorf("%w: %d stream queries", contract.ErrLimit, maxStreams)
 	case err != nil:
 		return r, contract.ReadFailure(err)
@@ -98,7 +99,7 @@ func (svc *Service) streamState(ctx context.Context, r StateRequest) ([]StateRow
 	if err := grant.Require(ctx, grant.ToInspectGroup(owner.queue.Name, grant.EveryGroup)); err != nil {
 		return nil, err
 	}
-	filter := pg.StateFilter{
+	filter := store.StateFilter{
 		Query: query, Partition: owner.partition.ID, RipeUpTo: r.RipeUpTo, Limit: maxStateRows + 1,
 		MaxBytes: maxStateBytes,
 	}
@@ -108,14 +109,14 @@ func (svc *Service) streamState(ctx context.Context, r StateRequest) ([]StateRow
 	if r.Prefix != "" {
 		filter.Prefix = []byte(r.Prefix)
 	}
-	found, err := svc.db.FindStream(ctx, query, r.Tenant)
+	found, err := store.FindStream(ctx, svc.db, query, r.Tenant)
 	if err != nil {
 		return nil, contract.ReadFailure(err)
 	}
 	if !found {
 		return nil, contract.ErrNotFound
 	}
-	rows, err := svc.db.StreamState(ctx, filter)
+	rows, err := store.StreamState(ctx, svc.db, filter)
 	switch {
 	case err != nil:
 		return nil, contract.ReadFailure(err)
@@ -220,14 +221,14 @@ func (svc *Service) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 			}
 			answer.Count, answer.LeaseReleased = progress.Count, progress.LeaseReleased
 		}
-		found, err := tx.HoldStream(query, c.Tenant, owner.partition.ID)
+		found, err := store.HoldStream(ctx, tx, query, c.Tenant, owner.partition.ID)
 		if err != nil {
 			return err
 		}
 		if !found {
 			return contract.ErrNotFound
 		}
-		tx.WriteState(query, owner.partition.ID, writes, deletes)
+		store.WriteState(tx, query, owner.partition.ID, writes, deletes)
 		return nil
 	}
 	if err := svc.Run(ctx, Bundle{Pushes: pushes, Acks: source, Also: step}); err != nil {
@@ -249,7 +250,7 @@ func (svc *Service) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 }
 
 // lastOps keeps the last operation of each key: it is what the operations come to, in whatever order the others stand.
-func lastOps(ops []StateOp) (writes []pg.StateWrite, deletes [][]byte, err error) {
+func lastOps(ops []StateOp) (writes []store.StateWrite, deletes [][]byte, err error) {
 	last := make(map[string]int, len(ops))
 	for i, op := range ops {
 		if len(op.Key) > maxStateKey {
@@ -266,7 +267,8 @@ func lastOps(ops []StateOp) (writes []pg.StateWrite, deletes [][]byte, err error
 		case op.Value == nil:
 			deletes = append(deletes, []byte(op.Key))
 		default:
-			writes = append(writes, pg.StateWrite{Key: []byte(op.Key), Value: op.Value, WindowEnd: windowEnd(op.Value)})
+			writes = append(writes,
+				store.StateWrite{Key: []byte(op.Key), Value: op.Value, WindowEnd: windowEnd(op.Value)})
 		}
 	}
 	return writes, deletes, nil

@@ -1,4 +1,5 @@
-// Package store holds the queries that tell a broker without an encryption key whether it may spool.
+// Package store holds the SQL for spools: their checkpoints, and whether a broker without an
+// encryption key may spool.
 package store
 
 import (

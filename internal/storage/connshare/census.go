@@ -8,8 +8,6 @@ package connshare
 const (
 	// Minimum is the smallest share: a connection for each of the four pools, and the leader session.
 	Minimum = 5
-	// OlderBroker is counted for a broker whose release does not divide.
-	OlderBroker = 19
 	// leaderExtra is set aside for the leader's background jobs and its outbox notifications.
 	leaderExtra = 3
 )
@@ -20,8 +18,8 @@ type Census struct {
 	Allowed int
 	// Free is how many more connections those limits admit now.
 	Free int
-	// Dividing counts the brokers that take a share, and Older those whose release does not divide.
-	Dividing, Older int
+	// Dividing counts the brokers that take a share.
+	Dividing int
 	// Fixed is the sum of the connections of the remaining brokers, whose settings decide their number.
 	Fixed int
 	// Largest is the highest number in that sum.
@@ -34,7 +32,7 @@ type Census struct {
 func (c Census) Budget() int { return c.Allowed - c.Allowed/5 }
 
 // Needed returns the fewest connections that the brokers need together.
-func (c Census) Needed() int { return c.Fixed + c.Older*OlderBroker + c.Dividing*Minimum }
+func (c Census) Needed() int { return c.Fixed + c.Dividing*Minimum }
 
 // Fits reports whether the budget covers what the brokers need.
 func (c Census) Fits() bool { return c.Needed() <= c.Budget() }

@@ -22,13 +22,12 @@ func TestSharesOfAStockServer(t *testing.T) {
 		share, ofLeader int
 		fits            bool
 	}{
-		"three":                {connshare.Census{Dividing: 3}, 25, 28, true},
-		"twelve":               {connshare.Census{Dividing: 12}, 6, 9, true},
-		"eleven and one older": {connshare.Census{Dividing: 11, Older: 1}, 5, 8, true},
-		"beside a large pool":  {connshare.Census{Dividing: 3, Fixed: 45}, 10, 13, true},
-		"exactly":              {connshare.Census{Dividing: 15, Fixed: 3}, 5, 5, true},
-		"sixteen":              {connshare.Census{Dividing: 16}, 5, 5, false},
-		"not registered":       {connshare.Census{}, 80, 83, true},
+		"three":               {connshare.Census{Dividing: 3}, 25, 28, true},
+		"twelve":              {connshare.Census{Dividing: 12}, 6, 9, true},
+		"beside a large pool": {connshare.Census{Dividing: 3, Fixed: 45}, 10, 13, true},
+		"exactly":             {connshare.Census{Dividing: 15, Fixed: 3}, 5, 5, true},
+		"sixteen":             {connshare.Census{Dividing: 16}, 5, 5, false},
+		"not registered":      {connshare.Census{}, 80, 83, true},
 	} {
 		test.census.Allowed = 97
 		require.Equal(t, test.share, test.census.Share(false), name)
@@ -40,10 +39,10 @@ func TestSharesOfAStockServer(t *testing.T) {
 func TestSharesStayWithinTheBudget(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 10_000 {
-		c := connshare.Census{Dividing: 1 + random.IntN(40), Older: random.IntN(3), Fixed: random.IntN(30)}
+		c := connshare.Census{Dividing: 1 + random.IntN(40), Fixed: random.IntN(30)}
 		c.Allowed = connshare.AllowedFor(c.Needed()) + random.IntN(50)
 
-		used := c.Fixed + 19*c.Older + c.Share(true) + (c.Dividing-1)*c.Share(false)
+		used := c.Fixed + c.Share(true) + (c.Dividing-1)*c.Share(false)
 		require.True(t, c.Fits(), c)
 		require.GreaterOrEqual(t, c.Allowed-used, c.Allowed/5, c)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // sqlFolders are the folders of the module that have statements.
-var sqlFolders = []string{"pg", "broker", "feature", "api", "internal"}
+var sqlFolders = []string{"pg", "broker", "feature", "api", "internal", "feature/admin/store", "feature/spool/store"}
 
 // FileNames maps the first line of each .sql file to its name. Variants of a statement differ only in later lines.
 func FileNames(t testing.TB) map[string]string {

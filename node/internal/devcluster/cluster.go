@@ -23,6 +23,7 @@ import (
 	"waggle/feature/connector"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
+	"waggle/pg/cluster"
 	"waggle/pg/local"
 )
 
@@ -419,7 +420,7 @@ func (d *Cluster) stop() error {
 
 // writeFile says where everything is, once all of it answers.
 func (d *Cluster) writeFile(ctx context.Context) error {
-	rows, err := d.db.LiveBrokers(ctx)
+	rows, err := cluster.LiveBrokers(ctx, d.db)
 	if err != nil {
 		return fmt.Errorf("read registry: %w", err)
 	}

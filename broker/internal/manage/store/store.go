@@ -1,4 +1,5 @@
-// Package store holds the SQL that keeps the identity of a replayed job, and forgets the steps of a restarted one.
+// Package store holds the SQL that selects and deletes dead letters, and lists groups. It also keeps the identity of a
+// replayed job, and forgets the steps of a restarted one.
 package store
 
 import (

@@ -13,21 +13,21 @@
   test: TestCopyChecks/concurrent
 
 - name: the paused list has other tenants' queues
-  file: pg/sql/admin/list_paused.sql
+  file: feature/admin/store/list_paused.sql
   old: "q.tenant = $1"
   new: "$1::uuid is not null"
   package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 
 - name: dead letters of other tenants are counted
-  file: pg/sql/admin/dead_letters_by_queue.sql
+  file: feature/admin/store/dead_letters_by_queue.sql
   old: "q.tenant = $1"
   new: "$1::uuid is not null"
   package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 
 - name: another tenant's Kafka members are listed
-  file: pg/sql/kafka/kafka_member_list.sql
+  file: feature/admin/store/kafka_member_list.sql
   old: "k.tenant = $1"
   new: "$1::uuid is not null"
   package: api/dashboard
@@ -62,7 +62,7 @@
   test: TestSearchesAndGroupStatesStayWithinTheTenantAndTheirLimits
 
 - name: open messages are listed for another tenant
-  file: pg/sql/admin/open_view_group.sql
+  file: feature/admin/store/open_view_group.sql
   old: q.tenant = $1
   new: $1::uuid is not null
   package: feature/admin
@@ -76,7 +76,7 @@
   test: TestOpenMessageRoutesUseTheTenantOfTheRequest
 
 - name: a group is described for another tenant
-  file: pg/sql/admin/describe_group.sql
+  file: feature/admin/store/describe_group.sql
   old: where q.tenant = $1
   new: where $1::uuid is not null
   package: feature/admin
@@ -104,7 +104,7 @@
   test: TestExportAndApply
 
 - name: another tenant's groups are exported
-  file: pg/sql/catalog/groups_after.sql
+  file: broker/internal/manage/store/groups_after.sql
   old: "q.tenant = $1"
   new: "(true or q.tenant = $1)"
   package: cli
@@ -154,8 +154,8 @@
 
 - name: pending counts and searches reach other tenants
   file: feature/admin/pending.go
-  old: "r.db.ListQueues(ctx, tenant, given(name))"
-  new: "r.db.ListAllQueues(ctx)"
+  old: "store.ListQueues(ctx, r.db, tenant, given(name))"
+  new: "store.ListAllQueues(ctx, r.db)"
   package: api/dashboard
   test: TestDashboardManagesQueuesAndGroups
 

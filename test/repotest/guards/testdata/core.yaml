@@ -13,7 +13,7 @@
   test: TestLookupsStayWithinTheTenant
 
 - name: a version scan reads the partitions of another tenant
-  file: pg/sql/admin/versions_positions.sql
+  file: feature/admin/store/versions_positions.sql
   old: where queue_id = $1 and id >= $2
   new: where id >= $2
   package: feature/admin
@@ -69,10 +69,10 @@
   test: TestRedeliveryReviewNeedsTheCurrentLease
 
 - name: a stale spool checkpoint is accepted
-  file: pg/sql/spool/spool_advance.sql
+  file: feature/spool/store/spool_advance.sql
   old: where s.value ->> 'stored' = $2::text
   new: where true
-  package: pg
+  package: feature/spool/store
   test: TestSpoolCheckpointIsFenced
 
 - name: the fence without WAL functions takes no lock

@@ -1,5 +1,5 @@
 - name: a fetch reads another tenant's queue
-  file: pg/sql/log/read_logs.sql
+  file: broker/internal/logread/store/read_logs.sql
   old: q.tenant = any (array[$1::uuid]) and q.name = i.queue order by q.tenant
   new: $1::uuid is not null and q.name = i.queue
   package: api/kafka

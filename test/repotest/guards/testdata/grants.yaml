@@ -153,105 +153,105 @@
   test: TestEveryRouteNeedsItsGrant
 
 - name: "pg messages skips Manage of queues"
-  file: pg/messages.go
+  file: broker/internal/manage/store/dead_letters.go
   old: "grant.Require(ctx, grant.ToManage(queues[0])"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(queues[0])"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "admin dead_letters_by_queue lists every queue"
-  file: pg/sql/admin/dead_letters_by_queue.sql
+  file: feature/admin/store/dead_letters_by_queue.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin describe_group lists every queue"
-  file: pg/sql/admin/describe_group.sql
+  file: feature/admin/store/describe_group.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin list_dead_letters lists every queue"
-  file: pg/sql/admin/list_dead_letters.sql
+  file: feature/admin/store/list_dead_letters.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin list_groups lists every queue"
-  file: pg/sql/admin/list_groups.sql
+  file: feature/admin/store/list_groups.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin list_lagging lists every queue"
-  file: pg/sql/admin/list_lagging.sql
+  file: feature/admin/store/list_lagging.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin list_paused lists every queue"
-  file: pg/sql/admin/list_paused.sql
+  file: feature/admin/store/list_paused.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin list_queues lists every queue"
-  file: pg/sql/admin/list_queues.sql
+  file: feature/admin/store/list_queues.sql
   old: "is null or name like any"
   new: "is null or true or name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin message_mode lists every queue"
-  file: pg/sql/admin/message_mode.sql
+  file: feature/admin/store/message_mode.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin message_partitions lists every queue"
-  file: pg/sql/admin/message_partitions.sql
+  file: feature/admin/store/message_partitions.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "admin message_segments_by_time lists every queue"
-  file: pg/sql/admin/message_segments_by_time.sql
+  file: feature/admin/store/message_segments_by_time.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "stats partition_liveness lists every queue"
-  file: pg/sql/stats/partition_liveness.sql
+  file: feature/admin/store/partition_liveness.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "stats queue_metric_read lists every queue"
-  file: pg/sql/stats/queue_metric_read.sql
+  file: pg/metricrows/queue_metric_read.sql
   old: "is null or q.name like any"
   new: "is null or true or q.name like any"
   package: test/granttest
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "pg stream skips Consume of source"
-  file: pg/stream.go
+  file: broker/internal/txn/store/stream.go
   old: "grant.Require(ctx, grant.ToConsume(source, grant.EveryGroup)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToConsume(source, grant.EveryGroup)"
   package: test/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "pg trace skips Consume of queue"
-  file: pg/trace.go
+  file: pg/traces/traces.go
   old: "grant.Require(ctx, grant.ToConsume(queue, t.Group)"
   new: "grant.Require(grant.With(ctx, grant.All()), grant.ToConsume(queue, t.Group)"
   package: test/granttest

@@ -92,7 +92,7 @@
 - name: a lost ID is issued again
   file: pg/pool.go
   old: "Evict:  forgetLostWrites"
-  new: "Evict:   evictAllKafkaMembers"
+  new: "Evict:  evictAllKafkaMembers"
   package: broker
   test: TestARestoreUnderRunningBrokersKeepsTenantsApart
 

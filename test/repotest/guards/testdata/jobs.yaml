@@ -69,7 +69,7 @@
   test: TestOnlyItsOwnCancellationEndsADelayedJob
 
 - name: cancellations are counted for another tenant
-  file: pg/sql/admin/cancelled_counts.sql
+  file: feature/admin/store/cancelled_counts.sql
   old: "q.tenant = $1"
   new: "$1::uuid is not null"
   package: feature/admin

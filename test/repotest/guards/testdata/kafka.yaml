@@ -349,7 +349,7 @@
   test: TestRequestsThatReachTwoBrokersAtOnceCountOnce
 
 - name: a list shows another tenant's topics
-  file: pg/sql/catalog/list_topics.sql
+  file: broker/internal/topic/store/list_topics.sql
   old: "q.tenant = $1 and"
   new: "$1::uuid is not null and"
   package: api/kafka

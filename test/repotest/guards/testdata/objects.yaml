@@ -90,7 +90,7 @@
   test: TestAnUnreadableBodyStopsOnlyItsPartition
 
 - name: why checks the objects of another tenant
-  file: pg/sql/admin/delivery_queue.sql
+  file: feature/admin/store/delivery_queue.sql
   old: "where q.tenant = any (array[$1::uuid]) and"
   new: "where (q.tenant = $1 or true) and"
   package: broker

@@ -7,7 +7,7 @@
 
 - name: replay ignores a changed checkpoint
   file: feature/spool/store.go
-  old: return tx.AdvanceSpool(p.header.id, p.stored.String(), next.String())
+  old: return spoolstore.AdvanceSpool(ctx, tx, p.header.id, p.stored.String(), next.String())
   new: return nil
   package: feature/spool
   test: TestAnOutdatedCheckpointStoresNothing

@@ -69,7 +69,7 @@
   test: TestAWriteOnlyTokenReachesOnlyItsOwnTimers
 
 - name: a retry queue inherits another tenant's encryption
-  file: pg/sql/catalog/inherits_encryption.sql
+  file: broker/internal/commit/store/inherits_encryption.sql
   old: "q.tenant = o.tenant and "
   new: ""
   package: feature/timer

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	adminstore "waggle/feature/admin/store"
 	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
@@ -27,7 +28,7 @@ func Count(ctx context.Context, db *pg.DB, queue int64, group string, limit int)
 }
 
 // IsAt reports whether the message at this place is a suspended job of the group.
-func IsAt(ctx context.Context, db *pg.DB, group string, at pg.OffsetPlace) (bool, error) {
+func IsAt(ctx context.Context, db *pg.DB, group string, at adminstore.OffsetPlace) (bool, error) {
 	found, err := pg.Read(ctx, db, pgx.RowTo[bool], sql("is_at"), at.Partition, group, at.Offset)
 	return len(found) > 0 && found[0], err
 }
