@@ -29,11 +29,10 @@ type statement struct {
 
 // notChecked lists the paths whose SQL the product does not run as statements.
 var notChecked = map[string]string{
-	"bench":                           "benchmarks",
+	"cli/bench":                       "benchmarks",
 	"bin":                             "installed tools",
 	"clients":                         "copies of client/inbox/sql",
-	"codes":                           "queries that are suggested to operators",
-	"conformance":                     "tests",
+	"cli/codes":                       "queries that are suggested to operators",
 	"deploy":                          "scripts and tests",
 	"examples":                        "applications with their own tables",
 	"internal/testkit":                "fixtures",
