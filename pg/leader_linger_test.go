@@ -115,7 +115,7 @@ func TestEndLeaderSession(t *testing.T) {
 		other, err := pg.Open(b.ctx, pg.Config{URL: b.super})
 		require.NoError(t, err)
 		t.Cleanup(other.Close)
-		ended, err := other.EndLeaderSession(b.ctx, b.backend(), 2*lease/3)
+		ended, err := cluster.EndLeaderSession(b.ctx, other, b.backend(), 2*lease/3)
 		require.NoError(t, err)
 		require.True(t, ended)
 	})

@@ -554,3 +554,9 @@ func TestRetentionTakesASegmentThatWasRewrittenMeanwhile(t *testing.T) {
 	require.EqualValues(t, 1, b.runBehind(tx).Emptied)
 	require.Equal(t, "0:ids 10:body ", b.log())
 }
+
+func scan[T any](t *testing.T, tx pgx.Tx, sql string) (value T) {
+	t.Helper()
+	require.NoError(t, tx.QueryRow(t.Context(), sql).Scan(&value))
+	return value
+}
