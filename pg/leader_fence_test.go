@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/schema"
 )
 
 func TestFence(t *testing.T) {
@@ -59,7 +60,7 @@ func TestFence(t *testing.T) {
 	t.Run("refuses a build below the floor", func(t *testing.T) {
 		t.Parallel()
 		b := newReign(t)
-		b.exec("update waggle.gate set system_floor = 2")
+		b.exec("update waggle.gate set system_floor = $1", schema.BuildKnows+1)
 		require.ErrorIs(t, b.fenced.Do(b.ctx, write), pg.ErrFloor)
 		require.Zero(t, written(b))
 	})

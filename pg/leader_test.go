@@ -107,7 +107,7 @@ func TestLeaderSession(t *testing.T) {
 		b := newLock(t)
 		newer := "insert into waggle.broker (start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max) " +
 			"values (gen_random_uuid(), 'newer', '9', '', '', 1, $1, $2, 1, 1)"
-		for _, knows := range [][2]int{{2, 1}, {1, 2}} {
+		for _, knows := range [][2]int{{schema.BuildKnows + 1, 1}, {schema.BuildKnows, 2}} {
 			b.exec("delete from waggle.broker")
 			b.exec(newer, knows[0], knows[1])
 			first := b.dial("first", lease)
@@ -124,7 +124,7 @@ func TestLeaderSession(t *testing.T) {
 		}
 		for _, gone := range []string{"draining = true", "left_at = now()", "seen_at = now() - interval '31 seconds'", "system_knows = 1, record_knows = 1"} {
 			b.exec("delete from waggle.broker")
-			b.exec(newer, 2, 2)
+			b.exec(newer, schema.BuildKnows+1, 2)
 			b.exec("update waggle.broker set " + gone)
 			first := b.dial("first", lease)
 			won, _, _, err := first.TryLock(b.ctx, false)

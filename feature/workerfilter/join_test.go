@@ -195,7 +195,7 @@ func TestMarksEndWithTheirGroup(t *testing.T) {
 
 	fenced, _ := g.plane.Lead(t)
 	expire := func() int64 {
-		rows, _, err := Expire(t.Context(), g.registry.DB, fenced)
+		rows, _, err := Expire(t.Context(), fenced)
 		require.NoError(t, err)
 		return rows
 	}

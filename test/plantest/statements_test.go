@@ -39,6 +39,7 @@ var notChecked = map[string]string{
 	"pg/pgtest":                       "fixtures",
 	"pg/schema/print.go":              "a migration script for psql",
 	"pg/schema/sql/script_create.sql": "a migration script for psql",
+	"pg/schema/sql/script_floor.sql":  "a migration script for psql",
 	"pg/schema/sql/watch_client.sql":  "a DO block that changes a setting",
 	"pg/schema/steps":                 "migrations, which run once on older schemas",
 	"test":                            "tests",
