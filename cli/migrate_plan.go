@@ -21,7 +21,7 @@ const planTimeout, spoolsTimeout = 2 * time.Minute, 10 * time.Second
 // migratePlanCmd prints the steps of an upgrade or a rollback.
 type migratePlanCmd struct {
 	Migrator
-	To      string   `env:"-" placeholder:"RELEASE" help:"Release to go to, such as 0.5.0. Defaults to this build."`
+	To      string   `env:"-" placeholder:"RELEASE" help:"Release to go to, such as 0.7.0. Defaults to this build."`
 	Rolling bool     `env:"-" help:"Count downtime as an obstacle, for a script that replaces one broker at a time."`
 	URL     []string `name:"url" sep:"," default:"http://127.0.0.1:6632" help:"Brokers, to check spools and access."`
 	Token   string   `secret:"" help:"Admin token, to check the spools and the settings for JWTs."`

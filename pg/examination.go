@@ -81,8 +81,6 @@ type ServerState struct {
 	Connected      int
 	// SharedBuffers is in bytes.
 	SharedBuffers int64
-	// ShortTimeouts are settings of the role that end the statements of brokers, as "name = value".
-	ShortTimeouts []string
 }
 
 // Server describes the server.

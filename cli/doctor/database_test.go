@@ -71,7 +71,6 @@ func TestWhatIsWrongInADatabase(t *testing.T) {
 		text       string
 	}{
 		"not-durable":         {[]string{fmt.Sprintf(here, "synchronous_commit = off")}, "synchronous_commit is off"},
-		"short-timeouts":      {[]string{fmt.Sprintf(here, "statement_timeout = ''5s''")}, "statement_timeout = 5000 ms"},
 		"encoding-incomplete": {[]string{fmt.Sprintf(here, "client_encoding = WIN1252")}, "WIN1252"},
 		"database-unfit":      {[]string{fmt.Sprintf(here, "default_transaction_read_only = on")}, "read-only for this role"},
 		"connections-used-up": {

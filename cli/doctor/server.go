@@ -52,16 +52,13 @@ func server(f *Facts) []Finding {
 	for _, name := range d.Server.Off {
 		switch name {
 		case "synchronous_commit":
-			out = append(out, found("not-durable", "%s is off: brokers before 0.3.0 inherit it and may lose acknowledged messages if the server crashes", name))
+			const format = "%s is off: brokers override it, but a crash can lose an application's outbox rows"
+			out = append(out, found("not-durable", format, name))
 		case "fsync", "full_page_writes":
 			out = append(out, found("not-durable", "%s is off: acknowledged messages may be lost if the server crashes", name))
 		default:
 			out = append(out, found("autovacuum-off", "%s is off: dead rows accumulate and performance degrades", name))
 		}
-	}
-	if len(d.Server.ShortTimeouts) > 0 {
-		out = append(out, found("short-timeouts", "the role's sessions have %s: statements of brokers up to 0.2.0 may be cancelled",
-			strings.Join(d.Server.ShortTimeouts, ", ")))
 	}
 	if d.EncodingProblem != "" {
 		finding := found("encoding-incomplete", "%s", d.EncodingProblem)

@@ -87,12 +87,6 @@ var table = []Kind{
 		"Enable autovacuum and track_counts in postgresql.conf, then reload.",
 	},
 	{
-		"short-timeouts", Warning,
-		"The role's `statement_timeout`, `transaction_timeout` or `idle_in_transaction_session_timeout` is " +
-			"between 0 and 30 s. Brokers override it.",
-		"Set it to 0 for the role (alter role ... set ...): waggle applies its own timeouts.",
-	},
-	{
 		"encoding-incomplete",
 		Warning,
 		"The client or server encoding is not UTF8. It rejects some names, or a restored dump would change them.",

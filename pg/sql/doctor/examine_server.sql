@@ -8,8 +8,4 @@ select clock_timestamp(),
   current_setting('max_connections')::int,
   current_setting('superuser_reserved_connections')::int + coalesce(current_setting('reserved_connections', true), '0')::int,
   (select sum(numbackends)::int from pg_stat_database),
-  pg_size_bytes(current_setting('shared_buffers')),
-  array(select name || ' = ' || reset_val || ' ms' from pg_settings
-        where case when name in ('statement_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout')
-                   then reset_val::bigint between 1 and 30000 else false end
-        order by name)
+  pg_size_bytes(current_setting('shared_buffers'))
