@@ -93,7 +93,7 @@ check: ## Formatting, vet, staticcheck, golangci-lint on new lines, tidy module 
 # One package at a time, because two of them write to the same page.
 docs: postgres ## Rewrite the generated pages and tables of the manual from the code.
 	$(GO) test -vet=off ./cli/codes ./cli/doctor -run '^TestDocument$$' -update
-	UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 ./broker ./broker/internal/options ./api ./cli -run '^TestReferenceOf'
+	UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 ./broker/internal/options ./api ./cli -run '^TestReferenceOf'
 	UPDATE_DOCS=1 WAGGLE_TEST_LONG=1 $(GO) test -C test -vet=off ./repotest -update -update-docs \
 		-run '^TestReferenceOf|^TestTheGridsOf|^TestAlertRules$$/the_documents'
 
