@@ -266,12 +266,12 @@ func (n *Node) openDatabase(ctx context.Context) error {
 		}
 		if len(result.Applied) > 0 {
 			n.logger.Info("schema applied", zap.Int("before", result.Before), zap.Int("after", result.After))
-			n.db.Pool().Reset() // the earlier connections have skipped the checks whose tables were missing
 		}
 	}
 	if err := n.checkGate(ctx); err != nil {
 		return err
 	}
+	n.db.RepeatSkippedChecks()
 	if err := n.checkShape(ctx); err != nil {
 		return err
 	}

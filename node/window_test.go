@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -75,6 +76,13 @@ func TestARunningBrokerWritesNothingToARestoredEarlierSchema(t *testing.T) {
 			m := testkit.StartCluster(t, database.URL, 1, "WAGGLE_SPOOL_DIR="+t.TempDir())[0]
 			require.Contains(t, pushPayload(t, m, "1").Body, `"queued"`)
 
+			// A restore can deadlock with the builds of indexes that follow the migration.
+			conn := testkit.ConnectTo(t, database.URL)
+			testkit.Eventually(t, "the leader has built the indexes", func() bool {
+				absent, err := schema.AbsentIndexes(t.Context(), conn)
+				return err == nil && len(absent) == 0
+			})
+
 			output, err := backup.Restore()
 			require.NoError(t, err, output)
 			const push = `{"items":[{"queue":"q","payload":2}]}`
@@ -82,7 +90,6 @@ func TestARunningBrokerWritesNothingToARestoredEarlierSchema(t *testing.T) {
 			require.Equal(t, exitGate, m.ExitCode(t, testkit.Timeout), m.Log)
 			require.Contains(t, m.Log.Tail(1), schema.CodeDatabaseOlder)
 			var queues int
-			conn := testkit.ConnectTo(t, database.URL)
 			require.NoError(t, conn.QueryRow(t.Context(), "select count(*) from waggle.queue").Scan(&queues))
 			require.Zero(t, queues)
 
@@ -97,4 +104,38 @@ func TestARunningBrokerWritesNothingToARestoredEarlierSchema(t *testing.T) {
 			require.Equal(t, want, testkit.PayloadsByKey(stored)[""])
 		})
 	}
+}
+
+func TestABrokerThatWaitsForAnothersMigrationChecksTheRestore(t *testing.T) {
+	t.Parallel()
+	database := createdAt(t, migration.OpenMessages-1)
+	conn := testkit.ConnectTo(t, database.URL)
+	backup := testkit.BackUp(t, database)
+	testkit.RunSQL(t, conn, `insert into waggle.log_start (partition_id, live_offset) values (1, 5);
+		create schema reports;
+		create view reports.starts as select live_offset from waggle.log_start`)
+	backup.RestoreWithErrors("")
+
+	// This lock holds up the migration until the broker has connected.
+	tx, err := testkit.ConnectTo(t, database.URL).Begin(t.Context())
+	require.NoError(t, err)
+	_, err = tx.Exec(t.Context(), "lock table waggle.consumer_group in access share mode")
+	require.NoError(t, err)
+	applied := make(chan error, 1)
+	go func() {
+		_, err := schema.Apply(t.Context(), database.URL, schema.Options{Build: "test"})
+		applied <- err
+	}()
+	testkit.AwaitSQL(t, conn, `exists (select from pg_locks l join pg_database d on d.oid = l.database
+		where l.locktype = 'advisory' and d.datname = current_database())`)
+
+	// Without this setting, the broker would open another connection to count the API keys.
+	m := testkit.NewMember(t, "broker", database.URL, "WAGGLE_ALLOW_ANONYMOUS=true")
+	m.Launch(t)
+	m.Log.Await(t, "waiting for another session that applies the schema")
+	require.NoError(t, tx.Commit(t.Context()))
+	require.NoError(t, <-applied)
+
+	require.Equal(t, exitDatabase, m.ExitCode(t, testkit.Timeout), m.Log)
+	require.Contains(t, m.Log.Tail(1), "a restore has failed to replace the tables log_start")
 }

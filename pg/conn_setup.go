@@ -90,6 +90,14 @@ func (d *DB) prepareWrites(ctx context.Context, conn *pgx.Conn) error {
 	return d.enterEpoch(ctx, conn)
 }
 
+// RepeatSkippedChecks replaces the connections if they were opened on a schema that lacked the tables for their checks.
+// A starting broker calls it once the schema is migrated, by whichever process, and before ConfirmServer.
+func (d *DB) RepeatSkippedChecks() {
+	if !d.epochs.Entered(d.newestServer().epochIdentity()) {
+		d.resetPools()
+	}
+}
+
 // checkRestore refuses a database in which a restore has replaced only some tables of the log. One that brokers have
 // used since then passes, because refusing it would undo nothing.
 func (d *DB) checkRestore(ctx context.Context, conn *pgx.Conn) error {
