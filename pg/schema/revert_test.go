@@ -82,3 +82,25 @@ func TestDownRefusesAPausedTaskBeforeItChangesAnything(t *testing.T) {
 	require.ErrorContains(t, err, `task "shop.resize"`)
 	require.Equal(t, schema.BuildKnows, one[int](t, conn, "select max(version) from waggle.schema_step"))
 }
+
+func TestDownStopsAtAPauseThatArrivesAfterItsCheck(t *testing.T) {
+	t.Parallel()
+	steps := schema.Steps()
+	routing := &steps[migration.TaskRouting-1]
+	pause := schema.Statement{Text: "insert into waggle.task (queue_id, name, paused) values (1, 'resize', true)"}
+	routing.Down = append([]schema.Statement{pause}, routing.Down...)
+	m := &migrating{T: t, db: pgtest.New(t, pgtest.Finalized()), options: schema.Options{Build: "test", Steps: steps}}
+	m.m = m.open()
+	conn := open(t, m.db.URL)
+	execute(t, conn, addApp)
+	floor := m.status().Database.Floor
+
+	_, err := m.m.Down(t.Context(), migration.TaskRouting-1)
+	require.ErrorAs(t, err, new(*schema.RefusedError))
+	require.ErrorContains(t, err, "run `waggle migrate up` first: task 'resize' of queue 'shop.normal'")
+	require.Equal(t, floor, m.status().Database.Floor, "earlier builds stay locked out")
+	require.True(t, one[bool](t, conn, "select paused from waggle.task"))
+
+	m.up(0)
+	m.requireVersion(schema.BuildKnows, floor)
+}
