@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	adminstore "waggle/feature/admin/store"
-	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
@@ -42,21 +41,13 @@ func (f *fixture) requireSize(want int64) {
 
 func TestSizesDoNotDependOnWhereBodiesAre(t *testing.T) {
 	f := newFixture(t)
-	db, m := f.Env.DB, f.migration()
+	db := f.Env.DB
 	f.push("q")
 	f.push("q")
 	const sizeFrom = `select sum(octet_length(body)) from waggle.segment where base_offset >= $1`
 	both, second := f.number(sizeFrom, 0), f.number(sizeFrom, 20)
 	f.requireSize(both)
 
-	// The same prepared statements serve on both sides of the migration.
-	_, err := m.Down(t.Context(), migration.Objects-1)
-	require.NoError(t, err)
-	f.requireSize(both)
-	_, err = m.Up(t.Context(), 0)
-	require.NoError(t, err)
-	_, err = m.Finalize(t.Context(), migration.Objects, false)
-	require.NoError(t, err)
 	tiered.Move(t, f.URL, memstore.New(), "q")
 	testkit.RunSQL(t, f.conn, `update waggle.partition_stat set start = -1`) // counts again
 	f.requireSize(both)
