@@ -51,6 +51,10 @@ def refuse(request):
         request.reply(400, {"error": "refused"})
 
 
+def last_write(server):
+    return [request.body for request in server.requests if request.body != b'{"items":[]}'][-1]
+
+
 def assert_original(body):
     def forms(text):
         return [text, base64.b64encode(text), base64.b64encode(b'["%b"]' % text)]
@@ -68,7 +72,7 @@ async def test_arguments_may_change_before_a_call_is_awaited(call, kind):
         with pytest.raises(InvalidRequestError, match="refused"):
             await task
 
-    assert_original(server.requests[-1].body)
+    assert_original(last_write(server))
 
 
 @pytest.mark.parametrize(("call", "kind"), CASES)
@@ -86,7 +90,7 @@ async def test_arguments_may_change_after_a_blocking_call_is_interrupted(call, k
             await asyncio.to_thread(run_on_loop, *interrupted.call_args.args)
         await asyncio.to_thread(client.close)
 
-    assert_original(server.requests[-1].body)
+    assert_original(last_write(server))
 
 
 async def test_outbox_arguments_may_change_before_the_call_is_awaited(database_url):

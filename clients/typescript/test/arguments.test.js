@@ -51,7 +51,7 @@ test("arguments may change before a call is awaited", async (t) => {
       overwrite();
 
       assert.match((await failure(result)).message, /refused/);
-      assertOriginal(server.requests.at(-1).body);
+      assertOriginal(server.requests.findLast(({ body }) => body.items?.length !== 0).body);
     }
   }
 });
