@@ -151,9 +151,3 @@ func TestBrokersThatFindACopyAtOnceAgreeOnOneIdentity(t *testing.T) {
 	}
 	require.Equal(t, 1, said)
 }
-
-func execDB(t *testing.T, db *pg.DB, sql string, args ...any) {
-	t.Helper()
-	_, err := db.Pool().Exec(t.Context(), sql, args...)
-	require.NoError(t, err)
-}

@@ -155,5 +155,8 @@ func TestDownKeepsDataThatArrivesAfterItsCheck(t *testing.T) {
 	err = <-done
 	require.Equal(t, []string{"replayed-jobs"}, lossNames(t, err))
 	require.ErrorContains(t, err, "stopped midway")
+
+	_, err = m.Up(t.Context(), 0)
+	require.NoError(t, err)
 	require.Equal(t, 1, one[int](t, conn, "select count(*) from waggle.replayed_job"))
 }

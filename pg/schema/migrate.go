@@ -416,7 +416,12 @@ func (m *Migration) Down(ctx context.Context, target int, accepted ...string) (R
 	}
 	result.After = target
 	for _, step := range slices.Backward(above) {
-		if err := a.revert(ctx, step, accepted, &result); err != nil {
+		err := a.revert(ctx, step, accepted, &result)
+		if errors.As(err, new(*RefusedError)) {
+			result.After = min(step.Version, at.current)
+			return result, errors.Join(err, a.stopAt(ctx, result.After))
+		}
+		if err != nil {
 			return result, err
 		}
 		if step.Version <= at.current {

@@ -74,6 +74,28 @@ func (a *applier) revert(ctx context.Context, step Step, accepted []string, resu
 	return nil
 }
 
+// stopAt records the steps up to version again, and holds the schema there. It follows a downgrade that was refused
+// before it touched them. Otherwise the next upgrade would take their tables for leftovers, and empty them.
+func (a *applier) stopAt(ctx context.Context, version int) error {
+	err := pgx.BeginFunc(ctx, a.conn, func(tx pgx.Tx) error {
+		for _, step := range upTo(a.options.Steps, version) {
+			if step.Scope != System {
+				continue
+			}
+			_, err := tx.Exec(ctx, sqlText("record_step"), step.Scope, step.Version, step.Name, a.options.Build)
+			if err != nil {
+				return err
+			}
+		}
+		_, err := tx.Exec(ctx, sqlText("hold_write"), version)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("record that the schema stays at step %d: %w", version, err)
+	}
+	return nil
+}
+
 // staysInPlace reports whether Down leaves a step's tables alone. Grants and policies belong to the table itself and
 // would be lost with it, so an additive step is left in place if one of its tables has any.
 func staysInPlace(step Step, attachments map[string]string) bool {

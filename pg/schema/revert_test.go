@@ -103,4 +103,5 @@ func TestDownStopsAtAPauseThatArrivesAfterItsCheck(t *testing.T) {
 
 	m.up(0)
 	m.requireVersion(schema.BuildKnows, floor)
+	require.Equal(t, 1, one[int](t, conn, "select count(*) from waggle.task where paused"))
 }
