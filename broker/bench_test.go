@@ -14,6 +14,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/pg"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 // BenchmarkPush is for profiles: go test -bench Push -cpuprofile cpu.out ./broker. Ratios come from `waggle bench`.
@@ -53,7 +54,8 @@ func benchBroker(b *testing.B) *Broker {
 	ids, err := wireid.NewCodec([]byte("test"))
 	require.NoError(b, err)
 	db, err := pg.Open(context.Background(), pg.Config{
-		URL: pgtest.New(b).URL, ApplicationName: "waggle bench", MaxConns: 12, Knows: pg.Knows{System: 1, Record: 1},
+		URL: pgtest.New(b).URL, ApplicationName: "waggle bench", MaxConns: 12,
+		Knows: pg.Knows{System: schema.BuildNeeds, Record: 1},
 	})
 	require.NoError(b, err)
 	broker := New(Config{DB: db, IDs: ids, Logger: zap.NewNop(), Registerer: prometheus.NewRegistry(), Lanes: 2})

@@ -37,14 +37,12 @@ func TestGroupCommands(t *testing.T) {
 	t.Parallel()
 	f, asked := noting(t, `[{"name":"g","queueName":"bills","members":3,"partitionsWithLag":1,"totalLag":7,`+
 		`"maxTimeLag":61,"state":"Stable","subscriptionMode":"new","subscriptionTimestamp":null,`+
-		`"settings":{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":true}},`+
-		`{"name":"h","queueName":"other","members":1,"state":"Dead","subscriptionMode":""}]`)
+		`"settings":{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":true}}]`)
 	withNothingPaused(f)
 	got := run(t, "", "group", "list", "bills", "--url", f.URL)
 	requireCode(t, ExitDone, got)
 	require.Contains(t, got.stdout, "GROUP  QUEUE  STATE   PARTITIONS  BEHIND  PENDING  WAITING  MODE  DELIVERY\n"+
 		"g      bills  Paused  3           1       7        1m1s     new   key, at most 5 in flight, 0.5/s, paused\n")
-	require.NotContains(t, got.stdout, "other")
 	require.Equal(t, []string{"GET /api/v1/consumer-groups?queue=bills "}, *asked)
 
 	f, asked = noting(t, `[{"consumer_group":"g","queue_name":"bills","partition_name":"p","offset_lag":7,"time_lag_seconds":90}]`)

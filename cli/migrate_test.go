@@ -77,7 +77,7 @@ func TestMigrateLooksAndMoves(t *testing.T) {
 	require.NoError(t, err)
 	got = migrate(ExitRefused, "down", "--target-version", "1")
 	require.Regexp(t, `^broker-7 \(version 0.1.0, needs step 10, seen \d+ s ago\)\n$`, got.stdout)
-	require.Contains(t, got.stderr, "cannot be undone")
+	require.Contains(t, got.stderr, "only to step 27")
 	got = migrate(ExitUsage, "down", "--target-version", "999")
 	require.Contains(t, got.stderr, "this build has no step 999")
 	got = migrate(ExitUsage, "down")

@@ -20,6 +20,7 @@ import (
 	"waggle/internal/testkit"
 	"waggle/leader"
 	"waggle/pg"
+	"waggle/pg/schema"
 )
 
 // candidateVariable makes this test binary a candidate: a process that campaigns as a broker does, and whose only job
@@ -87,7 +88,6 @@ func (c *candidate) run(text string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	knows := pg.Knows{System: 1, Record: 1}
 	var err error
 	if c.db, err = pg.Open(ctx, pg.Config{URL: c.settings.JobURL, ApplicationName: "candidate " + c.settings.Name, Knows: knows}); err != nil {
 		return err
@@ -216,3 +216,5 @@ func (c *candidate) say(r report) {
 		os.Exit(1)
 	}
 }
+
+var knows = pg.Knows{System: schema.BuildNeeds, Record: 1}

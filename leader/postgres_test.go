@@ -65,7 +65,7 @@ func (c *cluster) start(name, url string, hint func(), work func(context.Context
 			}
 
 			session, err := pg.DialLeader(ctx, pg.LeaderConfig{
-				URL: url, Name: name, StartID: b.startID, ClusterID: c.id, Lease: c.lease, Knows: pg.Knows{System: 1, Record: 1},
+				URL: url, Name: name, StartID: b.startID, ClusterID: c.id, Lease: c.lease, Knows: knows,
 			})
 			if err != nil {
 				return nil, err
@@ -216,7 +216,7 @@ func TestElectorsOnPostgres(t *testing.T) {
 	t.Run("a job in flight when leadership is lost commits nothing", func(t *testing.T) {
 		t.Parallel()
 		c := newCluster(t)
-		db, err := pg.Open(t.Context(), pg.Config{URL: c.url, Knows: pg.Knows{System: 1, Record: 1}})
+		db, err := pg.Open(t.Context(), pg.Config{URL: c.url, Knows: knows})
 		require.NoError(t, err)
 		t.Cleanup(db.Close)
 		results, inside := make(chan error, 1), make(chan struct{})
@@ -278,7 +278,7 @@ func TestElectorsOnPostgres(t *testing.T) {
 func TestRunnerOnPostgres(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	db, err := pg.Open(t.Context(), pg.Config{URL: c.url, Knows: pg.Knows{System: 1, Record: 1}})
+	db, err := pg.Open(t.Context(), pg.Config{URL: c.url, Knows: knows})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	runner, err := leader.NewRunner(zaptest.NewLogger(t), prometheus.NewRegistry())

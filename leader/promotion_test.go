@@ -65,7 +65,7 @@ func TestLeaderAfterAPromotion(t *testing.T) {
 // candidate itself may be elected again before its job tries that term.
 func (f *failover) requireLastWriterIsFenced() {
 	f.Helper()
-	db, err := pg.Open(f.Context(), pg.Config{URL: f.db.URL, Knows: pg.Knows{System: 1, Record: 1}})
+	db, err := pg.Open(f.Context(), pg.Config{URL: f.db.URL, Knows: knows})
 	require.NoError(f, err)
 	defer db.Close()
 

@@ -41,7 +41,7 @@ func TestAnotherApplicationHoldsTheKey(t *testing.T) {
 		Dial: func(ctx context.Context) (leader.Session, error) {
 			session, err := pg.DialLeader(ctx, pg.LeaderConfig{
 				URL: database.URL, Name: "ours", StartID: uuid.New(), ClusterID: clusterID, Lease: longLease,
-				Knows: pg.Knows{System: 1, Record: 1},
+				Knows: knows,
 			})
 			if err != nil {
 				return nil, err

@@ -17,6 +17,7 @@ import (
 	"waggle/mesh"
 	"waggle/pg"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 func TestLeaderGone(t *testing.T) {
@@ -111,7 +112,7 @@ func TestEndLingeringLeader(t *testing.T) {
 			startID := uuid.New()
 			session, err := pg.DialLeader(t.Context(), pg.LeaderConfig{
 				URL: database.URL, Name: "first", StartID: startID, Lease: time.Hour,
-				Knows: pg.Knows{System: 1, Record: 1},
+				Knows: pg.Knows{System: schema.BuildNeeds, Record: 1},
 			})
 			require.NoError(t, err)
 			t.Cleanup(session.Close)

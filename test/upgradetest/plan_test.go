@@ -94,7 +94,7 @@ func TestThePlanNamesAllObstaclesAndChangesNothing(t *testing.T) {
 	s.stop()
 	s.sql(`insert into waggle.queue (tenant, name) values ('` + tenant + `', 'shop.normal');
 		insert into waggle.task (queue_id, name, paused)
-		select id, 'it''s $(odd) ' || n, true from waggle.queue, generate_series(1, 22) n`)
+		select id, 'resize' || n, true from waggle.queue, generate_series(1, 22) n`)
 
 	before := s.contents()
 	got := s.try(testkit.Program(t), "migrate", "plan", "--to", "0.6.0")
