@@ -51,6 +51,15 @@ func TestAPushThatWaitsThroughAFailoverKeepsToItsQueue(t *testing.T) {
 	standby.Promote()
 	there := tb.database.On(standby.Server)
 	other := tb.addAt(there, quiet)
+	tb.configure(other, "theirs", map[string]any{"leaseTime": 60})
+
+	// The first broker on the new server has skipped the lost IDs. The push must be safe without that.
+	conn, err := pgtest.Connect(t.Context(), there)
+	require.NoError(t, err)
+	const rewind = "select setval(pg_get_serial_sequence('waggle.partition', 'id'), $1, false)"
+	_, err = conn.Exec(t.Context(), rewind, lost.ID)
+	require.NoError(t, err)
+	require.NoError(t, conn.Close(t.Context()))
 	tb.push(other, "theirs", "y", 100, 101)
 	made := cachedPartition(other, "theirs", "y")
 	require.Equal(t, lost.ID, made.ID, "this is about an id that is given twice")
