@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -124,20 +123,6 @@ func (s *site) call(method, path, format string, args ...any) string {
 	response := s.request(method, path, format, args...)
 	require.Less(s, response.Status, http.StatusMultipleChoices, "%s: %s", path, response.Body)
 	return response.Body
-}
-
-// push sends one message to the queue q. Each of its further fields begins with a comma.
-func (s *site) push(fields string) {
-	s.Helper()
-	require.NotContains(s, s.call("POST", "push", `{"items":[{"queue":"q","payload":1%s}]}`, fields), "failed")
-}
-
-// pop completes the messages of the queue q that have come, and returns the response.
-func (s *site) pop() string { return s.call("GET", "pop/queue/q?autoAck=true&batch=100", "") }
-
-func (s *site) awaitMessage() {
-	s.Helper()
-	testkit.Eventually(s, "a message arrives", func() bool { return strings.Contains(s.pop(), "transactionId") })
 }
 
 func (s *site) sql(statement string) { testkit.RunSQL(s, s.conn, statement) }
