@@ -83,7 +83,8 @@ func (s *clusterHandlers) showSchema(x *web.Exchange) {
 	x.Show(http.StatusOK, status, nil)
 }
 
-// appendSpool adds the "spool" field to an open object, if there is a spool. File names and reasons are left to showSpool.
+// appendSpool adds the "spool" field to an open object, if there is a spool. File names and reasons are left to
+// showSpool.
 func (s *clusterHandlers) appendSpool(dst []byte) []byte {
 	if s.spool == nil {
 		return dst

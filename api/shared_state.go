@@ -18,8 +18,8 @@ type sharedStateHandlers struct {
 	serverID  string
 }
 
-// showExchange is GET /internal/api/shared-state/stats and /internal/api/inter-instance/stats. sequence_rejections is 0:
-// sequence numbers detect lost frames, and never cause a rejection.
+// showExchange is GET /internal/api/shared-state/stats and /internal/api/inter-instance/stats. sequence_rejections is
+// 0: sequence numbers detect lost frames, and never cause a rejection.
 func (s *sharedStateHandlers) showExchange(x *web.Exchange) {
 	stats := s.cluster.Exchange()
 	x.Answer(http.StatusOK, func(dst []byte) []byte {

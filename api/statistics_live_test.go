@@ -53,7 +53,8 @@ func (l *live) flushActivity() {
 	for i, b := range l.brokers {
 		err := metricrows.WriteMetrics(l.Context(), l.db, []string{"b1", "b2"}[i], b.TakeActivity(),
 			metricrows.BrokerActivity{
-				Samples: 1, CPUUser: time.Second, CPUSystem: time.Second, Elapsed: time.Minute, Memory: 64 << 20, PoolSize: 8, PoolIdle: 6,
+				Samples: 1, CPUUser: time.Second, CPUSystem: time.Second, Elapsed: time.Minute,
+				Memory: 64 << 20, PoolSize: 8, PoolIdle: 6,
 			})
 		require.NoError(l, err)
 	}

@@ -35,7 +35,11 @@ func TestMembersOfTheMeshAreShownWithWhatMayBeWrong(t *testing.T) {
 		hint      string
 		confirmed bool
 	}{
-		"alive": {seen(mesh.StateAlive), fromDatabase, new(row(other, "b", fromDatabase)), []string{"ours"}, "alive", "", true},
+		"alive": {
+			seen(mesh.StateAlive), fromDatabase, new(row(other, "b", fromDatabase)),
+			[]string{"ours"},
+			"alive", "", true,
+		},
 		"behind": {seen(mesh.StateAlive), fromDatabase, new(row(other, "b",
 			pgcluster.HeldKeys{Source: pgcluster.KeysFromDatabase, Ring: 2})), []string{"ours"}, "alive", "", false},
 		"an older build": {
@@ -43,11 +47,28 @@ func TestMembersOfTheMeshAreShownWithWhatMayBeWrong(t *testing.T) {
 			[]string{"ours"},
 			"alive", "", false,
 		},
-		"left":                  {seen(mesh.StateLeft), fromDatabase, nil, []string{"ours"}, "left", "", false},
-		"dead":                  {seen(mesh.StateDead), fromDatabase, nil, []string{"ours"}, "dead", "without a graceful shutdown", false},
-		"dead here, live there": {seen(mesh.StateDead), fromDatabase, new(row(other, "b", fromDatabase)), []string{"ours"}, "dead", firewall, true},
-		"suspect":               {seen(mesh.StateSuspect), fromDatabase, new(row(other, "b", fromDatabase)), []string{"ours"}, "suspect", firewall, true},
-		"never heard":           {alone, fromDatabase, new(row(other, "b", fromDatabase)), []string{"ours"}, "unheard", firewall, true},
+		"left": {seen(mesh.StateLeft), fromDatabase, nil, []string{"ours"}, "left", "", false},
+		"dead": {
+			seen(mesh.StateDead), fromDatabase, nil,
+			[]string{"ours"},
+			"dead",
+			"without a graceful shutdown", false,
+		},
+		"dead here, live there": {
+			seen(mesh.StateDead), fromDatabase, new(row(other, "b", fromDatabase)),
+			[]string{"ours"},
+			"dead", firewall, true,
+		},
+		"suspect": {
+			seen(mesh.StateSuspect), fromDatabase, new(row(other, "b", fromDatabase)),
+			[]string{"ours"},
+			"suspect", firewall, true,
+		},
+		"never heard": {
+			alone, fromDatabase, new(row(other, "b", fromDatabase)),
+			[]string{"ours"},
+			"unheard", firewall, true,
+		},
 		"never heard, older build": {
 			alone, fromDatabase, new(row(other, "b", pgcluster.HeldKeys{})),
 			[]string{"ours"},

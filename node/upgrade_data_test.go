@@ -76,7 +76,8 @@ func (h plainHTTP) messages(u upgrade, database string) (check func()) {
 	push(2)
 	push(3)
 	if u.release.RecordKnows > 1 {
-		moved := migrate(h.t, u.old, database, "queue", "up", "q", "--target-version", fmt.Sprint(u.release.RecordKnows))
+		moved := migrate(h.t, u.old, database, "queue", "up", "q", "--target-version",
+			fmt.Sprint(u.release.RecordKnows))
 		require.Zero(h.t, moved.code, moved.stderr)
 	}
 	push(4)

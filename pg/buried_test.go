@@ -24,7 +24,8 @@ func TestDeadLettersOfAMessageAreFoundByIndex(t *testing.T) {
 	conn, err := pgtest.Connect(t.Context(), database.URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
-	_, err = conn.Exec(t.Context(), `insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id, payload, error, retry_count, pushed_at)
+	_, err = conn.Exec(t.Context(), `insert into waggle.dead_letter (queue_id, partition_id, group_name,
+		record_offset, message_id, transaction_id, payload, error, retry_count, pushed_at)
 		select 1, 7, 'g', n, gen_random_uuid(), 'txn-' || n, '', '', 0, now() from generate_series(1, 20000) n`)
 	require.NoError(t, err)
 	_, err = conn.Exec(t.Context(), "analyze waggle.dead_letter")

@@ -38,7 +38,8 @@ func TestIdlePartitionsAreTakenAway(t *testing.T) {
 		"a group pops single partitions":     {change: "update waggle.consumer_group set registered_at = null where queue_id = (select queue_id from waggle.partition where id = $1)", stays: true},
 		"a lease has ended":                  {change: "update waggle.cursor set lease = gen_random_uuid(), lease_expires_at = now() where partition_id = $1"},
 		"a stream remembers something of it": {change: "insert into waggle.stream_state (query_id, partition_id, key, value) values (gen_random_uuid(), $1, '', '')", stays: true},
-		"a dead letter came from it": {change: `insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id, payload, error, retry_count, pushed_at)
+		"a dead letter came from it": {change: `insert into waggle.dead_letter (queue_id, partition_id,
+			group_name, record_offset, message_id, transaction_id, payload, error, retry_count, pushed_at)
 			values (1, $1, 'g', 3, gen_random_uuid(), 't', '', '', 0, now())`, stays: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -113,8 +114,10 @@ func TestJobsMayRunTwiceAtOnce(t *testing.T) {
 	t.Parallel()
 	b := newLog(t, `{"retentionEnabled":true,"retentionSeconds":60}`)
 	b.exec(`insert into waggle.partition (queue_id, name, created_at) select $1, n::text, now() - interval '2 days' from generate_series(1, 300) n`, b.queue)
-	b.exec(`insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id, payload, error, retry_count, pushed_at, failed_at)
-		select n % 7, n, 'g', 3, gen_random_uuid(), 't', '', '', 0, now(), now() - make_interval(days => n % 2) from generate_series(1, 2000) n`)
+	b.exec(`insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id,
+		transaction_id, payload, error, retry_count, pushed_at, failed_at)
+		select n % 7, n, 'g', 3, gen_random_uuid(), 't', '', '', 0, now(), now() - make_interval(days => n % 2)
+			from generate_series(1, 2000) n`)
 	b.exec(`insert into waggle.broker (start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
 		select gen_random_uuid(), 'b', '', '', '', 1, 1, 1, 1, 2, now() - interval '1 hour' from generate_series(1, 1200)`)
 	b.exec("insert into waggle.lease (id, cursor_ids, expires_at) select gen_random_uuid(), '{}', now() - interval '1 hour' from generate_series(1, 1200)")

@@ -25,7 +25,10 @@ type flushBundle struct {
 func newFlushBundle(t *testing.T) *flushBundle {
 	t.Helper()
 	database := pgtest.New(t)
-	db, err := pg.Open(t.Context(), pg.Config{URL: database.URL, ApplicationName: "waggle self", MaxConns: 8, Knows: pg.Knows{System: schema.BuildKnows, Record: 1}})
+	db, err := pg.Open(t.Context(), pg.Config{
+		URL: database.URL, ApplicationName: "waggle self", MaxConns: 8,
+		Knows: pg.Knows{System: schema.BuildKnows, Record: 1},
+	})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	queues, err := db.EnsureQueues(t.Context(), []pg.NewQueue{{QueueName: pg.QueueName{Tenant: uuid.UUID{1}, Name: "q"}}}, []byte("{}"))

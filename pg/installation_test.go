@@ -16,7 +16,10 @@ import (
 
 func openDB(t *testing.T, url string) *pg.DB {
 	t.Helper()
-	db, err := pg.Open(t.Context(), pg.Config{URL: url, MaxConns: 8, ApplicationName: "test", Knows: pg.Knows{System: schema.BuildKnows, Record: 1}})
+	db, err := pg.Open(t.Context(), pg.Config{
+		URL: url, MaxConns: 8, ApplicationName: "test",
+		Knows: pg.Knows{System: schema.BuildKnows, Record: 1},
+	})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	return db

@@ -26,7 +26,10 @@ func newReign(t *testing.T) *reignBundle {
 	t.Helper()
 	ctx := t.Context()
 	database := pgtest.New(t)
-	db, err := pg.Open(ctx, pg.Config{URL: database.URL, MaxConns: 8, ApplicationName: "test", Knows: pg.Knows{System: schema.BuildKnows, Record: 1}})
+	db, err := pg.Open(ctx, pg.Config{
+		URL: database.URL, MaxConns: 8, ApplicationName: "test",
+		Knows: pg.Knows{System: schema.BuildKnows, Record: 1},
+	})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	b := &reignBundle{T: t, ctx: ctx, url: database.URL, db: db}

@@ -32,7 +32,8 @@ func newLock(t *testing.T) *lockBundle {
 func (b *lockBundle) dial(name string, lease time.Duration) *pg.LeaderSession {
 	b.Helper()
 	session, err := pg.DialLeader(b.ctx, pg.LeaderConfig{
-		URL: b.url, Name: name, StartID: uuid.New(), ClusterID: b.cluster, Lease: lease, Knows: pg.Knows{System: schema.BuildKnows, Record: 1},
+		URL: b.url, Name: name, StartID: uuid.New(), ClusterID: b.cluster, Lease: lease,
+		Knows: pg.Knows{System: schema.BuildKnows, Record: 1},
 	})
 	require.NoError(b, err)
 	b.Cleanup(session.Close)

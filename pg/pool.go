@@ -215,8 +215,8 @@ func (d *DB) enterEpoch(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // ConfirmServer returns once Kafka groups have no members from before the last failover, restore or crash. New
-// connections see to that, so it usually sends nothing. It has work after the database was migrated at start-up, and after
-// it has refused writes.
+// connections see to that, so it usually sends nothing. It has work after the database was migrated at start-up, and
+// after it has refused writes.
 func (d *DB) ConfirmServer(ctx context.Context) error {
 	if d.epochs.Entered(d.newestServer().epochIdentity()) {
 		return nil

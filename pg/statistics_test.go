@@ -272,7 +272,10 @@ func TestStatisticsCostNothingWhenNothingChanges(t *testing.T) {
 
 	passes := func(n int) int {
 		before := b.touchedBuffers()
-		db, err := pg.Open(b.ctx, pg.Config{URL: b.url, MaxConns: 1, ApplicationName: "test", Knows: pg.Knows{System: schema.BuildKnows, Record: 1}})
+		db, err := pg.Open(b.ctx, pg.Config{
+			URL: b.url, MaxConns: 1, ApplicationName: "test",
+			Knows: pg.Knows{System: schema.BuildKnows, Record: 1},
+		})
 		require.NoError(t, err)
 		for range n {
 			report, err := db.Fenced(b.reign).Statistics().Pass(b.ctx)

@@ -99,7 +99,8 @@ func TestStuckSessionsOfAnotherLoginNeedBothGrants(t *testing.T) {
 	_, frozen := database.NewLogin(t)
 	role, url := database.NewLogin(t)
 	peer := uuid.New()
-	database.Administer(t, `insert into waggle.broker (start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
+	database.Administer(t, `insert into waggle.broker (start_id, name, version, http, mesh, system_needs,
+		system_knows, record_knows, frame_min, frame_max, seen_at)
 		values ('`+peer.String()+`', 'peer', '', '', '', 1, 1, 1, 1, 2, now() - interval '1 hour')`)
 	pg.LeaveOpen(t, frozen, pg.InsertSegment)
 	db := pg.OpenPools(t, url)
@@ -108,7 +109,10 @@ func TestStuckSessionsOfAnotherLoginNeedBothGrants(t *testing.T) {
 	defer e.Close()
 	grants, err := e.UnstoppableRemedies(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"GRANT pg_read_all_stats TO " + role + ";", "GRANT pg_signal_backend TO " + role + ";"}, grants)
+	require.Equal(t, []string{
+		"GRANT pg_read_all_stats TO " + role + ";",
+		"GRANT pg_signal_backend TO " + role + ";",
+	}, grants)
 	for _, grant := range grants {
 		ended, err := cluster.EndStuckSessions(t.Context(), db, []uuid.UUID{peer}, 0)
 		require.NoError(t, err)

@@ -10,7 +10,8 @@ func tokens(f *Facts) []Finding {
 	out := slices.Concat(mixedAuthentication(f), ignoredTenantClaim(f))
 	for _, b := range f.Brokers {
 		if b.Cluster != nil && len(b.Cluster.UncheckedClaims) > 0 {
-			out = append(out, found("jwt-claims-unchecked", "%s uses a JWKS URL without checking %s, so it may accept other applications' tokens",
+			out = append(out, found("jwt-claims-unchecked",
+				"%s uses a JWKS URL without checking %s, so it may accept other applications' tokens",
 				b.URL, strings.Join(b.Cluster.UncheckedClaims, " or ")))
 		}
 	}

@@ -33,7 +33,10 @@ func setup(t *testing.T) *bundle {
 	t.Parallel()
 	database := pgtest.New(t)
 	knows := pg.Knows{System: schema.BuildKnows, Record: schema.RecordKnows}
-	db, err := pg.Open(t.Context(), pg.Config{URL: database.URL, MaxConns: 8, ApplicationName: "admin test", Knows: knows})
+	db, err := pg.Open(t.Context(), pg.Config{
+		URL: database.URL, MaxConns: 8, ApplicationName: "admin test",
+		Knows: knows,
+	})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	ids, err := wireid.NewCodec([]byte("test"))

@@ -90,7 +90,8 @@ func TestADevelopmentBuildHasAllFeatures(t *testing.T) {
 	t.Parallel()
 	plan := Make(cluster(t, 27, 26, "0.6.0"), ThisBuild("dev"))
 	require.False(t, plan.Rollback)
-	require.Equal(t, "[lock-out anonymous credentials fields]", noticeNames(plan.Warnings), "it warns of no missing feature")
+	require.Equal(t, "[lock-out anonymous credentials fields]", noticeNames(plan.Warnings),
+		"it warns of no missing feature")
 }
 
 func FuzzParseTarget(f *testing.F) {

@@ -149,7 +149,7 @@ func TestGateRunsAtAdmissionAndInEachHeartbeat(t *testing.T) {
 func TestAdmissionToADatabaseWithoutSchemaIsRefusedByTheGate(t *testing.T) {
 	t.Parallel()
 	db := reigntest.Open(t, pgtest.New(t, pgtest.Empty()).URL)
-	requireGate(t, cluster.Admit(t.Context(), db, registration("a")), schema.CodeDatabaseOlder)
+	_ = requireGate(t, cluster.Admit(t.Context(), db, registration("a")), schema.CodeDatabaseOlder)
 }
 
 // Whoever raises a floor takes the gate exclusively, and then looks who is live. An admission on its way is either seen by

@@ -87,8 +87,10 @@ func TestMetricsAreRolledUpAndForgotten(t *testing.T) {
 		_, more, err = metricrows.CleanMetrics(b.Context(), b.Fenced, 24*time.Hour)
 		require.NoError(t, err)
 	}
-	require.Zero(t, b.Count("from waggle.queue_metric where minutes > 0 and bucket < clock_timestamp() - interval '24 hours 1 minute'"))
-	require.Zero(t, b.Count("from waggle.broker_metric where minutes > 0 and bucket < clock_timestamp() - interval '24 hours 1 minute'"))
+	require.Zero(t, b.Count(
+		"from waggle.queue_metric where minutes > 0 and bucket < clock_timestamp() - interval '24 hours 1 minute'"))
+	require.Zero(t, b.Count(
+		"from waggle.broker_metric where minutes > 0 and bucket < clock_timestamp() - interval '24 hours 1 minute'"))
 	require.NotZero(t, b.Count("from waggle.queue_metric where minutes = 1"))
 	totals, err = metricrows.ReadClusterTotals(b.Context(), b.DB)
 	require.NoError(t, err)
@@ -148,7 +150,8 @@ func TestMetricsOfManyQueuesAreRolledUpInParts(t *testing.T) {
 	b.Exec(`insert into waggle.queue_metric (minutes, bucket, queue_id, broker, push_messages)
 		select 1, date_trunc('hour', clock_timestamp()) - make_interval(mins => 120 - m), q, 'b', 1
 		from generate_series(0, 59) m, generate_series(101, 108) q`)
-	b.Exec(`create function waggle.slow() returns trigger language plpgsql as $$ begin perform pg_sleep(0.15); return new; end $$;
+	b.Exec(`create function waggle.slow() returns trigger language plpgsql as $$ begin perform pg_sleep(0.15);
+		return new; end $$;
 		create trigger slow before insert on waggle.queue_metric for each row execute function waggle.slow()`)
 	rows, _, err := metricrows.RollUpMetrics(b.Context(), b.Fenced)
 	require.NoError(t, err)

@@ -2,7 +2,7 @@
 // no code with the broker, so it can test any compatible server.
 //
 //	go test ./test/conformance                                     starts and tests three brokers from this repository
-//	go test ./test/conformance -urls http://a:6632,http://b:6632   tests running servers, choosing one at random per request
+//	go test ./test/conformance -urls http://a:6632,http://b:6632   tests running servers, at random
 //
 // The contract follows the sources and documentation of Queen MQ 1.x. The suite imitates the requests of Queen's
 // JavaScript, Python and Go clients; it does not run them. A full run fails if any route of the contract was never

@@ -32,7 +32,8 @@ func TestEveryWarningHasACodeThatIsExplained(t *testing.T) {
 			return err
 		case entry.IsDir() && name != "." && strings.HasPrefix(entry.Name(), "."):
 			return fs.SkipDir
-		case !strings.HasSuffix(name, ".go") || name == "cli/codes/table.go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "test/"):
+		case !strings.HasSuffix(name, ".go") || name == "cli/codes/table.go" ||
+			strings.HasSuffix(name, "_test.go") || strings.Contains(name, "test/"):
 			return nil
 		}
 		files := token.NewFileSet()

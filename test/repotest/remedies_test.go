@@ -26,7 +26,10 @@ import (
 
 // catalogs are the files whose texts an operator reads without having typed a command. A command in them must be
 // complete. Elsewhere, a message may give a command's name alone.
-var catalogs = []string{"cli/codes/table.go", "cli/doctor/table.go", "internal/domain/health/", "deploy/prometheus/alerts.yml"}
+var catalogs = []string{
+	"cli/codes/table.go", "cli/doctor/table.go", "internal/domain/health/",
+	"deploy/prometheus/alerts.yml",
+}
 
 // withoutRemedies matches the files that are no part of the product, or that pass flags to other programs.
 var withoutRemedies = regexp.MustCompile(

@@ -19,9 +19,12 @@ trap 'rm -rf "$workspace"' EXIT
 export GOWORK="$workspace/go.work"
 "${GO:-go}" work init "$PWD" "$PWD/test"
 
-# By default, git stops looking for moved files when there are many.
-settings=${GIT_CONFIG_COUNT:-0}
-export "GIT_CONFIG_KEY_$settings=diff.renameLimit" "GIT_CONFIG_VALUE_$settings=0" GIT_CONFIG_COUNT=$((settings + 1))
+# The linter's own comparison takes a moved file for new once half of it has changed. The copy of the index makes the
+# patch include untracked files.
+cp "$(git rev-parse --git-path index)" "$workspace/index"
+GIT_INDEX_FILE="$workspace/index" git add --intent-to-add --all
+GIT_INDEX_FILE="$workspace/index" git diff --no-color --no-ext-diff --src-prefix=a/ --dst-prefix=b/ \
+	--find-renames=20% -l0 "$base" -- '*.go' >"$workspace/patch"
 
 [ $# -gt 0 ] || set -- ./... ./test/...
-bin/golangci-lint run --new-from-rev "$base" "$@"
+bin/golangci-lint run --new-from-patch "$workspace/patch" "$@"

@@ -23,7 +23,8 @@ func TestMessageSegmentsArePagedNewestFirst(t *testing.T) {
 	b.QueryRow(`insert into waggle.queue (tenant, name) values ($1, 'q') returning id`, []any{&queue}, tenant)
 	partitions := make([]int64, 3)
 	for i := range partitions {
-		b.QueryRow(`insert into waggle.partition (queue_id, name) values ($1, $2) returning id`, []any{&partitions[i]}, queue, string(rune('a'+i)))
+		b.QueryRow(`insert into waggle.partition (queue_id, name) values ($1, $2) returning id`,
+			[]any{&partitions[i]}, queue, string(rune('a'+i)))
 	}
 	rapid.Check(t, func(r *rapid.T) {
 		b.Exec("delete from waggle.segment")
@@ -47,7 +48,8 @@ func TestMessageSegmentsArePagedNewestFirst(t *testing.T) {
 					values ($1, $2, to_timestamp($3), $4, 1, '', $5)`, partition, base, second, count, body)
 				base += int64(count)
 				if body == nil {
-					b.Exec(`insert into waggle.log_start values ($1, $2) on conflict (partition_id) do update set live_offset = $2`, partition, base)
+					b.Exec(`insert into waggle.log_start values ($1, $2) on conflict (partition_id) do update
+						set live_offset = $2`, partition, base)
 				}
 			}
 		}

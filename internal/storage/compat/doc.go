@@ -7,9 +7,9 @@
 //
 // # Locking older brokers out
 //
-// A feature that an older broker would get wrong has the effect [LockedOut]. Its migration raises the floor, so it waits
-// for `waggle migrate finalize`. Only `waggle migrate down` lowers the floor again, and it refuses while such a feature
-// is in use.
+// A feature that an older broker would get wrong has the effect [LockedOut]. Its migration raises the floor, so it
+// waits for `waggle migrate finalize`. Only `waggle migrate down` lowers the floor again, and it refuses while such a
+// feature is in use.
 //
 // # Losses
 //
