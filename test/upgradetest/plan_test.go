@@ -90,11 +90,14 @@ func TestThePlanNamesAllObstaclesAndChangesNothing(t *testing.T) {
 	withTenants := append([]string{"WAGGLE_JWT_TENANT_CLAIM=tenant"}, withTokens...)
 	s.token = testkit.SignToken(t, jwtSecret, "admin", "*")
 	s.start("", withTenants...)
-	tenant := uuid.NewString()
+	operator := s.token
+	s.token = testkit.SignToken(t, jwtSecret, "admin", uuid.NewString())
+	s.call("POST", "tasks/declare", `{"app":"shop"}`)
+	for number := range 22 {
+		s.run("task", "pause", fmt.Sprint("shop.resize", number))
+	}
+	s.token = operator
 	s.stop()
-	s.sql(`insert into waggle.queue (tenant, name) values ('` + tenant + `', 'shop.normal');
-		insert into waggle.task (queue_id, name, paused)
-		select id, 'resize' || n, true from waggle.queue, generate_series(1, 22) n`)
 
 	before := s.contents()
 	got := s.try(testkit.Program(t), "migrate", "plan", "--to", "0.6.0")
