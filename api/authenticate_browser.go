@@ -8,7 +8,8 @@ import (
 // checkBrowser applies the host and origin rules and responds to CORS preflights. It returns false if it has responded.
 // It runs before authentication because a preflight carries no token.
 func (s *accessChecks) checkBrowser(x *web.Exchange, found *web.Route) bool {
-	if !found.Probe && !s.hosts.Allows(x.R.Host) {
+	x.ForeignHost = !s.hosts.Allows(x.R.Host)
+	if x.ForeignHost && !found.Probe {
 		return x.Forbid(reasonHost, "the host name in the request is not allowed; "+
 			"add it to the broker's --allowed-hosts (WAGGLE_ALLOWED_HOSTS)")
 	}

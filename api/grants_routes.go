@@ -177,6 +177,7 @@ var routeResources = map[string]routeResource{
 	"GET /api/v1/ephemeral/queues/:queue/depth": inHandler,
 
 	// Others.
+	"GET /api/v1/brokers":      noResource,
 	"GET /api/v1/openapi.json": noResource,
 }
 

@@ -36,6 +36,7 @@ type handlers struct {
 	connector     *connectorHandlers
 	copy          *copyHandlers
 	declaration   *declarationHandlers
+	discovery     *discoveryHandlers
 	ephemeral     *ephemeralHandlers
 	flow          *flowHandlers
 	job           *jobHandlers
@@ -69,6 +70,7 @@ func newHandlers(settings *Settings, parts *Parts, openAPI []byte) *handlers {
 		apiKey:        &apiKeyHandlers{auth: parts.Auth, apiKeys: parts.APIKeys, tenancy: settings.Tenancy},
 		audit:         &auditHandlers{audit: parts.Audit, turns: turns},
 		declaration:   &declarationHandlers{broker: parts.Broker, schedules: parts.Schedules, turns: turns},
+		discovery:     &discoveryHandlers{discovery: parts.Discovery},
 		flow:          &flowHandlers{flows: parts.Flows},
 		job:           &jobHandlers{reader: parts.Reader, jobs: parts.Jobs, turns: turns},
 		key:           &keyHandlers{compaction: parts.Compaction},
@@ -91,6 +93,7 @@ func newHandlers(settings *Settings, parts *Parts, openAPI []byte) *handlers {
 		health: &healthHandlers{
 			health: parts.Health, process: parts.Process, spool: parts.Spool, waits: parts.Waits,
 			gatherer: parts.Gatherer, version: settings.Version, healthTimeout: settings.HealthTimeout,
+			discovery: parts.Discovery,
 		},
 		identity: &identityHandlers{
 			auth: parts.Auth, clusterID: settings.ClusterID, serverID: settings.ServerID,

@@ -14,6 +14,8 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/feature/discovery"
+	"waggle/internal/domain/discoverywire"
 	"waggle/internal/domain/longpoll"
 )
 
@@ -26,6 +28,7 @@ type healthHandlers struct {
 	process       Process
 	spool         Spool
 	waits         *longpoll.Registry
+	discovery     *discovery.Service
 	gatherer      prometheus.Gatherer
 	version       string
 	healthTimeout time.Duration
@@ -57,12 +60,32 @@ func appendHealth(dst []byte, healthy bool, version string, cause fault.Cause) [
 
 var alive = []byte(`{"live":true}`)
 
-// live is GET /health/live: the process runs and answers.
+// live is GET /health/live: the process runs and answers. It is also the probe of clients, so it must wait for nothing.
 func (s *healthHandlers) live(x *web.Exchange) {
 	if s.waits.AllowsLong() {
 		x.W.Header().Set(longpoll.LongHeader, "true")
 	}
+	if reason := s.unready(x); reason != "" {
+		x.W.Header().Set(discoverywire.UnreadyHeader, reason)
+	}
+	if !x.ForeignHost { // a client must not learn a route on which its requests would be refused
+		s.discovery.Prove(x.R, x.W.Header())
+	}
 	x.JSON(http.StatusOK, alive)
+}
+
+// unready returns why clients should prefer other brokers, or nothing.
+func (s *healthHandlers) unready(x *web.Exchange) string {
+	readiness := s.health.Readiness()
+	switch {
+	case x.Draining():
+		return discoverywire.UnreadyDraining
+	case readiness.LacksDatabase:
+		return discoverywire.UnreadyDatabase
+	case !readiness.Ready:
+		return discoverywire.UnreadyOther
+	}
+	return ""
 }
 
 // ready is GET /health/ready: whether a load balancer should send traffic here.

@@ -16,6 +16,7 @@ import (
 	"waggle/feature/audittrail"
 	"waggle/feature/compaction"
 	"waggle/feature/cron"
+	"waggle/feature/discovery"
 	"waggle/feature/ephemeral"
 	"waggle/feature/flow"
 	"waggle/feature/freshness"
@@ -99,6 +100,8 @@ type Parts struct {
 	Gate *fairshare.Gate
 	// Spool is nil for a broker without a spool.
 	Spool Spool
+	// Discovery tells clients of the other brokers.
+	Discovery *discovery.Service
 	// Tracer makes a span of each request that belongs to a tenant.
 	Tracer trace.Tracer
 	// AllowedOrigins lists the web origins that may send cross-origin requests; default none.

@@ -122,4 +122,6 @@ type Readiness struct {
 	Ready  bool
 	Code   string
 	Reason string
+	// LacksDatabase is also set for a broker that stays in its load balancer during an outage.
+	LacksDatabase bool
 }

@@ -22,6 +22,7 @@ func (h *handlers) routes() []*web.Route {
 		h.deadLetter.deadLetterRoutes(),
 		h.deadLetter.deadLetterSearchRoutes(),
 		h.declaration.declarationRoutes(),
+		h.discovery.discoveryRoutes(),
 		h.ephemeral.ephemeralRoutes(),
 		h.flow.flowRoutes(),
 		h.freshness.freshnessRoutes(),

@@ -77,6 +77,7 @@ func NewPartial(settings Settings, parts Parts) (*Server, error) {
 		LargeBodies:  budget.New(settings.MaxBodyBytes + 1),
 		Gate:         parts.Gate,
 		Draining:     parts.Draining,
+		Discovery:    parts.Discovery,
 		Refused:      counted.refused,
 		Logger:       parts.Logger.Named("http"),
 	}

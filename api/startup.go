@@ -8,6 +8,7 @@ import (
 	"waggle/api/internal/web"
 	"waggle/api/jsonwire"
 	"waggle/fault"
+	"waggle/internal/domain/discoverywire"
 )
 
 // startupPatience is how long after a start calls wait for it to end. Most starts are over by then, and a proxy that has just found
@@ -56,6 +57,7 @@ func (s *Startup) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.URL.Path {
 	case "/health/live":
+		w.Header().Set(discoverywire.UnreadyHeader, discoverywire.UnreadyStarting)
 		answerEarly(w, http.StatusOK, alive)
 	case "/health/ready":
 		answerEarly(w, http.StatusServiceUnavailable, appendReadiness(nil, s.readiness()))

@@ -44,6 +44,7 @@ type ServeCmd struct {
 
 	AllowedOrigins []string `sep:"," help:"Web origins that may call the API from a browser (CORS), such as https://app.example.com. Default: none."`
 	AllowedHosts   []string `sep:"," help:"Host names to accept, against DNS rebinding; see docs/reference/access.md."`
+	NoDiscovery    bool     `help:"Do not tell clients the addresses of other brokers. Implied by --trusted-proxy."`
 
 	KafkaListen     string `help:"Listen address for Kafka clients, such as :9092. Disabled by default."`
 	KafkaAdvertise  string `help:"host:port for Kafka clients. Default: the advertised HTTP host and the Kafka port."`
@@ -286,6 +287,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.StatsInterval = duration("stats-interval", c.StatsInterval)
 	config.MetricsFlush = duration("metrics-flush", c.MetricsFlush)
 	config.MetricsRetention = time.Duration(c.MetricsRetentionDays) * 24 * time.Hour
+	config.NoDiscovery = c.NoDiscovery
 	config.NoFairShare = !c.FairShare
 	config.Tenancy, config.TrustedProxy, config.MaxBodyBytes = c.TenancyHeader, c.TrustedProxy, c.MaxBodyBytes
 	config.Limits = node.Limits{Queues: c.MaxQueues, Partitions: c.MaxPartitions, Groups: c.MaxGroups}

@@ -54,6 +54,8 @@ type Config struct {
 	// HTTPAdvertise is the host or host:port at which peers reach Listen. For a wildcard listener, the default host is
 	// that of MeshAdvertise.
 	HTTPAdvertise string
+	// NoDiscovery keeps clients from learning the addresses of other brokers from this one. TrustedProxy implies it.
+	NoDiscovery bool
 	// TLSCert and TLSKey are the paths of the listener's certificate and its key, both as PEM; without them it speaks clear text.
 	TLSCert, TLSKey string
 	// AllowedOrigins lists the web origins that may call the API; empty for none.

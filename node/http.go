@@ -46,6 +46,7 @@ func (n *Node) listen() error {
 	}
 	n.server = &http.Server{
 		Handler: n.startup, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
+		ConnContext:                  n.discovery.ConnContext,
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     zap.NewStdLog(n.logger.Named("http")),
 	}
@@ -94,7 +95,7 @@ func (n *Node) serve(ctx context.Context) error {
 		DataPlane: plane, Health: (*health)(n), Draining: n.draining.Load,
 		Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 
-		Auth: n.authOnce(), Gate: features.gate, Spool: spool, Tracer: n.tracer,
+		Auth: n.authOnce(), Gate: features.gate, Spool: spool, Discovery: n.discovery, Tracer: n.tracer,
 		AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),
 
 		Broker: n.broker, Reader: reader, Waits: n.waits, Settler: n.db, Audit: n.audit,
@@ -117,7 +118,8 @@ func (n *Node) serve(ctx context.Context) error {
 		return err
 	}
 
-	routes := n.peers.Guard(n.withDashboard(handler), n.logger)
+	n.startDiscovery()
+	routes := n.discovery.Wrap(n.peers.Guard(n.withDashboard(handler), n.logger))
 	if n.spoolOnly != nil {
 		n.spoolOnly.started.Store(&routes)
 	} else {

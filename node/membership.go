@@ -235,7 +235,9 @@ func (r *registry) Live(ctx context.Context) ([]mesh.RegistryMember, error) {
 			Frames: mesh.FrameRange{Min: uint8(row.FrameMin), Max: uint8(row.FrameMax)},
 		}
 		if !row.Left {
-			live = append(live, pgcluster.Broker{Registration: row.Registration, Draining: row.Draining})
+			live = append(live, pgcluster.Broker{
+				Registration: row.Registration, Draining: row.Draining, SeenAgo: row.SeenAgo,
+			})
 		}
 	}
 	r.known.mu.Lock()

@@ -25,6 +25,7 @@ import (
 	"waggle/feature/apikey"
 	"waggle/feature/audittrail"
 	"waggle/feature/directwrite"
+	"waggle/feature/discovery"
 	"waggle/feature/ephemeral"
 	"waggle/feature/peer"
 	"waggle/feature/spool"
@@ -60,6 +61,7 @@ type Node struct {
 	httpURL      string
 	mesh         *mesh.Mesh // nil with the mesh off
 	peers        *peer.Directory
+	discovery    *discovery.Service
 	waits        *longpoll.Registry
 	ring         ring
 	keys         *seal.Keyring         // nil without encryption
@@ -103,6 +105,8 @@ type Node struct {
 	}
 
 	draining atomic.Bool
+	// heartbeatsFail is set from the second consecutive failure until the next success.
+	heartbeatsFail atomic.Bool
 	// keyUnannounced makes the next heartbeat repeat an announcement of the encryption key that has failed.
 	keyUnannounced atomic.Bool
 	stopped        atomic.Bool
@@ -127,6 +131,7 @@ func New(config Config, logger *zap.Logger) (*Node, error) {
 		registry: prometheus.NewRegistry(), heartbeatNow: make(chan struct{}, 1), parts: newParts(logger),
 		reloads: reloadState{file: config.Connectors}, memory: memorySizesFor(memoryLimit, config.MaxBodyBytes),
 	}
+	n.discovery = discovery.New()
 	n.waits = longpoll.NewRegistry((*waitPeers)(n))
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.registry.MustRegister(newBuildInfo(config.Version), newDroppedLogLines())

@@ -21,6 +21,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/fault"
 	"waggle/feature/connector/host"
+	"waggle/feature/peer"
 	"waggle/feature/spool"
 	"waggle/internal/lib/retry"
 )
@@ -150,7 +151,7 @@ func (n *Node) serveSpoolOnly() error {
 	refusals.Abandon()
 
 	n.spoolOnly = &spoolOnlyHandler{server: server, refusals: refusals}
-	n.startup.Finish(n.spoolOnly)
+	n.startup.Finish(peer.GuardReceiver(n.startID, n.spoolOnly))
 	n.setReadiness(true, "", "")
 	return nil
 }

@@ -21,6 +21,7 @@ const (
 func (n *Node) Stop(ctx context.Context) error {
 	n.logger.Info("stopping", zap.Duration("drain_delay", n.config.DrainDelay))
 	n.draining.Store(true)
+	n.discovery.Refresh()
 	if readiness := n.readiness.Load(); readiness.Code == "" {
 		n.setReadiness(false, "WG0002", "draining")
 	}

@@ -120,6 +120,7 @@ func (h *health) Database(ctx context.Context) error {
 // Readiness implements api.Health.
 func (h *health) Readiness() api.Readiness {
 	readiness := *h.readiness.Load()
+	readiness.LacksDatabase = (*Node)(h).lacksDatabase()
 	if readiness.Ready && (*Node)(h).awaitsAPIKeys() {
 		return api.Readiness{Code: "WG0048", Reason: "API keys have not been loaded yet"}
 	}

@@ -42,6 +42,7 @@ func (w *writeFailures) record(err error) api.Readiness {
 // reportWrite updates readiness after a heartbeat. It never overrides another cause, such as starting or draining.
 func (n *Node) reportWrite(failures *writeFailures, err error) {
 	current, next := n.readiness.Load(), failures.record(err)
+	n.heartbeatsFail.Store(failures.count > 1)
 	// These causes affect all brokers. Leaving the load balancer would keep pushes from reaching the spool.
 	if n.spool != nil && (next.Reason == fault.DatabaseReadOnly || next.Reason == fault.DatabaseDiskFull) {
 		return

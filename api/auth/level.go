@@ -11,13 +11,14 @@ type Level uint8
 // Access levels; see docs/operate/authentication.md.
 const (
 	Public Level = iota
+	AnyRole
 	ReadOnly
 	WriteOnly
 	ReadWrite
 	Admin
 )
 
-var levelNames = [...]string{"public", "read-only", "write-only", "read-write", "admin"}
+var levelNames = [...]string{"public", "any", "read-only", "write-only", "read-write", "admin"}
 
 // String is the level's name in the contract.
 func (l Level) String() string { return levelNames[l] }
@@ -35,6 +36,7 @@ const (
 
 // satisfying holds, for each level, the roles of which one is enough.
 var satisfying = [...]Roles{
+	AnyRole:   RoleReadOnly | RoleWriteOnly | RoleReadWrite | RoleAdmin,
 	ReadOnly:  RoleReadOnly | RoleReadWrite | RoleAdmin,
 	WriteOnly: RoleWriteOnly | RoleReadWrite | RoleAdmin,
 	ReadWrite: RoleReadWrite | RoleAdmin,
@@ -102,6 +104,8 @@ func levelBelow(method, below string) Level {
 		return Admin
 	case below == "unmark":
 		return Admin
+	case below == "brokers" && method == http.MethodGet:
+		return AnyRole
 	case below == "push":
 		return WriteOnly
 	case within(below, "tasks/steps"), below == "tasks/suspend":

@@ -22,5 +22,7 @@
 // 0.5.0 or earlier ignores those headers, so requests also have a path prefix that it does not serve. Its own requests
 // name nothing, and are refused.
 //
+// Clients name only the receiver, on the routes that they have learned. [GuardReceiver] checks that.
+//
 // The names prevent accidents and are not credentials. The receiver still authenticates the client's token.
 package peer

@@ -29,22 +29,50 @@ var (
 	errUnnamed       = errors.New("the request names no sender")
 )
 
-// Guard refuses forwarded requests that are for another broker or from another cluster. Those of clients pass.
+// Guard refuses requests that are for another broker, and forwarded ones from another cluster.
 func (d *Directory) Guard(next http.Handler, logger *zap.Logger) http.Handler {
-	return &guard{directory: d, next: next, logger: logger, logging: rate.Sometimes{Interval: logEvery}}
+	return &guard{
+		directory: d, next: next, clients: GuardReceiver(d.self, next),
+		logger: logger, logging: rate.Sometimes{Interval: logEvery},
+	}
+}
+
+// GuardReceiver refuses the requests of clients that name another broker than self, and needs no database. It logs
+// nothing, because every restart of a broker causes such requests. Forwarded requests pass unchecked.
+func GuardReceiver(self uuid.UUID, next http.Handler) http.Handler {
+	name := self.String()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header[ReceiverHeader] == nil || isFromBroker(r) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		if r.Header.Get(ReceiverHeader) != name {
+			writeRefusal(w, http.StatusMisdirectedRequest, errOtherBroker.Error()+"; ask for the list of brokers again")
+			return
+		}
+
+		w.Header()[ReceiverHeader] = r.Header[ReceiverHeader]
+		next.ServeHTTP(w, r)
+	})
+}
+
+// isFromBroker is false for SDKs and doctor, which name only the receiver.
+func isFromBroker(r *http.Request) bool {
+	return r.Header[SenderHeader] != nil || r.Header[ForwardedHeader] != nil
 }
 
 type guard struct {
 	directory *Directory
 	next      http.Handler
+	clients   http.Handler
 	logger    *zap.Logger
 	logging   rate.Sometimes
 }
 
 // ServeHTTP implements http.Handler.
 func (g *guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Header[ReceiverHeader] == nil && r.Header[ForwardedHeader] == nil {
-		g.next.ServeHTTP(w, r)
+	if !isFromBroker(r) {
+		g.clients.ServeHTTP(w, r)
 		return
 	}
 	if err := g.check(r); err != nil {
@@ -64,19 +92,13 @@ func (g *guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (g *guard) check(r *http.Request) error {
 	d := g.directory
-	if r.Header[ReceiverHeader] == nil {
-		return errUnnamed
-	}
-
-	// Doctor names only the receiver, to find out which broker has an address.
-	fromBroker := r.Header[SenderHeader] != nil || r.Header[ForwardedHeader] != nil
 	switch {
-	case fromBroker && r.Header.Get(ClusterHeader) != d.cluster.String():
+	case r.Header[ReceiverHeader] == nil:
+		return errUnnamed
+	case r.Header.Get(ClusterHeader) != d.cluster.String():
 		return errOtherCluster
 	case r.Header.Get(ReceiverHeader) != d.self.String():
 		return errOtherBroker
-	case !fromBroker:
-		return nil
 	}
 
 	sender, err := uuid.Parse(r.Header.Get(SenderHeader))
@@ -97,10 +119,14 @@ func (g *guard) refuse(w http.ResponseWriter, r *http.Request, cause error) {
 	if errors.Is(cause, errUnnamed) {
 		status = http.StatusServiceUnavailable
 	}
+	writeRefusal(w, status, cause.Error()+"; see `waggle explain WG0107`")
+}
+
+func writeRefusal(w http.ResponseWriter, status int, message string) {
 	refusal := struct {
 		Error string `json:"error"`
 		Code  string `json:"code"`
-	}{cause.Error() + "; see `waggle explain WG0107`", "owner_moved"}
+	}{message, "owner_moved"}
 
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")

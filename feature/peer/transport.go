@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+
+	"waggle/internal/domain/discoverywire"
 )
 
 const (
@@ -12,7 +14,7 @@ const (
 	// SenderHeader has the start ID of the broker that forwards a request.
 	SenderHeader = "Waggle-Peer-Sender"
 	// ReceiverHeader has the start ID of the broker that a request is for. That broker repeats it in the response.
-	ReceiverHeader = "Waggle-Peer-Receiver"
+	ReceiverHeader = discoverywire.ReceiverHeader
 
 	// pathPrefix keeps an earlier release that has taken the receiver's address from serving the request.
 	pathPrefix = "/api/v1/peer"

@@ -16,6 +16,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/api/jsonwire"
+	"waggle/feature/discovery"
 	"waggle/internal/domain/grant"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/fairshare"
@@ -38,6 +39,8 @@ type Env struct {
 	Gate *fairshare.Gate
 	// Draining reports whether every answer should close its connection.
 	Draining func() bool
+	// Discovery stamps the responses. It may be nil.
+	Discovery *discovery.Service
 	// Refused counts the requests that authentication or authorization rejects, by reason.
 	Refused *prometheus.CounterVec
 	// Logger takes failures and warnings.
@@ -57,6 +60,9 @@ type Exchange struct {
 	Names []string
 	// Shape is nil for a request whose names are not checked.
 	Shape *Shape
+
+	// ForeignHost is set for a probe whose Host header any other route would refuse.
+	ForeignHost bool
 
 	// Tenant owns the request, if its route is scoped.
 	Tenant uuid.UUID
@@ -170,6 +176,7 @@ func (x *Exchange) Begin(status int, content []string, length int) {
 	if length >= 0 {
 		header["Content-Length"] = []string{strconv.Itoa(length)}
 	}
+	x.env.Discovery.Stamp(x.Context(), header)
 	if x.env.Draining() {
 		header["Connection"] = Closing
 	}
