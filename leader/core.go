@@ -119,6 +119,12 @@ type rules struct {
 // trust is the end of the trust window that an answer to a question asked at askedAt opens.
 func (r rules) trust(askedAt time.Time) time.Time { return askedAt.Add(r.lease - r.margin) }
 
+// beat is the time between two heartbeats. Peers rely on it to tell a frozen leader from a live one; see [Holding].
+func (r rules) beat() time.Duration { return r.lease / 10 }
+
+// beatTimeout is how long a heartbeat may take. A stall of the database that is shorter ends no term.
+func (r rules) beatTimeout() time.Duration { return 2 * r.lease / 3 }
+
 // pause is the time between two tries: the campaign interval give or take a fifth.
 func (r rules) pause(roll float64) time.Duration {
 	return time.Duration(float64(r.campaign) * (0.8 + 0.4*roll))
@@ -225,7 +231,7 @@ func (r rules) win(s state, e event, now time.Time) (state, []action) {
 			return r.leave(s, Expired, true, now)
 		}
 		s.phase, s.term, s.jobs = leading, e.term, true
-		s.beatDue = e.askedAt.Add(r.lease / 3)
+		s.beatDue = e.askedAt.Add(r.beat())
 		return s, []action{actLead}
 	case failed:
 		return r.giveUp(s, e, now)
@@ -252,7 +258,7 @@ func (r rules) lead(s state, e event, now time.Time) (state, []action) {
 		// An answer to an old question opens no new trust: the timer decides, and it may be overdue.
 		if trust := r.trust(e.askedAt); now.Before(trust) && now.Before(s.trustEnd) {
 			s.trustEnd = trust
-			s.beatDue = e.askedAt.Add(r.lease / 3)
+			s.beatDue = e.askedAt.Add(r.beat())
 			return s, nil
 		}
 		return r.leave(s, Expired, false, now, actDemote)

@@ -21,7 +21,7 @@ const second = time.Second
 func leadingSince(asked time.Duration) state {
 	return state{
 		phase: leading, jobs: true, term: Term{Epoch: 3}, trustEnd: testRules.trust(moment(asked)),
-		beatDue: moment(asked).Add(testRules.lease / 3),
+		beatDue: moment(asked).Add(testRules.beat()),
 	}
 }
 

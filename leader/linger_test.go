@@ -9,22 +9,32 @@ import (
 
 func TestLingers(t *testing.T) {
 	t.Parallel()
-	const lease = 9 * time.Second
+	const lease, hour = 15 * time.Second, time.Hour
 	for name, test := range map[string]struct {
-		holding Holding
-		lingers bool
+		silent       bool
+		unseen, idle time.Duration
+		beatsRarely  bool
+		lingers      bool
 	}{
-		"alive to both":                             {Holding{false, time.Second}, false},
-		"the mesh alone says dead":                  {Holding{true, time.Second}, false},
-		"the mesh says dead, one heartbeat is late": {Holding{true, lease / 2}, false},
-		"the mesh says dead, just at the limit":     {Holding{true, 6 * time.Second}, false},
-		"the database alone has not heard of it":    {Holding{false, time.Hour}, false},
-		"a stamp from the future":                   {Holding{true, -time.Hour}, false},
-		"both say so":                               {Holding{true, 6*time.Second + 1}, true},
+		"only the mesh is silent":          {silent: true, unseen: second, idle: second},
+		"only the database is silent":      {unseen: hour, idle: hour},
+		"both are, just at the limit":      {silent: true, unseen: 3 * second, idle: 3 * second},
+		"both are, beyond the limit":       {silent: true, unseen: 3*second + 1, idle: 3 * second, lingers: true},
+		"a stamp from the future":          {silent: true, unseen: -hour, idle: hour},
+		"the server works on a heartbeat":  {silent: true, unseen: hour},
+		"a slow heartbeat has just ended":  {silent: true, unseen: hour, idle: 1500 * time.Millisecond},
+		"none has followed a slow one":     {silent: true, unseen: hour, idle: 2 * second, lingers: true},
+		"an earlier release, at its limit": {silent: true, unseen: 10 * second, idle: hour, beatsRarely: true},
+		"an earlier release, beyond its limit": {
+			silent: true, unseen: 10*second + 1, idle: hour, beatsRarely: true, lingers: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, test.lingers, test.holding.Lingers(lease))
+			holding := Holding{
+				MeshIsSilent: test.silent, Unseen: test.unseen, Idle: test.idle, BeatsRarely: test.beatsRarely,
+			}
+			require.Equal(t, test.lingers, holding.Lingers(lease))
 		})
 	}
 }

@@ -124,7 +124,7 @@ func (l *loop) perform(a action) {
 	case actBump:
 		l.question(l.config.Lease-l.config.Margin, l.bump)
 	case actBeat:
-		l.question(min(l.config.Lease/3, time.Until(l.state.trustEnd)), l.beat)
+		l.question(min(l.rules.beatTimeout(), time.Until(l.state.trustEnd)), l.beat)
 	case actInterrupt:
 		l.interrupt()
 	case actRelease:

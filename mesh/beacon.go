@@ -16,7 +16,7 @@ const (
 	// openRounds is how many rounds are waited for at once: long enough that a peer that died is suspect by then, and
 	// no longer waited for, so that only a lost echo makes a round overdue.
 	openRounds = 3
-	// helloRound is the round of the beacon that opens a stream; nobody waits for its echo.
+	// helloRound marks a beacon that opens a stream, or goes only to a neighbour. No round waits for its echo.
 	helloRound = 1
 )
 

@@ -22,6 +22,9 @@ type routes struct {
 type route struct {
 	peer   *peer
 	sender *sender // nil for a peer that is sent nothing any more
+	state  State
+	// silentAfter is how long the peer may go without a frame. It is zero for one that sends no beacons.
+	silentAfter time.Duration
 }
 
 // registryRows is one reading of the registry.
@@ -36,6 +39,8 @@ type membership struct {
 	m       *Mesh
 	table   *table
 	beacons beacons
+	// sinceRound is the time since the last round of beacons, in whole beacon intervals.
+	sinceRound time.Duration
 }
 
 // run works until ctx ends, then ends all senders.
@@ -61,8 +66,8 @@ func (s *membership) run(ctx context.Context) {
 			}
 			continue
 		case <-beacon.C:
-			s.sendBeacons(time.Now())
-			beacon.Reset(beaconEvery(s.table.listed()))
+			s.sendDueBeacons(time.Now())
+			beacon.Reset(beaconInterval)
 			continue
 		case <-s.m.roster.changed:
 			s.applyRoster(time.Now())
@@ -168,6 +173,22 @@ func (s *membership) closeSenders() {
 	}
 }
 
+// sendDueBeacons opens a round if one is due. Between the rounds of a large mesh, only the neighbours get a beacon.
+func (s *membership) sendDueBeacons(now time.Time) {
+	s.sinceRound += beaconInterval
+	if s.sinceRound >= beaconEvery(s.table.listed()) {
+		s.sinceRound = 0
+		s.sendBeacons(now)
+		return
+	}
+
+	for _, p := range s.table.neighbours(s.m.cfg.StartID) {
+		if p.sender != nil {
+			p.sender.beacon(helloRound)
+		}
+	}
+}
+
 // sendBeacons opens a round. Suspect peers are sent one too, so that they can answer, but are not waited for.
 func (s *membership) sendBeacons(now time.Time) {
 	var to []*sender
@@ -200,10 +221,13 @@ func (s *membership) publish() {
 	m := s.m
 	next := &routes{byStart: make(map[uuid.UUID]route, len(s.table.peers)), beacon: beaconEvery(s.table.listed())}
 	count := make(map[State]int)
+	neighbours := s.table.neighbours(m.cfg.StartID)
 	for _, p := range s.table.peers {
 		count[p.state]++
 		next.hasV1 = next.hasV1 || p.version == 1
-		next.byStart[p.start] = route{peer: p, sender: p.sender}
+		next.byStart[p.start] = route{
+			peer: p, sender: p.sender, state: p.state, silentAfter: silentAfter(p, neighbours, next.beacon),
+		}
 		if p.sender != nil {
 			next.senders = append(next.senders, p.sender)
 		}

@@ -48,7 +48,7 @@ func (n *Node) startCampaign() error {
 	n.campaign = n.parts.start("leader", n.elector.Run)
 	n.parts.undo("leader", n.campaign.stop)
 	if n.mesh != nil {
-		watch := n.parts.start("leader watch", n.watchLeader)
+		watch := n.parts.start("leader watch", n.watchPeers)
 		n.parts.undo("leader watch", watch.stop)
 	}
 	return nil

@@ -45,7 +45,7 @@ func TestAFrozenBrokerLosesItsLocks(t *testing.T) {
 		countAnswer()
 	}
 
-	other.Log.Await(t, "WG0210")
+	other.Log.Await(t, "WG0212")
 	testkit.Eventually(t, "the other broker pushes to the partition", func() bool {
 		return strings.Contains(testkit.Call(t, http.MethodPost, other.URL+"/api/v1/push", push(3)).Body, "queued")
 	})

@@ -2,64 +2,101 @@ package node
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/google/uuid"
-	"go.uber.org/zap"
-
 	"waggle/internal/lib/chans"
-	"waggle/leader"
 	"waggle/mesh"
-	pgcluster "waggle/pg/cluster"
 )
 
 const (
-	// leaderWatch is how often the mesh's view is looked at for a leader that is gone.
-	leaderWatch = 250 * time.Millisecond
-	// lingerWatch is how often the database is asked about the leader's session while the view lists a dead broker.
-	lingerWatch   = time.Second
-	lingerTimeout = 2 * time.Second
-	// stuckAfter is what the database must not have heard of a dead broker for before its sessions are ended: two heartbeats.
-	stuckAfter = 2 * heartbeatEvery
+	// peerWatch is how often the mesh is asked for silent peers. That costs no statement.
+	peerWatch = 100 * time.Millisecond
+	// The database is asked about silent peers every freshCheck while a silence is younger than freshSilence, and
+	// otherwise every staleCheck.
+	freshCheck, staleCheck = 200 * time.Millisecond, time.Second
+	freshSilence           = 5 * time.Second
+	// checkTimeout bounds the statements of one check.
+	checkTimeout = 2 * time.Second
 )
 
-// watchLeader takes from the mesh that a leader is gone. That is never more than a hint: it brings the next try for the
-// lock forward, and it makes this broker look at whether the database has not heard of the leader either. The same goes for the locks
-// of any broker that is gone.
-func (n *Node) watchLeader(ctx context.Context) error {
-	w := leaderWatcher{view: n.mesh.View, gone: n.elector.Hint, dead: func(ctx context.Context, dead map[uuid.UUID]bool) {
-		n.endLingeringLeader(ctx, dead)
-		n.endStuckSessions(ctx, dead)
+// watchPeers ends the sessions of peers that are frozen or gone, so that their locks and their leadership pass on. The
+// mesh only says when to ask: a session is ended if the database has not heard from its broker either.
+func (n *Node) watchPeers(ctx context.Context) error {
+	leaders := &leaderCheck{db: n.db, logger: n.logger, ended: func() {
+		n.elector.Hint()
+		n.sayLeaderLeft()
 	}}
+	locks := &lockCheck{db: n.db, logger: n.logger}
+
+	w := peerWatcher{
+		view: n.mesh.View, silent: n.mesh.Silent, leaderGone: n.elector.Hint,
+		checks: []silenceCheck{locks, leaders},
+	}
 	w.run(ctx)
 	return nil
 }
 
-// leaderWatcher looks at the view again and again.
-type leaderWatcher struct {
-	view func() *mesh.View
-	// gone is called each time that a leader is not alive any more.
-	gone func()
-	// dead is called with the dead brokers as long as there are any.
-	dead func(context.Context, map[uuid.UUID]bool)
+// silenceCheck asks the database about silent peers. It ends a session only for what two runs in a row have found.
+type silenceCheck interface {
+	// run returns the time until the next run, or zero for the usual interval.
+	run(ctx context.Context, silent []mesh.Silence) (next time.Duration)
+	// reset drops what earlier runs have found.
+	reset()
 }
 
-func (w *leaderWatcher) run(ctx context.Context) {
+// peerWatcher runs the checks while any peer is silent.
+type peerWatcher struct {
+	view   func() *mesh.View
+	silent func() []mesh.Silence
+	// leaderGone is called each time that a leader is not alive any more.
+	leaderGone func()
+	checks     []silenceCheck
+}
+
+func (w *peerWatcher) run(ctx context.Context) {
 	before := w.view()
-	var asked time.Time
-	for range chans.Ticks(ctx.Done(), leaderWatch) {
+	due := make([]time.Time, len(w.checks))
+	for range chans.Ticks(ctx.Done(), peerWatch) {
 		view := w.view()
 		if leaderGone(before, view) {
-			w.gone()
+			w.leaderGone()
 		}
 		before = view
-		if dead := deadBrokers(view); len(dead) > 0 && time.Since(asked) >= lingerWatch {
-			asked = time.Now()
-			w.dead(ctx, dead)
+
+		for i, check := range w.checks {
+			due[i] = w.runIfDue(ctx, check, due[i])
 		}
 	}
+}
+
+// runIfDue returns when the check is due next.
+func (w *peerWatcher) runIfDue(ctx context.Context, check silenceCheck, due time.Time) time.Time {
+	silent := w.silent()
+	if len(silent) == 0 {
+		check.reset()
+		return time.Time{}
+	}
+	if time.Now().Before(due) {
+		return due
+	}
+
+	limited, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	next := check.run(limited, silent)
+	if next == 0 {
+		next = checkInterval(silent)
+	}
+
+	// Counted from the response, which a stalled server delays, and rounded to the nearest tick.
+	return time.Now().Add(next - peerWatch/2)
+}
+
+func checkInterval(silent []mesh.Silence) time.Duration {
+	if slices.ContainsFunc(silent, func(s mesh.Silence) bool { return s.For < freshSilence }) {
+		return freshCheck
+	}
+	return staleCheck
 }
 
 // leaderGone says that a broker which leads, as far as the mesh knows, was alive before and is not any more.
@@ -73,55 +110,4 @@ func leaderGone(before, now *mesh.View) bool {
 		}
 	}
 	return false
-}
-
-func deadBrokers(view *mesh.View) map[uuid.UUID]bool {
-	dead := map[uuid.UUID]bool{}
-	for _, m := range view.Members {
-		if m.State == mesh.StateDead {
-			dead[m.StartID] = true
-		}
-	}
-	return dead
-}
-
-// endLingeringLeader ends the session of a leader that neither the mesh nor the database hears of. The server would do
-// so too, when a lease is over.
-func (n *Node) endLingeringLeader(ctx context.Context, dead map[uuid.UUID]bool) {
-	asking, cancel := context.WithTimeout(ctx, lingerTimeout)
-	defer cancel()
-	backend, err := pgcluster.FindLeaderBackend(asking, n.db)
-	ended := false
-	if err == nil && backend != nil {
-		holding := leader.Holding{MeshSaysDead: dead[backend.StartID], Unseen: backend.Unseen}
-		if !holding.Lingers(lease) {
-			return
-		}
-		ended, err = pgcluster.EndLeaderSession(asking, n.db, backend, leader.UnseenLimit(lease))
-	}
-	switch {
-	case err != nil && ctx.Err() == nil:
-		n.logger.Warn("could not check the session of a dead leader", zap.String("code", "WG0207"), zap.Error(err))
-	case ended:
-		n.logger.Warn("session of a dead leader ended", zap.String("code", "WG0208"), zap.String("leader", backend.Name),
-			zap.Stringer("start_id", backend.StartID), zap.Int64("epoch", backend.Epoch), zap.Int32("pid", backend.PID),
-			zap.Time("backend_start", backend.Start), zap.Duration("unseen", backend.Unseen))
-		n.elector.Hint()
-		n.sayLeaderLeft()
-	}
-}
-
-// endStuckSessions frees the partitions that a frozen broker keeps locked: it may have stopped in the middle of a flush, and its
-// connections stay open as long as the process is there.
-func (n *Node) endStuckSessions(ctx context.Context, dead map[uuid.UUID]bool) {
-	asking, cancel := context.WithTimeout(ctx, lingerTimeout)
-	defer cancel()
-	ended, err := pgcluster.EndStuckSessions(asking, n.db, slices.Collect(maps.Keys(dead)), stuckAfter)
-	if err != nil && ctx.Err() == nil {
-		n.logger.Warn("could not check the sessions of dead brokers", zap.String("code", "WG0209"), zap.Error(err))
-	}
-	for _, session := range ended {
-		n.logger.Warn("session of a dead broker ended", zap.String("code", "WG0210"), zap.String("broker", session.Broker),
-			zap.Stringer("start_id", session.StartID), zap.Int32("pid", session.PID))
-	}
 }

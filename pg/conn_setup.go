@@ -28,7 +28,7 @@ var poolTimeouts = []pgsettings.Setting{
 }
 
 // flushTimeouts bound a whole flush at twice flushTimeout, because a backend waiting in a pipeline does not count as idle.
-// Before PostgreSQL 17, only EndStuckSessions ends such a transaction.
+// Before PostgreSQL 17, only a peer ends such a transaction.
 var flushTimeouts = []pgsettings.Setting{{Name: "transaction_timeout", Value: "30s"}}
 
 // generalPlanner makes the general pool use indexes for small tables too, because a connection keeps its plans while

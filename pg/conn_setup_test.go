@@ -56,7 +56,7 @@ func TestMigrationsAndLeaderWorkBehindASessionPooler(t *testing.T) {
 	defer leader.Close()
 	var timeout string
 	require.NoError(t, leader.conn.QueryRow(t.Context(), "show statement_timeout").Scan(&timeout))
-	require.Equal(t, "20s", timeout)
+	require.Equal(t, "40s", timeout)
 }
 
 func TestInstallationRefusesAnEncodingThatRejectsText(t *testing.T) {

@@ -1,6 +1,9 @@
 package pg
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // WithLongTimeouts returns a copy whose transactions may wait for a lock for an hour.
 func (f *Fenced) WithLongTimeouts() *Fenced {
@@ -19,3 +22,9 @@ var (
 	LeaveOpen     = leaveOpen
 	InsertSegment = insertSegment
 )
+
+// WaitForLocks turns off the session's lock timeout, so that a row lock can stand for any stall of the server.
+func (s *Session) WaitForLocks(ctx context.Context) error {
+	_, err := s.conn.Exec(ctx, "set lock_timeout = 0")
+	return err
+}

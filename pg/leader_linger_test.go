@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg"
 	"waggle/pg/cluster"
 	"waggle/pg/schema"
@@ -43,7 +44,7 @@ func (b *lingerBundle) silence() {
 
 func (b *lingerBundle) end(backend *cluster.LeaderBackend) bool {
 	b.Helper()
-	ended, err := cluster.EndLeaderSession(b.ctx, b.db, backend, 2*lease/3)
+	ended, err := cluster.EndLeaderSession(b.ctx, b.db, backend, 2*lease/3, 0)
 	require.NoError(b, err)
 	return ended
 }
@@ -89,6 +90,37 @@ func TestEndLeaderSession(t *testing.T) {
 		require.NoError(t, b.leader.Heartbeat(b.ctx))
 	})
 
+	t.Run("spares a leader whose slow heartbeat has just ended", func(t *testing.T) {
+		t.Parallel()
+		b := newLinger(t)
+		b.silence()
+		backend := b.backend()
+		require.Less(t, backend.Idle, time.Minute)
+		ended, err := cluster.EndLeaderSession(b.ctx, b.db, backend, 2*lease/3, time.Minute)
+		require.NoError(t, err)
+		require.False(t, ended)
+	})
+
+	t.Run("spares a leader whose heartbeat the server holds up", func(t *testing.T) {
+		t.Parallel()
+		b := newLinger(t)
+		b.silence()
+		require.NoError(t, b.leader.WaitForLocks(b.ctx))
+		holder := testkit.ConnectTo(t, b.url)
+		testkit.RunSQL(t, holder, "begin")
+		testkit.RunSQL(t, holder, "select from waggle.leader_seen for update")
+		beaten := make(chan error, 1)
+		go func() { beaten <- b.leader.Heartbeat(b.ctx) }()
+		testkit.AwaitSQL(t, testkit.ConnectTo(t, b.url),
+			"exists (select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock')")
+
+		backend := b.backend()
+		require.Zero(t, backend.Idle)
+		require.False(t, b.end(backend))
+		testkit.RunSQL(t, holder, "rollback")
+		require.NoError(t, <-beaten)
+	})
+
 	for name, change := range map[string]func(*cluster.LeaderBackend){
 		"spares a younger backend with the same pid": func(l *cluster.LeaderBackend) {
 			l.Start = l.Start.Add(-time.Microsecond)
@@ -115,7 +147,7 @@ func TestEndLeaderSession(t *testing.T) {
 		other, err := pg.Open(b.ctx, pg.Config{URL: b.super})
 		require.NoError(t, err)
 		t.Cleanup(other.Close)
-		ended, err := cluster.EndLeaderSession(b.ctx, other, b.backend(), 2*lease/3)
+		ended, err := cluster.EndLeaderSession(b.ctx, other, b.backend(), 2*lease/3, 0)
 		require.NoError(t, err)
 		require.True(t, ended)
 	})

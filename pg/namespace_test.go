@@ -188,7 +188,7 @@ func TestCopiedLeaderRowDoesNotEndTheOriginalLeader(t *testing.T) {
 		create table copy.leader as table waggle.leader;
 		create table copy.leader_seen as table waggle.leader_seen`)
 
-	ended, err := cluster.EndLeaderSession(t.Context(), openIn(t, b.url, "copy"), b.backend(), time.Second)
+	ended, err := cluster.EndLeaderSession(t.Context(), openIn(t, b.url, "copy"), b.backend(), time.Second, 0)
 	require.NoError(t, err)
 	assert.False(t, ended)
 	assert.True(t, b.end(b.backend()), "its own installation can end it")

@@ -101,7 +101,7 @@ type sessionSetting struct {
 
 func sessionSettingsFor(lease time.Duration) []sessionSetting {
 	return []sessionSetting{
-		{"statement_timeout", (lease / 3).Milliseconds(), true},
+		{"statement_timeout", (2 * lease / 3).Milliseconds(), true}, // as long as the elector waits for a heartbeat
 		{"lock_timeout", sessionLockTimeout.Milliseconds(), true},
 		{"idle_session_timeout", lease.Milliseconds(), true},
 		{"idle_in_transaction_session_timeout", (lease / 3).Milliseconds(), true},

@@ -35,7 +35,7 @@ func TestLeaderSessionHasItsOwnTimeouts(t *testing.T) {
 			}, time.Minute, time.Millisecond)
 			defer session.Close()
 			for name, want := range map[string]string{
-				"idle_session_timeout": "90s", "statement_timeout": "30s",
+				"idle_session_timeout": "90s", "statement_timeout": "1min",
 				"idle_in_transaction_session_timeout": "30s", "lock_timeout": "250ms",
 			} {
 				var found string

@@ -372,8 +372,8 @@ var table = []Code{
 	},
 	{
 		ID: "WG0207", Text: `could not check the session of a dead leader`,
-		Meaning: `The mesh reports a dead broker, and the query that checks whether it is the leader failed.`,
-		Remedy:  `No action needed: the check is retried every second.`,
+		Meaning: `A broker is silent on the mesh, and the query that checks whether it is the leader failed.`,
+		Remedy:  `No action needed: the check is retried at least every second.`,
 	},
 	{
 		ID: "WG0208", Text: `session of a dead leader ended`,
@@ -382,8 +382,8 @@ var table = []Code{
 	},
 	{
 		ID: "WG0209", Text: `could not check the sessions of dead brokers`,
-		Meaning: `The mesh reports a dead broker, and the query that checks whether it still holds locks failed.`,
-		Remedy:  `No action needed: the check is retried every second.`,
+		Meaning: `A broker is silent on the mesh, and the query that checks whether it still holds locks failed.`,
+		Remedy:  `No action needed: the check is retried at least every second.`,
 	},
 	{
 		ID: "WG0210", Text: `session of a dead broker ended`,
@@ -396,6 +396,13 @@ var table = []Code{
 		Remedy:  "The log entry contains the error. Check that `--direct-url` (or `--database-url`, if it is unset) points to a reachable server.",
 	},
 
+	{
+		ID: "WG0212", Text: `session of a frozen broker ended`,
+		Meaning: "A broker that held locks was silent for over a second, on the mesh and on all its database " +
+			"sessions. Its open transactions were rolled back, so that other brokers can go on.",
+		Remedy: "Find out why that broker paused: look for CPU throttling, swapping or a paused virtual machine. " +
+			"No data is lost.",
+	},
 	{
 		ID: "WG0301", Text: `mesh did not stop in time`,
 		Meaning: `The gossip protocol timed out during shutdown.`,

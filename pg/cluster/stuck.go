@@ -24,6 +24,6 @@ type StuckSession struct {
 func EndStuckSessions(
 	ctx context.Context, db *pg.DB, brokers []uuid.UUID, unseen time.Duration,
 ) ([]StuckSession, error) {
-	return pg.Collect(ctx, db.General(), pgx.RowToStructByPos[StuckSession], sql("end_stuck_sessions"),
+	return pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[StuckSession], sql("end_stuck_sessions"),
 		brokers, float64(unseen.Milliseconds()))
 }

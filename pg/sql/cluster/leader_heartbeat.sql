@@ -1,4 +1,4 @@
--- LeaderSession.Heartbeat, every third of a lease. Answers all that leading rests on, and stamps leader_seen (whose row
+-- LeaderSession.Heartbeat, every tenth of a lease. Answers all that leading rests on, and stamps leader_seen (whose row
 -- it locks) only when all of it holds. The leader row is read without a lock: jobs hold it FOR SHARE.
 with seen as materialized (
   select pg_backend_pid() as pid, pg_is_in_recovery() as standby, l.epoch, l.start_id,
