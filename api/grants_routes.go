@@ -22,6 +22,7 @@ var routeResources = map[string]routeResource{
 	"POST /api/v1/ack/batch":                            behindID,
 	"POST /api/v1/lease/:leaseId/extend":                behindID,
 	"POST /api/v1/transaction":                          inHandler,
+	"POST /api/v1/outcome":                              anyWrite,
 	"POST /api/v1/fetch":                                inHandler,
 	"POST /api/v1/partitions/changed":                   inHandler,
 	"GET /api/v1/resources/keys":                        queueParameter(grant.ToFetch),

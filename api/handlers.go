@@ -42,6 +42,7 @@ type handlers struct {
 	job           *jobHandlers
 	key           *keyHandlers
 	kv            *kvHandlers
+	outcome       *outcomeHandlers
 	schedule      *scheduleHandlers
 	step          *stepHandlers
 	task          *taskHandlers
@@ -74,13 +75,16 @@ func newHandlers(settings *Settings, parts *Parts, openAPI []byte) *handlers {
 		flow:          &flowHandlers{flows: parts.Flows},
 		job:           &jobHandlers{reader: parts.Reader, jobs: parts.Jobs, turns: turns},
 		key:           &keyHandlers{compaction: parts.Compaction},
-		kv:            &kvHandlers{switches: parts.Switches, kv: parts.KV, timers: parts.Timers, turns: turns},
+		outcome:       &outcomeHandlers{receipts: parts.Receipts},
 		schedule:      &scheduleHandlers{schedules: parts.Schedules},
 		step:          &stepHandlers{steps: parts.Steps},
 		task:          &taskHandlers{tasks: parts.Tasks, turns: turns},
 		timer:         &timerHandlers{timers: parts.Timers},
+		kv: &kvHandlers{
+			switches: parts.Switches, kv: parts.KV, timers: parts.Timers, receipts: parts.Receipts, turns: turns,
+		},
 		push: &pushHandlers{
-			plane: parts.DataPlane, spool: parts.Spool, kv: parts.KV, timers: parts.Timers,
+			plane: parts.DataPlane, spool: parts.Spool, kv: parts.KV, timers: parts.Timers, receipts: parts.Receipts,
 			instance: []string{cmp.Or(settings.Instance, uuid.NewString())},
 		},
 		consumer: &consumerHandlers{

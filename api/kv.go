@@ -7,7 +7,9 @@ import (
 	"strconv"
 
 	"waggle/api/internal/web"
+	"waggle/feature"
 	"waggle/feature/kv"
+	"waggle/feature/receipt"
 	"waggle/feature/timer"
 	"waggle/internal/domain/switches"
 )
@@ -17,6 +19,7 @@ type kvHandlers struct {
 	switches switches.Board
 	kv       *kv.Service
 	timers   *timer.Service
+	receipts *receipt.Service
 	turns    web.Turns
 }
 
@@ -40,15 +43,36 @@ func (s *kvHandlers) runKV(x *web.Exchange, body []byte) error {
 	if err != nil {
 		return err
 	}
-	results, err := s.kv.Do(x.Context(), x.Tenant, operations)
+	wanted, err := receiptOf(x)
+	if err != nil {
+		return kvFamily.invalid("bad_request_id", err)
+	}
+
+	var seal kv.Seal
+	if wanted != nil {
+		seal = func(results []kv.Result) receipt.Sealed {
+			return wanted.Seal(appendKVResponse(nil, operations, results))
+		}
+	}
+	results, err := s.kv.DoWithReceipt(x.Context(), x.Tenant, operations, seal)
+	if errors.Is(err, receipt.ErrUsed) || kv.DependsOnState(err) && s.receipts.IsUsed(x.Context(), wanted) {
+		return errKVUsedID
+	}
 	if err != nil {
 		return answerPrecondition(x, err)
 	}
-	return x.OK(func(dst []byte) []byte {
-		return append(appendObjects(dst, `{"results":`, len(results), func(dst []byte, i int) []byte {
-			return appendKVResult(appendCount(dst, `"index":`, int64(i)), &operations[i], &results[i])
-		}), '}')
-	})
+	return x.OK(func(dst []byte) []byte { return appendKVResponse(dst, operations, results) })
+}
+
+// errKVUsedID has the form of other unknown outcomes, but is not logged: nothing has failed.
+var errKVUsedID = &feature.Error{
+	Status: http.StatusInternalServerError, Code: "kv_error", Reason: usedID.Reason, Detail: usedID.Detail,
+}
+
+func appendKVResponse(dst []byte, operations []kv.Operation, results []kv.Result) []byte {
+	return append(appendObjects(dst, `{"results":`, len(results), func(dst []byte, i int) []byte {
+		return appendKVResult(appendCount(dst, `"index":`, int64(i)), &operations[i], &results[i])
+	}), '}')
 }
 
 func (s *kvHandlers) runKVKey(kind kv.Kind) featureHandler {

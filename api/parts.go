@@ -23,6 +23,7 @@ import (
 	"waggle/feature/groupstats"
 	"waggle/feature/job"
 	"waggle/feature/kv"
+	"waggle/feature/receipt"
 	"waggle/feature/step"
 	"waggle/feature/task"
 	"waggle/feature/timer"
@@ -137,6 +138,7 @@ type Parts struct {
 	GroupActivity groupstats.Reader
 	Jobs          *job.Service
 	KV            *kv.Service
+	Receipts      *receipt.Service
 	Schedules     *cron.Service
 	Steps         *step.Service
 	Tasks         *task.Service
@@ -158,6 +160,6 @@ func (p *Parts) servesEveryRoute() bool {
 		p.SpoolRegistry == nil, p.Connectors == nil,
 		p.APIKeys == nil, p.Compaction == nil, p.Ephemeral == nil, p.Flows == nil, p.Freshness == nil,
 		p.GroupActivity.DB == nil, p.Jobs == nil, p.KV == nil, p.Schedules == nil, p.Steps == nil, p.Tasks == nil,
-		p.Timers == nil, p.WorkerFilters == nil,
+		p.Receipts == nil, p.Timers == nil, p.WorkerFilters == nil,
 	}, true)
 }

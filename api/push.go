@@ -8,6 +8,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/fault"
 	"waggle/feature/kv"
+	"waggle/feature/receipt"
 	"waggle/feature/timer"
 	"waggle/internal/domain/compact"
 )
@@ -15,10 +16,11 @@ import (
 // pushHandlers serves pushes and transactions. Its timers are nil on a broker that has started without its database,
 // and its spool on a broker without one.
 type pushHandlers struct {
-	plane  DataPlane
-	spool  Spool
-	kv     *kv.Service
-	timers *timer.Service
+	plane    DataPlane
+	spool    Spool
+	kv       *kv.Service
+	timers   *timer.Service
+	receipts *receipt.Service
 	// instance is the value of compact.BrokerHeader.
 	instance []string
 }

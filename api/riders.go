@@ -61,6 +61,9 @@ func (s *pushHandlers) readRiders(x *web.Exchange, body object, t *broker.Transa
 
 func hasRider(raw []byte) bool { return !isAbsent(raw) && !emptyArray(string(raw)) }
 
+// write reports whether the riders can change anything.
+func (r riders) write() bool { return r.timers != nil || r.kv != nil && r.kv.Writes() }
+
 // refusal returns the error with which a rider rolled the transaction back, or nil.
 func (r riders) refusal() error {
 	if r.kv != nil && r.kv.Refusal != nil {

@@ -30,6 +30,7 @@ func (h *handlers) routes() []*web.Route {
 		h.key.keyRoutes(),
 		h.kv.kvRoutes(),
 		h.message.messageByIDRoutes(),
+		h.outcome.outcomeRoutes(),
 		h.schedule.scheduleRoutes(),
 		h.step.stepRoutes(),
 		h.task.taskRoutes(),

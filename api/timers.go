@@ -56,7 +56,9 @@ func (s *timerHandlers) runTimers(x *web.Exchange, body []byte) error {
 
 func appendTimerResult(dst []byte, r *timer.Result) []byte {
 	dst = appendField(appendFlag(dst, `"ok":`, r.Status != timer.Absent), `,"status":`, r.Status)
-	return appendTimerIdentity(append(dst, ','), &r.Timer)
+	stored := r.Timer
+	stored.MessageID = r.StoredID() // a receipt has the result before the commit
+	return appendTimerIdentity(append(dst, ','), &stored)
 }
 
 func appendTimerIdentity(dst []byte, t *timer.Timer) []byte {

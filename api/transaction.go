@@ -14,8 +14,10 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/fault"
 	"waggle/feature"
 	"waggle/feature/pushitem"
+	"waggle/feature/receipt"
 	"waggle/internal/domain/grant"
 )
 
@@ -47,6 +49,11 @@ func (s *pushHandlers) transaction(x *web.Exchange) {
 		answerRollback(x, http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
 		return
 	}
+	wanted, err := receiptOf(x)
+	if err != nil {
+		answerRollback(x, http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
+		return
+	}
 	for _, operation := range t.Operations {
 		if operation.Push != nil && !x.May(grant.ToProduce(operation.Push.Queue)) {
 			return
@@ -58,9 +65,17 @@ func (s *pushHandlers) transaction(x *web.Exchange) {
 		failRiders(x, call, riders, err)
 		return
 	}
+	if wanted != nil && (len(t.Operations) > 0 || riders.write()) {
+		t.seal = func(results []operationResult) receipt.Sealed {
+			return wanted.Seal(appendCommit(nil, call, t.Operations, results, riders))
+		}
+	}
+
 	results, err := s.transact(x, &t)
 	var rollback *broker.Rollback
 	switch {
+	case errors.Is(err, receipt.ErrUsed), dependsOnState(err) && s.receipts.IsUsed(x.Context(), wanted):
+		x.FailServer("request ID already used", usedID)
 	case riders.rolledBack(err):
 		failRiders(x, call, riders, riders.refusal())
 	case errors.As(err, &rollback):
@@ -76,15 +91,30 @@ func (s *pushHandlers) transaction(x *web.Exchange) {
 			}
 		}
 		x.Answer(http.StatusOK, func(dst []byte) []byte {
-			dst = appendID(dst, `{"transactionId":`, call)
-			dst = append(dst, `,"success":true,"results":[`...)
-			for i := range results {
-				dst = appendSeparator(dst, i)
-				dst = appendOperationResult(dst, i, &t.Operations[i], &results[i])
-			}
-			return append(riders.appendResults(dst), `]}`...)
+			return appendCommit(dst, call, t.Operations, results, riders)
 		})
 	}
+}
+
+// dependsOnState reports whether the error refuses a transaction because of what the database holds.
+func dependsOnState(err error) bool {
+	if rollback, ok := errors.AsType[*broker.Rollback](err); ok {
+		return rollback.Reason != broker.ReasonDatabase || rollback.Cause.Reason == fault.QueueFull
+	}
+	refusal, refused := errors.AsType[*feature.Error](err)
+	return refused && refusal.Status == http.StatusForbidden // a quota
+}
+
+func appendCommit(
+	dst []byte, call uuid.UUID, operations []broker.Operation, results []operationResult, riders riders,
+) []byte {
+	dst = appendID(dst, `{"transactionId":`, call)
+	dst = append(dst, `,"success":true,"results":[`...)
+	for i := range results {
+		dst = appendSeparator(dst, i)
+		dst = appendOperationResult(dst, i, &operations[i], &results[i])
+	}
+	return append(riders.appendResults(dst), `]}`...)
 }
 
 // newCallID is the id of a call. It is minted here because it names the call, not what it stores.

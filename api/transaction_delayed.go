@@ -7,13 +7,17 @@ import (
 
 	"waggle/api/internal/web"
 	"waggle/broker"
+	"waggle/feature/receipt"
 	"waggle/feature/timer"
+	"waggle/pg"
 )
 
 // transactionRequest is a transaction as it was sent. Operations includes the delayed items.
 type transactionRequest struct {
 	broker.Transaction
 	delayed delayedItems
+	// seal turns the results into the receipt. It is nil if none is stored.
+	seal func([]operationResult) receipt.Sealed
 }
 
 // operationResult has a timer key if its operation is a delayed push.
@@ -51,18 +55,13 @@ func addPush(x *web.Exchange, fields object, t *transactionRequest) error {
 func (s *pushHandlers) transact(x *web.Exchange, t *transactionRequest) ([]operationResult, error) {
 	ctx := x.Context()
 	if len(t.delayed.pushes) == 0 {
-		results, err := s.plane.Transact(ctx, t.Transaction)
+		results, err := s.plane.Transact(ctx, t.withoutDelayed(nil))
 		return withoutTimers(results), err
 	}
 
 	var others []broker.OperationResult
-	commit := func(rider broker.Rider) error {
-		rest := t.Transaction
-		rest.Operations = without(t.Operations, t.delayed.indexes)
-		rest.Riders = append(rest.Riders, rider)
-
-		var err error
-		others, err = s.plane.Transact(ctx, rest)
+	commit := func(rider timer.PushRider) (err error) {
+		others, err = s.plane.Transact(ctx, t.withoutDelayed(rider))
 		return err
 	}
 
@@ -70,7 +69,32 @@ func (s *pushHandlers) transact(x *web.Exchange, t *transactionRequest) ([]opera
 	if err != nil {
 		return nil, err
 	}
+	return t.merge(others, pushed), nil
+}
 
+// withoutDelayed returns what the broker runs. The rider takes the place of the delayed items, and is nil without any.
+func (t *transactionRequest) withoutDelayed(rider timer.PushRider) broker.Transaction {
+	rest := t.Transaction
+	if rider != nil {
+		rest.Operations = without(t.Operations, t.delayed.indexes)
+		rest.Riders = append(rest.Riders, rider)
+	}
+	if t.seal == nil {
+		return rest
+	}
+
+	rest.BeforeCommit = func(tx *pg.BundleTx, others []broker.OperationResult) {
+		var pushed []timer.PushResult
+		if rider != nil {
+			pushed = rider.Results()
+		}
+		receipt.StoreAtCommit(tx, t.seal(t.merge(others, pushed)))
+	}
+	return rest
+}
+
+// merge returns the results in the order of the request.
+func (t *transactionRequest) merge(others []broker.OperationResult, pushed []timer.PushResult) []operationResult {
 	scheduled := make([]operationResult, len(pushed))
 	for i := range pushed {
 		scheduled[i].timerKey = pushed[i].TimerKey
@@ -80,7 +104,7 @@ func (s *pushHandlers) transact(x *web.Exchange, t *transactionRequest) ([]opera
 			Duplicate:     pushed[i].Status == broker.Duplicate,
 		}
 	}
-	return interleave(withoutTimers(others), scheduled, t.delayed.indexes), nil
+	return interleave(withoutTimers(others), scheduled, t.delayed.indexes)
 }
 
 func withoutTimers(results []broker.OperationResult) []operationResult {

@@ -17,6 +17,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/feature/admin"
 	"waggle/feature/groupstats"
+	"waggle/feature/receipt"
 	"waggle/feature/workerfilter"
 )
 
@@ -105,7 +106,8 @@ func (n *Node) serve(ctx context.Context) error {
 		APIKeys: n.apiKeys, Compaction: features.compaction, Ephemeral: n.ephemeral, Flows: features.flows,
 		Freshness: n.startFreshness(), GroupActivity: groupstats.Reader{DB: n.db}, Jobs: features.jobs,
 		KV: features.kv, Schedules: features.schedules, Steps: features.steps, Tasks: features.tasks,
-		Timers: features.timers, WorkerFilters: &workerfilter.Registry{DB: n.db, Groups: n.broker},
+		Receipts: receipt.NewService(features.env),
+		Timers:   features.timers, WorkerFilters: &workerfilter.Registry{DB: n.db, Groups: n.broker},
 	})
 	if err != nil {
 		return err

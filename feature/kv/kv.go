@@ -17,6 +17,7 @@ import (
 
 	"waggle/feature"
 	"waggle/feature/kv/store"
+	"waggle/feature/receipt"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/switches"
 	"waggle/pg"
@@ -77,10 +78,25 @@ func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, operations []Op
 
 // Do runs the operations atomically. A required write that does not apply gives a *PreconditionError.
 func (s *Service) Do(ctx context.Context, tenant uuid.UUID, operations []Operation) ([]Result, error) {
+	return s.DoWithReceipt(ctx, tenant, operations, nil)
+}
+
+// Seal turns the results of a request into its receipt. It runs in each attempt, on any goroutine, while keys are
+// locked.
+type Seal func([]Result) receipt.Sealed
+
+// DoWithReceipt is Do, but commits a receipt with the writes, unless seal is nil. A request that only reads, or is
+// refused, stores none. Its errors include receipt.ErrUsed.
+func (s *Service) DoWithReceipt(
+	ctx context.Context, tenant uuid.UUID, operations []Operation, seal Seal,
+) ([]Result, error) {
 	r, err := s.Prepare(ctx, tenant, operations)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+
+	r.seal = seal
+	switch {
 	case r.writes == 0:
 		err = r.read(ctx)
 	case r.scans:

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"waggle/broker"
 	"waggle/feature"
 	"waggle/feature/kv/store"
+	"waggle/feature/receipt"
 	"waggle/pg"
 )
 
@@ -32,6 +34,11 @@ func (e *PreconditionError) Error() string {
 	return fmt.Sprintf("kv operation %d: required write was not applied (%s); nothing was changed", e.Index, e.Reason)
 }
 
+// DependsOnState reports whether the error refuses a request because of what the store holds.
+func DependsOnState(err error) bool {
+	return errors.Is(err, errQuota) || errors.As(err, new(*PreconditionError))
+}
+
 // Request is a list of operations that are applied together.
 type Request struct {
 	Operations []Operation
@@ -43,6 +50,7 @@ type Request struct {
 	tenant       uuid.UUID
 	keys, writes int
 	scans        bool
+	seal         Seal // nil without a receipt
 	// room is how many keys the request may add, and added how many it did.
 	room, added int64
 }
@@ -55,6 +63,9 @@ func (r *Request) Apply(ctx context.Context, tx *pg.BundleTx) error {
 	}
 	return err
 }
+
+// Writes reports whether any operation can change a key.
+func (r *Request) Writes() bool { return r.writes > 0 }
 
 // Committed implements broker.Rider.
 func (r *Request) Committed() {
@@ -115,7 +126,17 @@ func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request) error {
 		}
 	}
 	store.WriteAtCommit(tx, changed.list())
+	receipt.StoreAtCommit(tx, receiptsOf(requests)...)
 	return nil
+}
+
+func receiptsOf(requests []*Request) (receipts []receipt.Sealed) {
+	for _, r := range requests {
+		if r.seal != nil && r.Refusal == nil {
+			receipts = append(receipts, r.seal(r.Results))
+		}
+	}
+	return receipts
 }
 
 func (r *Request) read(ctx context.Context) (err error) {

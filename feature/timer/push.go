@@ -174,11 +174,18 @@ func (s *Service) pushBatch(
 	return r.results, fault.Cause{}
 }
 
+// PushRider stores the delayed pushes of a transaction.
+type PushRider interface {
+	broker.Rider
+	// Results returns those of the last call of Apply.
+	Results() []PushResult
+}
+
 // PushWith schedules up to MaxPushes items as part of a transaction. transact must run the transaction with the given
 // rider as its last, and may be called again after a rollback. As with other pushes, a duplicate of an earlier request
 // rolls the transaction back. The error is a *feature.Error if a timer limit refused the transaction.
 func (s *Service) PushWith(
-	ctx context.Context, tenant uuid.UUID, producerSub string, pushes []Push, transact func(broker.Rider) error,
+	ctx context.Context, tenant uuid.UUID, producerSub string, pushes []Push, transact func(PushRider) error,
 ) ([]PushResult, error) {
 	r, err := s.attemptPushes(ctx, tenant, producerSub, pushes, func(r *pushRequest) error {
 		err := transact(r)

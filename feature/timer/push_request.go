@@ -89,6 +89,9 @@ func (r *pushRequest) Apply(ctx context.Context, tx *pg.BundleTx) error {
 // Lookup lets the transaction check the size limits of the queues.
 func (r *pushRequest) Lookup() *broker.IDLookup { return r.lookup }
 
+// Results implements PushRider.
+func (r *pushRequest) Results() []PushResult { return r.results }
+
 // Committed implements broker.Rider.
 func (r *pushRequest) Committed() {
 	r.service.Gate.Add(r.tenant, r.added)

@@ -67,7 +67,7 @@ func (f fixture) setWindow(t *testing.T, tenant uuid.UUID, seconds float64) {
 func (f fixture) transact(
 	t *testing.T, tenant uuid.UUID, before func(), pushes ...timer.Push,
 ) ([]timer.PushResult, error) {
-	return f.service.PushWith(t.Context(), tenant, "", pushes, func(rider broker.Rider) error {
+	return f.service.PushWith(t.Context(), tenant, "", pushes, func(rider timer.PushRider) error {
 		before()
 		_, err := f.Env.Broker.Transact(t.Context(), broker.Transaction{Tenant: tenant, Riders: []broker.Rider{rider}})
 		return err
@@ -195,7 +195,7 @@ func TestDelayedPushesAreDeduplicated(t *testing.T) {
 		pending, plain := delayed(time.Hour, "pending", "1"), delayed(0, "plain", "2")
 		f.push(t, own, timer.PushScheduled, pending)
 
-		_, err := f.service.PushWith(t.Context(), own, "", []timer.Push{pending}, func(rider broker.Rider) error {
+		_, err := f.service.PushWith(t.Context(), own, "", []timer.Push{pending}, func(rider timer.PushRider) error {
 			operations := []broker.Operation{{Push: &plain.Item}}
 			transaction := broker.Transaction{Tenant: own, Operations: operations, Riders: []broker.Rider{rider}}
 			_, err := f.Env.Broker.Transact(t.Context(), transaction)

@@ -63,6 +63,14 @@ type Result struct {
 	Timer
 }
 
+// StoredID returns the message ID that the timer has if the attempt commits. After that, MessageID is the same.
+func (r *Result) StoredID() uuid.UUID {
+	if r.Continued {
+		return r.Continues
+	}
+	return r.MessageID
+}
+
 // Request is a list of operations that are applied together. It is a broker.Rider.
 type Request struct {
 	// Results and Refusal are those of the last attempt. Refusal is a *feature.Error.
@@ -165,9 +173,7 @@ func (r *Request) Committed() {
 	r.service.Loop.Expect(r.soonest)
 	for i := range r.Results {
 		r.service.events.WithLabelValues(r.Results[i].Status).Inc()
-		if result := &r.Results[i]; result.Continued {
-			result.MessageID = result.Continues
-		}
+		r.Results[i].MessageID = r.Results[i].StoredID()
 	}
 }
 

@@ -18,7 +18,7 @@ type Settler interface {
 var selfSettling = []string{
 	// These take every "already done" from a transaction or a settled read.
 	"/api/v1/push", "/api/v1/ack", "/api/v1/transaction", "/api/v1/lease/", "/streams/v1/cycle", "/api/v1/kv",
-	"/api/v1/timers", "/api/v1/traces", "/api/v1/ephemeral/",
+	"/api/v1/timers", "/api/v1/traces", "/api/v1/ephemeral/", "/api/v1/outcome",
 	// These only read, although their method is POST.
 	"/api/v1/fetch", "/api/v1/partitions/changed", "/streams/v1/state/get", "/api/v1/resources/kv/",
 	// This does not use the database.

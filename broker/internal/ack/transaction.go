@@ -107,14 +107,22 @@ func (u *Tx) Publish() {
 	}
 }
 
-// Finish counts the acks of a committed transaction, and returns the result of each item.
-func (u *Tx) Finish() []AckResult {
+// Results returns, after Decide, the result that each item has if the attempt commits.
+func (u *Tx) Results() []AckResult {
 	results := make([]AckResult, len(u.acks))
 	for _, s := range u.sets {
-		s.queue.Activity.CountAcks(int64(len(s.indexes)), 0)
 		for k, i := range s.indexes {
 			results[i] = AckResult(s.decision.Results[k])
 		}
+	}
+	return results
+}
+
+// Finish counts the acks of a committed transaction, and returns the result of each item.
+func (u *Tx) Finish() []AckResult {
+	results := u.Results()
+	for _, s := range u.sets {
+		s.queue.Activity.CountAcks(int64(len(s.indexes)), 0)
 	}
 	u.svc.metrics.acked(results)
 	u.tallyAcks(results)

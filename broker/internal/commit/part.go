@@ -213,7 +213,7 @@ func (p *part) stored(l *lane, a *pg.Appending, history pg.History) {
 // publish fills in the results of what was appended in the given history, keeps its segments for pops, and tells who
 // waits.
 func (p *part) publish(svc *Service, a *pg.Appending, history pg.History) {
-	offset, base := a.Base, a.Base
+	base := a.Base
 	for _, s := range p.builders {
 		svc.tail.Add(p.queue.ID, p.partition.ID, base, a.CreatedAt, s.Segment(), s.IDs(), history)
 		base += int64(s.Len())
@@ -223,18 +223,7 @@ func (p *part) publish(svc *Service, a *pg.Appending, history pg.History) {
 		last := dedup.Place{Offset: base - 1, Micros: a.CreatedAt.UnixMicro()}
 		svc.clock.Outlived(p.partition.ID, p.queue.Options.DedupWindow(), last, base)
 	}
-	for _, r := range p.records {
-		id, err := wireid.Message(a.CreatedAt, offset, p.partition.ID)
-		if err != nil {
-			svc.log.Error("stored a message whose offset or partition is too large for a message ID",
-				zap.String("code", "WG0411"), zap.Error(err))
-		}
-		r.queued(id)
-		offset++
-	}
-	for _, r := range p.tied {
-		r.duplicate(r.leader.result.MessageID)
-	}
+	p.fillResults(svc, a)
 	wake := contract.PushWake{Tenant: p.queue.Tenant, Queue: p.queue.Name, Partition: p.partition.Name}
 	wake.Trace = p.tracePushes(svc.spans, a.Base)
 	if svc.wakePushed != nil {
@@ -475,5 +464,22 @@ func (svc *Service) sendPushWake(wake contract.PushWake) {
 		svc.wakeTraced(wake.Tenant, wake.Queue, wake.Partition, *wake.Trace)
 	default:
 		svc.hints.Wake(wake.Tenant, wake.Queue, wake.Partition)
+	}
+}
+
+// fillResults gives the appended records their message IDs.
+func (p *part) fillResults(svc *Service, a *pg.Appending) {
+	offset := a.Base
+	for _, r := range p.records {
+		id, err := wireid.Message(a.CreatedAt, offset, p.partition.ID)
+		if err != nil {
+			svc.log.Error("stored a message whose offset or partition is too large for a message ID",
+				zap.String("code", "WG0411"), zap.Error(err))
+		}
+		r.queued(id)
+		offset++
+	}
+	for _, r := range p.tied {
+		r.duplicate(r.leader.result.MessageID)
 	}
 }

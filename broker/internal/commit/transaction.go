@@ -107,6 +107,18 @@ func (u *Tx) Check(tx *pg.BundleTx) error {
 	return nil
 }
 
+// FillResults fills in, after Check, the results that Publish will give if the attempt commits.
+func (u *Tx) FillResults() {
+	for p, a := range u.appended {
+		for _, d := range p.duplicates {
+			d.record.duplicate(d.id)
+		}
+		if a != nil {
+			p.fillResults(u.svc, a)
+		}
+	}
+}
+
 // Publish fills in the results, caches the segments, and wakes the consumers.
 func (u *Tx) Publish() {
 	for p, a := range u.appended {

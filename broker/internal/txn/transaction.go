@@ -8,6 +8,7 @@ import (
 	"waggle/broker/internal/ack"
 	"waggle/broker/internal/commit"
 	"waggle/broker/internal/contract"
+	"waggle/pg"
 )
 
 // Operation is one step of a transaction: a push, or an ack in the name of Group.
@@ -26,6 +27,9 @@ type Transaction struct {
 	RequiredLeases []string
 	// Riders are applied in order. All transactions must list them in the same order of tables.
 	Riders []Rider
+	// BeforeCommit, if set, gets the results that the transaction has if it commits, and may queue further writes. It
+	// runs after the riders, once for each attempt.
+	BeforeCommit func(*pg.BundleTx, []OperationResult)
 }
 
 // OperationResult is the result of the operation at the same index. Duplicate marks a push that repeats the transaction
@@ -66,8 +70,17 @@ func (svc *Service) Transact(ctx context.Context, t Transaction) ([]OperationRes
 	u := svc.newBundle(Bundle{
 		Pushes: svc.commits.ItemPushes(t.Tenant, t.ProducerSub, items, pushed, commit.TxOptions{}),
 		Acks:   svc.acks.NewTx(t.Tenant, acks, groups, t.RequiredLeases),
-		Also:   t.applyRiders,
 	})
+	u.Also = func(ctx context.Context, tx *pg.BundleTx) error {
+		if err := t.applyRiders(ctx, tx); err != nil {
+			return err
+		}
+		if t.BeforeCommit != nil {
+			u.Pushes.FillResults()
+			t.BeforeCommit(tx, operationResults(t.Operations, pushed, u.Acks.Results()))
+		}
+		return nil
+	}
 	u.room = &room
 	u.delayed = t.delayedPushes()
 
