@@ -18,6 +18,8 @@ const OPTIONS: OptionNames<ClientOptions> = {
   tenant: true,
   timeoutMs: true,
   fetch: true,
+  discovery: true,
+  logger: true,
   sendTimeoutMs: true,
   maxPendingBytes: true,
 };

@@ -133,19 +133,25 @@ where "id" = $1 and ("state" = 'processing') is true and "claim_token" = $2 and 
 
 /** The file thread/standby.cjs. */
 export const STANDBY_PROGRAM: string = `// The program of the standby thread; see src/worker/standby.ts. After a change, run \`npm run embed\`.
+const { setTimeout: sleep } = require("node:timers/promises");
 const { parentPort, workerData } = require("node:worker_threads");
 
 /** @import { Order, PollOrder } from "../src/worker/standby.js" */
+/** @import { Target } from "../src/request.js" */
+/** @import { IncomingMessage } from "node:http" */
 /** @import { LookupFunction } from "node:net" */
 
 const TICK_MS = 100;
 /** For how long the event loop may be held before its long polls are ended. It is the length of a short poll. */
 const MAX_HELD_MS = 500;
 const END_INTERVAL_MS = 2000;
+/** How long a broker may be silent before a renewal also goes to the next one. */
+const MAX_SILENCE_MS = 700;
 /** Holds a response that lists every job of a lease as cancelled. */
 const MAX_RESPONSE_LENGTH = 128 * 1024;
 
-/** @typedef {{ order: Order, retryAt: number, failures: number, lastNotice?: string }} Entry */
+/** @typedef {{ order: Order, retryAt: number, lastRoute?: string, lastNotice?: string }} Entry */
+/** @typedef {{ success?: unknown, leaseId?: unknown, cancelled?: unknown }} Reply */
 /** @type {Map<string, Entry>} */
 const entries = new Map();
 /** @type {Map<string, { order: PollOrder, retryAt: number }>} */
@@ -168,7 +174,7 @@ function receive(message) {
     return;
   }
 
-  const entry = entries.get(message.leaseId) ?? { order: message, retryAt: 0, failures: 0 };
+  const entry = entries.get(message.leaseId) ?? { order: message, retryAt: 0 };
   entry.order = message;
   entries.set(message.leaseId, entry);
 
@@ -195,7 +201,7 @@ function endHeldPolls() {
     const isHeld = time - Number(Atomics.load(turnedAt, 0)) > MAX_HELD_MS;
     if (isHeld && time >= poll.retryAt && time < expiresAt) {
       poll.retryAt = time + END_INTERVAL_MS;
-      post({ targets: [end], body: "", timeoutMs }, 0).catch(() => {});
+      post(end, "", AbortSignal.timeout(timeoutMs)).catch(() => {});
     }
   }
 }
@@ -217,7 +223,7 @@ function ageMs(order) {
 }
 
 /**
- * Asks one broker, and the next one after a failure. The worker's own renewals report failures.
+ * Renews a lease, beginning with the route that has last done so. The worker's own renewals report failures.
  * @param {Entry} entry
  * @param {string} body
  */
@@ -226,14 +232,56 @@ async function renew(entry, body) {
   const sentAt = now();
   entry.retryAt = Number.POSITIVE_INFINITY;
 
-  const reply = await post({ ...order, body }, entry.failures % order.targets.length).catch(() => undefined);
-  if (reply?.success === true && reply.leaseId === order.leaseId) {
+  const isLast = (/** @type {Target} */ target) => Number(routeOf(target) === entry.lastRoute);
+  const targets = order.targets.toSorted((a, b) => isLast(b) - isLast(a));
+  const renewal = await askInTurn(order, targets, body).catch(() => undefined);
+  if (renewal !== undefined) {
     Atomics.store(order.renewedAt, 0, BigInt(Math.floor(sentAt)));
-    notify(entry, reply.cancelled);
-  } else {
-    entry.failures++;
+    entry.lastRoute = routeOf(renewal.target);
+    notify(entry, renewal.reply.cancelled);
   }
   entry.retryAt = sentAt + order.leaseMs / 20;
+}
+
+/** @param {Target} target */
+function routeOf({ url, dial }) {
+  return \`\${url} \${dial}\`;
+}
+
+/**
+ * Asks each broker when the one before has failed or is silent, and returns the first renewal. A slow broker keeps its
+ * chance, and a frozen one costs only a short wait.
+ * @param {Order} order
+ * @param {readonly Target[]} targets
+ * @param {string} body
+ */
+async function askInTurn({ leaseId, leaseMs, timeoutMs }, targets, body) {
+  const done = new AbortController();
+  const ask = async (/** @type {Target} */ target) => {
+    const timeout = new AbortController();
+    const timer = setTimeout(() => timeout.abort(), timeoutMs);
+    const signal = AbortSignal.any([done.signal, timeout.signal]);
+    const reply = await post(target, body, signal).finally(() => clearTimeout(timer));
+    if (reply?.success !== true || reply.leaseId !== leaseId) {
+      throw new Error("not renewed");
+    }
+
+    done.abort();
+    return { target, reply };
+  };
+
+  const attempts = [];
+  for (const target of targets) {
+    const attempt = ask(target);
+    attempts.push(attempt);
+
+    const silence = sleep(Math.min(MAX_SILENCE_MS, leaseMs / 8), undefined, { signal: done.signal });
+    await Promise.race([attempt, silence]).catch(() => {});
+    if (done.signal.aborted) {
+      break;
+    }
+  }
+  return Promise.any(attempts);
 }
 
 /**
@@ -255,29 +303,55 @@ function notify(entry, cancelled) {
 }
 
 /**
- * @param {Pick<Order, "targets" | "body" | "timeoutMs">} order
- * @param {number} index selects the broker
- * @returns {Promise<{ success?: unknown, leaseId?: unknown, cancelled?: unknown } | undefined>}
+ * Sends a request. The list that has named a learned address may be old, so that address proves itself each time.
+ * @param {Target} target
+ * @param {string} body
+ * @param {AbortSignal} signal
+ * @returns {Promise<Reply | undefined>}
  */
-async function post({ targets, body, timeoutMs }, index) {
-  const target = targets[index];
-  if (target === undefined) {
-    return undefined;
+async function post(target, body, signal) {
+  const { probe } = target;
+  if (probe !== undefined) {
+    const headers = { "waggle-challenge": probe.challenge };
+    const answer = await exchange({ ...target, url: probe.url, headers }, undefined, signal);
+    if (answer.headers["waggle-proof"] !== probe.proof) {
+      return undefined;
+    }
   }
 
-  const { url, headers, addresses } = target;
+  const { text } = await exchange(target, body, signal);
+  return JSON.parse(text);
+}
+
+/**
+ * @param {Target} target
+ * @param {string | undefined} body undefined for a GET
+ * @param {AbortSignal} signal
+ */
+async function exchange({ url, headers, addresses, dial }, body, signal) {
   const { request } = url.startsWith("https:") ? require("node:https") : require("node:http");
-  const options = { method: "POST", headers, lookup: lookupIn(addresses), signal: AbortSignal.timeout(timeoutMs) };
+  const { host } = new URL(url);
+
+  // The name in the Host header is the one that the certificate must have.
+  const pinned = dial !== undefined && { hostname: dial, headers: { ...headers, host } };
+  const options = {
+    method: body === undefined ? "GET" : "POST",
+    headers,
+    lookup: lookupIn(addresses),
+    signal,
+    ...pinned,
+  };
+  /** @type {IncomingMessage} */
   const response = await new Promise((resolve, reject) => request(url, options, resolve).on("error", reject).end(body));
 
   let text = "";
   for await (const chunk of response) {
     text += chunk;
     if (text.length > MAX_RESPONSE_LENGTH) {
-      return undefined;
+      throw new Error("the response is too long");
     }
   }
-  return JSON.parse(text);
+  return { headers: response.headers, text };
 }
 
 /**

@@ -163,6 +163,8 @@ export class ClosedError extends WaggleError {
   override name = "ClosedError";
 }
 
+const MAY_BE_APPLIED = "; the request may have been applied";
+
 /** Returns the error with `outcomeUnknown` set. It makes a copy, because several calls may share one error. */
 export function withUnknownOutcome(error: WaggleError): WaggleError {
   if (error.outcomeUnknown) {
@@ -170,8 +172,16 @@ export function withUnknownOutcome(error: WaggleError): WaggleError {
   }
 
   const ErrorClass = error.constructor as typeof WaggleError;
-  const message = `${error.message}; the request may have been applied`;
+  const message = error.message + MAY_BE_APPLIED;
   return new ErrorClass(message, { ...error, cause: error.cause, outcomeUnknown: true });
+}
+
+/** Returns a copy of the error for a request that has turned out not to be applied. */
+export function withKnownOutcome(error: WaggleError): WaggleError {
+  const ErrorClass = error.constructor as typeof WaggleError;
+  const message = `${error.message.replace(MAY_BE_APPLIED, "")}; nothing was applied`;
+  const reason = error.reason === "outcome_unknown" ? undefined : error.reason;
+  return new ErrorClass(message, { ...error, reason, cause: error.cause, outcomeUnknown: false });
 }
 
 /** Returns the error for a response that only a broker before 0.6.0 gives. `problem` says what that broker did. */

@@ -1,16 +1,16 @@
 // Classifies failed attempts: whether they may have been applied, and whether another broker can help.
-import { type Broker, ESCAPING } from "./brokers.js";
 import { endsPrerendering } from "./cache.js";
 import { TooLargeError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
-import { printable } from "./refusal.js";
+import { isUnreadableReason, printable } from "./refusal.js";
 import type { TransportRequest } from "./request.js";
+import { type Endpoint, ESCAPING } from "./routes/endpoint.js";
 
 /** The codes of failures in the TLS handshake or in connecting, before any of the request is written. */
 const NOT_CONNECTED_CODE =
   /^(ECONNREFUSED|ENOTFOUND|UND_ERR_CONNECT_TIMEOUT|ERR_SSL_WRONG_VERSION_NUMBER)$|CERT|_LEAF_/;
 
 /** Returns what to throw for an attempt that ended without a complete response. */
-export function errorOfAttempt(broker: Broker, request: TransportRequest, error: unknown): unknown {
+export function errorOfAttempt(endpoint: Endpoint, request: TransportRequest, error: unknown): unknown {
   const isWrite = request.method !== "GET";
   if (request.signal?.aborted) {
     return isWrite && !request.repeatable ? abortedInFlight(request.signal) : request.signal.reason;
@@ -22,17 +22,26 @@ export function errorOfAttempt(broker: Broker, request: TransportRequest, error:
     return error;
   }
 
-  // fetch wraps the network's error in a TypeError that says only "fetch failed".
-  const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
+  const cause = causeOf(error);
   const { message, code } = Object(cause);
-  const text = broker.isSecret
+  const text = endpoint.isSecret
     ? `${code ?? "failed"} (the address may be part of a password; ${ESCAPING})`
     : printable(String(message || code || cause));
 
   if (neverConnected(cause)) {
-    return new UnavailableError(`cannot connect to ${broker.url}: ${text}`);
+    return new UnavailableError(`cannot connect to ${endpoint.url}: ${text}`);
   }
-  return withUnknownOutcome(new UnavailableError(`lost the response from ${broker.url}: ${text}`));
+  return withUnknownOutcome(new UnavailableError(`lost the response from ${endpoint.url}: ${text}`));
+}
+
+/** Reports whether an exchange has failed because it got no connection. */
+export function isUnreachable(error: unknown): boolean {
+  return neverConnected(causeOf(error));
+}
+
+/** fetch wraps the network's error in a TypeError that says only "fetch failed". */
+function causeOf(error: unknown): unknown {
+  return error instanceof Error && error.cause instanceof Error ? error.cause : error;
 }
 
 /** Reports whether the error proves that none of the request was sent. */
@@ -47,8 +56,26 @@ function neverConnected(error: unknown): boolean {
 }
 
 /** Reports whether the failure is this client's own, or a refusal of this request by a healthy broker. */
-export function isClientSide(error: WaggleError): boolean {
+function isClientSide(error: WaggleError): boolean {
   return error.code === "token_refresh" || error.status === 421 || error.status === 429;
+}
+
+/** Reports whether a failed attempt takes its route down. */
+export function isRouteFailure(error: unknown): error is UnavailableError {
+  return error instanceof UnavailableError && !isClientSide(error) && !isUnreadableReason(error.reason);
+}
+
+/** Reports whether a request has named another broker than the one at its address, which has applied nothing. */
+export function isMisdirected(error: WaggleError): boolean {
+  return error.status === 421 && error.code === "owner_moved";
+}
+
+/** Says in a few words why a route is down. */
+export function reasonOfFailure({ status, reason, outcomeUnknown }: WaggleError): string {
+  if (status === undefined) {
+    return outcomeUnknown ? "a response was lost" : "it cannot be reached";
+  }
+  return reason === undefined ? `HTTP ${status}` : `HTTP ${status}: ${reason}`;
 }
 
 /** Reports whether another broker should get the request. */
@@ -62,13 +89,18 @@ export function isBrokerFailure(error: WaggleError): boolean {
 /** Returns one error for the last failure of each broker. */
 export function combineFailures(failures: Map<string, WaggleError>, outcomeUnknown: boolean): WaggleError {
   const errors = [...failures.values()];
+  if (errors.length === 0) {
+    return new UnavailableError("no broker could serve the request: its route is gone or has yet to prove itself");
+  }
+
   const permanent = errors.find((error) => !error.retryable);
   if (permanent !== undefined && errors.every((error) => !error.retryable)) {
     return outcomeUnknown ? withUnknownOutcome(permanent) : permanent;
   }
 
   const texts = [...failures].map(([url, error]) => (error.status ? `${url}: ${error.message}` : error.message));
-  const { status, code, reason } = errors.find((error) => error.retryable && error.status !== undefined) ?? {};
+  const hasResponded = (error: WaggleError): boolean => error.status !== undefined && !isMisdirected(error);
+  const { status, code, reason } = errors.find((error) => error.retryable && hasResponded(error)) ?? {};
   const retryAfterMs = Math.min(...errors.map((error) => error.retryAfterMs ?? 0)) || undefined;
   const details = { status, code, reason, retryAfterMs, outcomeUnknown };
   return new UnavailableError(`no broker could serve the request: ${texts.join("; ")}`, details);

@@ -221,6 +221,7 @@ export class Kv<T = unknown> {
       affinity: this.namespace,
       signal,
       repeatable,
+      hasOutcome: !repeatable,
     });
 
     type Body = WirePrecondition & { reason?: string; results: [WireKvResult] };

@@ -129,7 +129,7 @@ export class LongPoll implements WaitingPoll {
 
   async probe(signal: AbortSignal): Promise<boolean> {
     try {
-      const route = { method: "GET", path: "/health/live", timeoutMs: LONG_POLL_MS, livenessIntervalMs: 0 };
+      const route = { method: "GET", path: "/health/live", timeoutMs: LONG_POLL_MS };
       const { headers } = await this.#send({ ...route, repeatable: true, signal });
       return headers.get("waggle-long-waits") === "true";
     } catch {

@@ -221,13 +221,13 @@ export class Pusher {
       const isComplete = (body: ItemResult[]) => body.length === messages.length;
       results = readJson(response, (body) => isComplete(body) && body.every((item) => STATUSES.includes(item.status)));
     } catch (error) {
-      this.#transport.passOver(response.url);
+      this.#transport.reportFailure(response.url, "its response was unexpected");
       throw error;
     }
 
     // Perhaps only this broker has lost its database.
     if (origin === undefined && results.some((item) => item.status === "failed" && isRetryableReason(item.cause))) {
-      this.#transport.passOver(response.url);
+      this.#transport.reportFailure(response.url, "it could not store messages");
     }
 
     const process = response.headers.get("waggle-broker");

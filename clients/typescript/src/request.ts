@@ -31,7 +31,7 @@ export interface TransportRequest {
   timeoutMs?: number | undefined;
   /** Requests with the same affinity, usually a queue name, prefer the same broker. */
   affinity?: string | undefined;
-  /** The `url` of an earlier response. That broker is tried first unless it is down. */
+  /** The `url` of an earlier response. That route is tried first, unless it has failed to respond. */
   preferUrl?: string | undefined;
   /** Tries no other broker than that of preferUrl. */
   onlyPreferred?: boolean | undefined;
@@ -41,8 +41,13 @@ export interface TransportRequest {
   repeatable: boolean;
   /** Set for a push, pop, ack or lease extension, whose refusals can be told from a proxy's. */
   messageRoute?: boolean | undefined;
-  /** How often a silent broker must pass a liveness check, if there are others. The default is 3,000; 0 is never. */
-  livenessIntervalMs?: number | undefined;
+  /** Set for a key-value write or a transaction. A broker can tell whether an attempt was applied. */
+  hasOutcome?: boolean | undefined;
+}
+
+/** Reports whether leaving a silent route would fail the request with an unknown outcome. */
+export function isPatient(request: TransportRequest): boolean {
+  return !request.repeatable && !request.hasOutcome;
 }
 
 /** A 2xx response. */
@@ -50,7 +55,7 @@ export interface TransportResponse {
   status: number;
   headers: Headers;
   body: Uint8Array;
-  /** The base URL of the broker that responded, without credentials. */
+  /** Names the route that responded, by its base URL without credentials. */
   url: string;
   /** Whether an earlier attempt may have been applied. */
   repeated: boolean;
@@ -64,4 +69,8 @@ export interface Target {
   headers: Record<string, string>;
   /** Empty if the host name has not been resolved. */
   addresses: IpAddress[];
+  /** The IP address to connect to, in place of the URL's host. */
+  dial: string | undefined;
+  /** The probe that a learned route must answer first. */
+  probe?: { url: string; challenge: string; proof: string };
 }

@@ -12,6 +12,7 @@ export class ResponseTimeout {
   readonly #expire: () => void;
   #timer: NodeJS.Timeout | undefined;
   #extensions = 0;
+  #keepsAlive = true;
 
   constructor(expire: () => void, delayMs: number) {
     this.#expire = expire;
@@ -23,9 +24,19 @@ export class ResponseTimeout {
     clearTimeout(this.#timer);
   }
 
+  /** Lets the process exit before the timeout. */
+  unref(): this {
+    this.#keepsAlive = false;
+    this.#timer?.unref?.(); // other runtimes return a number
+    return this;
+  }
+
   #wait(delayMs: number): void {
     const dueAt = performance.now() + delayMs;
     this.#timer = setTimeout(() => this.#fire(dueAt, delayMs), delayMs);
+    if (!this.#keepsAlive) {
+      this.unref();
+    }
   }
 
   #fire(dueAt: number, delayMs: number): void {

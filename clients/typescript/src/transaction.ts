@@ -225,6 +225,7 @@ export class Transaction {
       affinity: this.#affinity,
       signal,
       repeatable: false,
+      hasOutcome: true,
     });
 
     const firstKvIndex = this.#messages.length + this.#acks.size;

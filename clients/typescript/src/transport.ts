@@ -1,40 +1,40 @@
-// Sends requests to the brokers, with failover, timeouts and token refresh.
+// Sends requests to the brokers, on one route after another.
 
 import { hostname } from "node:os";
-import { type Broker, brokersOf, rankBrokers, type Server } from "./brokers.js";
-import { noStore } from "./cache.js";
+import { Attempts } from "./attempt.js";
 import { checkOptions, checkPositive, MAX_TIMER_MS } from "./check.js";
 import {
   brokerTooOld,
   ClosedError,
   InvalidRequestError,
-  TooLargeError,
   UnavailableError,
   WaggleError,
   withUnknownOutcome,
 } from "./errors.js";
-import { combineFailures, errorOfAttempt, isBrokerFailure, isClientSide } from "./failure.js";
-import { parseJson } from "./json.js";
-import { watchLiveness } from "./liveness.js";
-import { LongPoll, type Send } from "./long-poll.js";
-import { errorOfResponse, isUnreadableReason } from "./refusal.js";
+import { combineFailures, isBrokerFailure, isMisdirected, isRouteFailure, reasonOfFailure } from "./failure.js";
+import { Network } from "./http/network.js";
+import { attemptWithOutcome } from "./outcome.js";
 import type { Target, TransportRequest, TransportResponse } from "./request.js";
-import { ResponseTimeout } from "./timeout.js";
+import { RouteDriver } from "./routes/driver.js";
+import { configuredEndpoints, type Server } from "./routes/endpoint.js";
+import type { Route } from "./routes/route.js";
 import { type Token, TokenSource } from "./token.js";
-import { backoffMs, onAbort, sleep } from "./wait.js";
+import { backoffMs, sleep } from "./wait.js";
+import { readJson } from "./wire.js";
+import { consoleLogger, type Logger, safeLogger } from "./worker/log.js";
 
 export { errorOfResponse, isRetryableReason } from "./refusal.js";
+export { pathSegment, readJson } from "./wire.js";
 
 const DEFAULT_URL = "http://127.0.0.1:6632";
 const DEFAULT_TIMEOUT_MS = 30_000;
 const DEFAULT_ROUNDS = 3;
 /** A request fails instead of waiting for a longer Retry-After. */
 const MAX_PAUSE_MS = 2000;
-/** Brokers keep their responses well below this size. */
-const MAX_RESPONSE_BYTES = 256 << 20;
-const MAX_ERROR_BYTES = 4 << 20;
-const LIVENESS_INTERVAL_MS = 3000;
-const LIVENESS_TIMEOUT_MS = 1000;
+/** How many routes another thread is told of. */
+const MAX_TARGETS = 6;
+/** The headers of every request, and the only ones of a probe. */
+const PUBLIC_HEADERS = { accept: "application/json", "user-agent": "waggle-typescript/0.8.0" };
 
 /** The options of every call. */
 export interface CallOptions {
@@ -66,9 +66,14 @@ export interface TransportOptions {
   timeoutMs?: number | undefined;
   /**
    * Replaces the global fetch, for example to set a proxy or certificates. It must honour `signal` and `redirect`.
-   * Another thread cannot call it, so this client's workers renew their leases only from the event loop.
+   * Another thread cannot call it, so this client's workers renew their leases only from the event loop. It also turns
+   * discovery off.
    */
   fetch?: typeof fetch | undefined;
+  /** Whether the client learns of other brokers, and uses each address of a host name. The default is true. */
+  discovery?: boolean | undefined;
+  /** Is told when a broker becomes unavailable, and when it returns. The default writes to standard error. */
+  logger?: Logger | undefined;
 }
 
 /** Responds to requests in place of the brokers. */
@@ -79,12 +84,11 @@ export type Interceptor = (request: TransportRequest) => TransportResponse | und
 
 /** Sends the requests of one client. */
 export class Transport {
-  readonly #brokers: Broker[];
   readonly #token: TokenSource;
   readonly #tenant: string | undefined;
-  readonly #timeoutMs: number;
-  readonly #fetch: typeof fetch | undefined;
-  #livenessChecks = new AbortController();
+  readonly #network: Network;
+  readonly #routes: RouteDriver;
+  readonly #attempts: Attempts;
   readonly #closed = new AbortController();
   #respond: Responder | undefined;
   /** Only the last one applies. */
@@ -92,37 +96,56 @@ export class Transport {
   #hasBinarySupport = false;
 
   constructor(options: TransportOptions) {
-    const { urls = DEFAULT_URL, timeoutMs = DEFAULT_TIMEOUT_MS, tenant } = options;
-    this.#brokers = brokersOf(typeof urls === "string" ? urls.split(",") : urls);
-
-    if (this.#brokers.length === 0) {
+    const { urls = DEFAULT_URL, timeoutMs = DEFAULT_TIMEOUT_MS, discovery = true, logger = consoleLogger } = options;
+    const endpoints = configuredEndpoints(typeof urls === "string" ? urls.split(",") : urls);
+    if (endpoints.length === 0) {
       throw new InvalidRequestError("urls is empty; give the URL of at least one broker");
     }
     checkPositive("timeoutMs", timeoutMs, MAX_TIMER_MS);
-    if (tenant !== undefined && !/^[!-~]+$/.test(tenant)) {
-      throw new InvalidRequestError("tenant must be a UUID; leave it out for the default tenant");
-    }
+    checkTransportOptions(options.tenant, discovery, logger);
 
     this.#token = new TokenSource(options.token, timeoutMs);
-    this.#tenant = tenant;
-    this.#timeoutMs = timeoutMs;
-    this.#fetch = options.fetch;
+    this.#tenant = options.tenant;
+    this.#network = new Network(options.fetch);
+    this.#routes = new RouteDriver({
+      endpoints,
+      discovers: discovery,
+      network: this.#network,
+      listHeaders: (route) => this.#headers(route, {}, this.#token.current),
+      probeHeaders: PUBLIC_HEADERS,
+      logger: safeLogger(logger, {}),
+      closed: this.closed,
+    });
+    this.#attempts = new Attempts({
+      network: this.#network,
+      routes: this.#routes,
+      token: this.#token,
+      headersOf: (route, request, token) => this.#headers(route, request, token),
+      timeoutMs,
+      closed: this.closed,
+    });
   }
 
-  /** Whether requests go to the brokers through the global fetch. */
+  /** Whether another thread can reach the brokers in the same way as this one. */
   get isDirect(): boolean {
-    return this.#fetch === undefined && this.#respond === undefined;
+    return this.#respond === undefined && this.#network.isOpenToThreads;
   }
 
   /** The host and port of the brokers, if the client has one URL. With several, a job's broker is not known. */
   get server(): Server | undefined {
-    const isKnown = this.#brokers.length === 1 && !this.isDiverted;
-    return isKnown ? this.#brokers[0]?.server : undefined;
+    const configured = this.#routes.routes.filter((route) => route.endpoint.kind === "configured");
+    return configured.length === 1 && !this.isDiverted ? configured[0]?.endpoint.server : undefined;
   }
 
   /** How long a request to the most distant broker may take on a new connection. */
   get newConnectionMs(): number {
-    return Math.max(...this.#brokers.map((broker) => broker.newConnectionMs));
+    return this.#attempts.newConnectionMs;
+  }
+
+  /** A text that changes with the routes that are up, and so with the result of `targets`. */
+  get routesInUse(): string {
+    const up = this.#routes.routes.filter((route) => route.isUp(performance.now()));
+    return up.map((route) => `${route.endpoint.url} ${route.brokerId} ${route.addresses.length}`).join();
   }
 
   /** Whether `divert` has been called. */
@@ -150,34 +173,21 @@ export class Transport {
 
   /** Keeps the token and the addresses of `targets` fresh, in the background. Another thread could not. */
   refreshTargets(): void {
-    if (!this.isDirect) {
-      return;
-    }
-
-    this.#token.refreshIfAging();
-    for (const broker of this.#brokers) {
-      broker.resolve();
+    if (this.isDirect) {
+      this.#token.refreshIfAging();
+      this.#routes.keepAddresses();
     }
   }
 
   /** Returns where another thread can send the request, in order of preference. A closed client has no targets. */
   targets(request: TransportRequest): Target[] {
-    const brokers = this.closed.aborted ? [] : rankBrokers(this.#brokers, request.affinity, undefined);
-    return brokers.map((broker) => this.#target(broker, request, this.#token.current));
+    const routes = this.closed.aborted || !this.isDirect ? [] : this.#routes.rank(request);
+    return routes.slice(0, MAX_TARGETS).map((route) => this.#attempts.describe(route, request, this.#token.current));
   }
 
-  #target(broker: Broker, request: TransportRequest, token: string): Target {
-    const headers = this.#headers(broker, request, token);
-    return { url: broker.address + request.path, headers, addresses: broker.addresses };
-  }
-
-  /** Refuses further requests, and ends the long polls. Other running requests continue. */
+  /** Refuses further requests, and ends the long polls and the background work. Other running requests continue. */
   close(): void {
     this.#closed.abort(new ClosedError("the client is closed; create a new one"));
-
-    // A check that has outlived its request would keep the process from exiting.
-    this.#livenessChecks.abort();
-    this.#livenessChecks = new AbortController();
   }
 
   /**
@@ -211,9 +221,12 @@ export class Transport {
     throw brokerTooOld("it cannot store binary payloads, so nothing was stored");
   }
 
-  /** Makes requests prefer other brokers than the one with this base URL for a while. */
-  passOver(url: string): void {
-    this.#brokers.find((broker) => broker.url === url)?.passOver();
+  /** Takes down the route of a response that has shown its broker or proxy to be of no use. */
+  reportFailure(url: string, reason: string): void {
+    const route = this.#routes.routes.find(({ endpoint }) => endpoint.url === url);
+    if (route !== undefined) {
+      this.#routes.noteFailure(route, reason, true);
+    }
   }
 
   /** Tries one broker after another until one accepts or refuses the request. */
@@ -230,18 +243,20 @@ export class Transport {
     if (this.#respond !== undefined) {
       return this.#respond(request);
     }
+    return this.#send(request);
+  }
 
-    const target = request.path + queryString(request.query);
+  async #send(request: TransportRequest): Promise<TransportResponse> {
     const failures = new Map<string, WaggleError>();
-    const brokers = this.#brokers.filter((broker) => !request.onlyPreferred || broker.url === request.preferUrl);
     let repeated = false;
 
     for (let round = 0; ; round++) {
-      for (const broker of rankBrokers(brokers, request.affinity, request.preferUrl)) {
+      const tried = new Set<Route>();
+      for (let route = this.#next(request, tried); route !== undefined; route = this.#next(request, tried)) {
         request.lastAttempt?.throwIfAborted();
+        tried.add(route);
         try {
-          const response = await this.#attemptWithToken(broker, target, request);
-          broker.markUp();
+          const response = await this.#attempt(route, request);
           return { ...response, repeated };
         } catch (error) {
           if (!(error instanceof WaggleError) || request.signal?.aborted) {
@@ -249,13 +264,11 @@ export class Transport {
           }
           repeated ||= error.outcomeUnknown;
 
-          if (error instanceof UnavailableError && !isClientSide(error) && !isUnreadableReason(error.reason)) {
-            broker.passOver();
-          }
-          if (!isBrokerFailure(error) || (repeated && !request.repeatable)) {
+          const mayGoOn = isBrokerFailure(error) || (route.isLearned && isMisdirected(error));
+          if (!mayGoOn || (repeated && !request.repeatable)) {
             throw repeated ? withUnknownOutcome(error) : error;
           }
-          failures.set(broker.url, error);
+          failures.set(route.endpoint.url, error);
         }
       }
 
@@ -268,134 +281,45 @@ export class Transport {
     }
   }
 
-  /** A 401 means that nothing was applied, so any request may be repeated with a new token. */
-  async #attemptWithToken(broker: Broker, target: string, request: TransportRequest): Promise<TransportResponse> {
-    const isLong = request.onLongPoll !== undefined;
-    const attempt = (token: string): Promise<TransportResponse> =>
-      isLong ? this.#longPoll(broker, target, request, token) : this.#attempt(broker, target, request, token);
+  /** Returns the best route that the request has not tried in this round. It may have come up only just now. */
+  #next(request: TransportRequest, tried: ReadonlySet<Route>): Route | undefined {
+    return this.#routes.rank(request).find((route) => !tried.has(route));
+  }
 
-    const token = this.#token.current || (await this.#token.replace("", request.signal));
-    try {
-      return await attempt(token);
-    } catch (error) {
-      if (!(error instanceof WaggleError) || error.status !== 401) {
+  #attempt(route: Route, request: TransportRequest): Promise<TransportResponse> {
+    const attempt = async (sent: TransportRequest): Promise<TransportResponse> => {
+      try {
+        return await this.#attempts.make(route, sent);
+      } catch (error) {
+        if (isRouteFailure(error) && !request.signal?.aborted) {
+          this.#routes.noteFailure(route, reasonOfFailure(error), error.status !== undefined);
+        }
         throw error;
       }
-
-      const fresh = await this.#token.replace(token, request.signal);
-      if (fresh === token) {
-        throw error;
-      }
-      return attempt(fresh);
-    }
-  }
-
-  /** Makes an attempt that lasts until there are messages, the worker stops, or the broker freezes. */
-  async #longPoll(
-    broker: Broker,
-    target: string,
-    request: TransportRequest,
-    token: string,
-  ): Promise<TransportResponse> {
-    // A broker ties the poll to its token, and ends it before that expires.
-    const send: Send = (other) => this.#attempt(broker, other.path, other, token);
-    const poll = new LongPoll(broker.pollLimit, send);
-    const releases = [
-      watchLiveness(this.#fetch ?? fetch, broker.address, poll),
-      onAbort(request.lastAttempt, () => void poll.end()),
-      onAbort(this.closed, () => void poll.end()),
-      request.onLongPoll?.(this.#target(broker, poll.endRequest, token)),
-    ];
-    if (request.lastAttempt?.aborted || this.closed.aborted) {
-      void poll.end();
-    }
-
-    const stopWaiting = (): void => {
-      poll.close();
-      for (const release of releases.splice(0)) {
-        release?.();
-      }
-    };
-    const pop: TransportRequest = {
-      ...request,
-      headers: { ...request.headers, ...poll.headers },
-      timeoutMs: (request.timeoutMs ?? this.#timeoutMs) + poll.waitMs,
-      livenessIntervalMs: 0,
-      onContent: () => {
-        stopWaiting();
-        request.onContent?.();
-      },
     };
 
-    try {
-      const response = await this.#attempt(broker, target, pop, token, poll.attempt);
-      return { ...response, leasedAt: poll.leasedAt(response.headers) };
-    } catch (error) {
-      poll.noteFailure(error);
-      throw error;
-    } finally {
-      stopWaiting();
+    if (request.hasOutcome) {
+      return attemptWithOutcome(request, { attempt, ask: (question) => this.#send(question) });
     }
+    return attempt(request);
   }
 
-  async #attempt(
-    broker: Broker,
-    target: string,
-    request: TransportRequest,
-    token: string,
-    attempt = new AbortController(),
-  ): Promise<TransportResponse> {
-    request.signal?.throwIfAborted();
-
-    const stopWatching = this.#watch(broker, request, attempt);
-    const sentAt = performance.now();
-    let response: Response;
-    let body: Uint8Array;
-    try {
-      response = await (this.#fetch ?? fetch)(broker.address + target, {
-        method: request.method,
-        headers: this.#headers(broker, request, token),
-        body: request.body ?? null,
-        redirect: "manual",
-        signal: attempt.signal,
-        ...noStore(),
-      });
-      broker.noteLatency(performance.now() - sentAt);
-      if (response.status === 200) {
-        request.onContent?.();
-      }
-      body = await readBody(response);
-    } catch (error) {
-      throw errorOfAttempt(broker, request, attempt.signal.aborted ? attempt.signal.reason : error);
-    } finally {
-      stopWatching();
-    }
-
-    if (!response.ok) {
-      throw errorOfResponse(response.status, body, {
-        method: request.method,
-        messageRoute: request.messageRoute,
-        refreshable: this.#token.refreshable,
-        secret: token || broker.basicCredentials,
-        retryAfter: response.headers.get("retry-after"),
-      });
-    }
-    return { status: response.status, headers: response.headers, body, url: broker.url, repeated: false };
-  }
-
-  #headers(broker: Broker, request: TransportRequest, token: string): Record<string, string> {
-    const headers: Record<string, string> = { accept: "application/json", "user-agent": "waggle-typescript/0.8.0" };
-    headers["waggle-worker"] = processName();
+  #headers(route: Route, request: Pick<TransportRequest, "body" | "headers">, token: string): Record<string, string> {
+    const { basicCredentials } = route.endpoint;
+    const headers: Record<string, string> = { ...PUBLIC_HEADERS, "waggle-worker": processName() };
     if (request.body !== undefined) {
       headers["content-type"] = "application/json";
     }
     if (token) {
       headers.authorization = `Bearer ${token}`;
-    } else if (broker.basicCredentials) {
-      headers.authorization = `Basic ${broker.basicCredentials}`;
+    } else if (basicCredentials) {
+      headers.authorization = `Basic ${basicCredentials}`;
     }
     if (this.#tenant !== undefined) {
       headers["x-queen-tenant"] = this.#tenant;
+    }
+    if (route.brokerId !== undefined) {
+      headers["waggle-peer-receiver"] = route.brokerId;
     }
 
     for (const [name, value] of Object.entries(request.headers ?? {})) {
@@ -403,129 +327,17 @@ export class Transport {
     }
     return headers;
   }
-
-  /**
-   * Aborts the attempt when the caller does, when it times out, or when the broker is frozen: it accepts connections
-   * and never responds. A broker that is only slow is waited for. Returns a function that ends the watch.
-   */
-  #watch(broker: Broker, request: TransportRequest, attempt: AbortController): () => void {
-    const timeoutMs = Math.min(request.timeoutMs ?? this.#timeoutMs, MAX_TIMER_MS);
-    const expire = (): void => attempt.abort(new Error(`no response within ${timeoutMs} ms`));
-    const timeout = new ResponseTimeout(expire, timeoutMs);
-    const hasAlternative = this.#brokers.length > 1;
-
-    const checkLiveness = async (): Promise<void> => {
-      if (!(await this.#isAlive(broker))) {
-        attempt.abort(new Error("the broker does not respond, even to liveness checks"));
-      }
-    };
-    const intervalMs = request.livenessIntervalMs ?? LIVENESS_INTERVAL_MS;
-    const liveness = hasAlternative && intervalMs > 0 ? setInterval(checkLiveness, intervalMs) : undefined;
-
-    const stopListening = onAbort(request.signal, () => {
-      attempt.abort(request.signal?.reason);
-
-      // A caller with a short deadline would otherwise meet the same frozen broker every time.
-      if (hasAlternative && request.signal?.reason?.name === "TimeoutError") {
-        void checkLiveness();
-      }
-    });
-
-    return () => {
-      timeout.clear();
-      clearInterval(liveness);
-      stopListening();
-    };
-  }
-
-  #isAlive(broker: Broker): Promise<boolean> {
-    broker.livenessCheck ??= this.#checkLiveness(broker).finally(() => {
-      broker.livenessCheck = undefined;
-    });
-    return broker.livenessCheck;
-  }
-
-  /** Asks twice, because a healthy broker may pause for a second. Any status below 500 counts, even a proxy's 404. */
-  async #checkLiveness(broker: Broker): Promise<boolean> {
-    const { signal } = this.#livenessChecks;
-    const request = { method: "GET", path: "/health/live", repeatable: true, timeoutMs: LIVENESS_TIMEOUT_MS, signal };
-
-    for (let tries = 0; tries < 2; tries++) {
-      try {
-        await this.#attempt(broker, request.path, request, this.#token.current);
-        return true;
-      } catch (error) {
-        if (signal.aborted || (error instanceof WaggleError && error.status !== undefined && error.status < 500)) {
-          return true;
-        }
-      }
-    }
-
-    broker.passOver();
-    return false;
-  }
 }
 
-async function readBody(response: Response): Promise<Uint8Array> {
-  const limit = response.ok ? MAX_RESPONSE_BYTES : MAX_ERROR_BYTES;
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-
-  // Leaving the loop cancels the stream, which closes the connection.
-  for await (const chunk of response.body ?? []) {
-    size += chunk.length;
-    if (size > limit && response.ok) {
-      throw new TooLargeError(`the response exceeds ${limit} bytes; check the URL and any proxy`);
-    }
-    if (size > limit) {
-      break;
-    }
-    chunks.push(chunk);
+function checkTransportOptions(tenant: string | undefined, discovery: boolean, logger: Logger): void {
+  if (tenant !== undefined && !/^[!-~]+$/.test(tenant)) {
+    throw new InvalidRequestError("tenant must be a UUID; leave it out for the default tenant");
   }
-  return Buffer.concat(chunks);
-}
-
-/** Parses a JSON response. A body that fails the check is a proxy's, so the request's outcome is unknown. */
-export function readJson<T>(response: TransportResponse, isValid: (body: T) => boolean): T {
-  try {
-    const body = parseJson(new TextDecoder().decode(response.body)) as T;
-    if (isValid(body)) {
-      return body;
-    }
-  } catch {
-    // A body that cannot be parsed or checked is reported like any other unexpected one.
+  if (typeof discovery !== "boolean") {
+    throw new InvalidRequestError("discovery must be true or false");
   }
-
-  const message = `${response.url} sent an unexpected response; check the URL and any proxy`;
-  throw withUnknownOutcome(new UnavailableError(message, { status: response.status }));
-}
-
-function queryString(query: TransportRequest["query"]): string {
-  const encoded: string[] = [];
-  for (const [name, value] of Object.entries(query ?? {})) {
-    for (const item of Array.isArray(value) ? value : [value]) {
-      if (item !== undefined) {
-        encoded.push(`${percentEncode(name)}=${percentEncode(String(item))}`);
-      }
-    }
-  }
-  return encoded.length === 0 ? "" : `?${encoded.join("&")}`;
-}
-
-/** Escapes a name for use as one segment of a path. */
-export function pathSegment(name: string): string {
-  // fetch resolves dot segments even if they are percent-encoded, so the request would reach another route.
-  if (typeof name !== "string" || name === "" || name === "." || name === "..") {
-    throw new InvalidRequestError('a name in a URL must be a string other than "", "." and ".."; use another name');
-  }
-  return percentEncode(name);
-}
-
-function percentEncode(text: string): string {
-  try {
-    return encodeURIComponent(text);
-  } catch {
-    throw new InvalidRequestError("a name has half of a surrogate pair; use well-formed Unicode");
+  if (typeof logger?.warn !== "function" || typeof logger.error !== "function") {
+    throw new InvalidRequestError("logger needs warn and error methods");
   }
 }
 

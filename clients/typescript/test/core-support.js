@@ -8,11 +8,16 @@ import { brokerUrls } from "./cluster.js";
 
 /**
  * Starts a loopback server and records its requests. The handler returns `{ status, headers, body }`, or nothing if
- * it deals with the response itself.
+ * it deals with the response itself. Probes are answered, and neither handled nor recorded, unless `seesProbes` is set.
  */
-export async function serve(t, handler) {
+export async function serve(t, handler, { seesProbes = false } = {}) {
   const requests = [];
   const server = createServer(async (incoming, response) => {
+    if (!seesProbes && incoming.url === "/health/live") {
+      response.end();
+      return;
+    }
+
     const chunks = [];
     incoming.on("data", (chunk) => chunks.push(chunk));
     await new Promise((resolve) => incoming.on("end", resolve));

@@ -176,7 +176,7 @@ describe("with a fake clock", () => {
     test(`clients share their probes of ${name}`, async (t) => {
       const network = simulate(t, (path) => (path === "/pop" ? undefined : probe()));
       for (let client = 0; client < 3; client++) {
-        void network.poll(network.connect({ urls: "127.0.0.1:1,127.0.0.1:2" }));
+        void network.poll(network.connect(), { rounds: 2 });
       }
       await network.advance(10_000);
 

@@ -9,7 +9,12 @@ const REASON = "planned failure";
 const GROUP = "workers";
 
 const options = JSON.parse(process.argv.at(-1));
-const client = new Client({ urls: options.urls, token: options.tokenFile ? readToken : options.token });
+const client = new Client({
+  urls: options.urls,
+  token: options.tokenFile ? readToken : options.token,
+  discovery: !options.noDiscovery,
+  sendTimeoutMs: options.sendTimeoutMs,
+});
 
 const runs = new Map();
 const { promise: released, resolve: release } = Promise.withResolvers();
@@ -84,17 +89,47 @@ function waitForJob(handle) {
   return handle.wait({ timeoutMs: 120_000, onProgress: (progress) => report("progressed", { handle, progress }) });
 }
 
-async function sendNumbers(key, { from, to, padding }) {
-  const queue = client.queue(options.queue);
+/** Makes one call of a load. */
+function step(key, n, { mode, padding }) {
+  const { queue } = options;
+  switch (mode) {
+    case "increment":
+      return client.kv(queue).increment(key, 1);
+    case "transaction":
+      return client.transaction().send(queue, { n, padding }, { key }).kvIncrement(queue, key, 1).commit();
+    default:
+      return client.queue(queue).send({ n, padding }, { key });
+  }
+}
+
+async function sendNumbers(key, load) {
   try {
-    for (let n = from; n < to && !loadEnded; n++) {
-      await queue.send({ n, padding }, { key });
+    for (let n = load.from; n < load.to && !loadEnded; n++) {
+      const startedAt = performance.now();
+      await step(key, n, load);
       if (!options.measure) {
-        report("sent", { key, n });
+        report("sent", { key, n, tookMs: performance.now() - startedAt });
+      }
+      if (load.intervalMs) {
+        await sleep(load.intervalMs);
       }
     }
   } catch (error) {
     reportFailure(error, { key });
+  }
+}
+
+function holdLoop(ms) {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
+async function incrementAfterHold(holdMs) {
+  try {
+    holdLoop(holdMs);
+    const { value } = await client.kv(options.queue).increment("held", 1);
+    report("received", { n: value });
+  } catch (error) {
+    reportFailure(error, { key: "held" });
   }
 }
 
@@ -123,6 +158,8 @@ function obey(line) {
     void sendLoad(command.load);
   } else if (command.endLoad) {
     loadEnded = true;
+  } else if (command.holdMs) {
+    void incrementAfterHold(command.holdMs);
   } else if (command.use) {
     void use(command.use);
   } else if (command.submit) {
@@ -179,7 +216,7 @@ async function perform(run, job) {
   }
   if (run.busyMs) {
     await null;
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, run.busyMs);
+    holdLoop(run.busyMs);
   }
 
   switch (run.result) {

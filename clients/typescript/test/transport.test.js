@@ -41,7 +41,7 @@ test("an unrepeatable request moves on from a broker without a database", async 
   assert.equal((await transport({ urls: [bad.url, good.url] }).request(WRITE)).url, good.url);
 });
 
-test("a failed broker is passed over", async (t) => {
+test("a failed broker gets no further request", async (t) => {
   const [bad, good] = [await serve(t, cut), await serve(t, ok)];
   const shared = transport({ urls: [bad.url, good.url] });
   t.mock.method(performance, "now", () => 1);
@@ -82,27 +82,6 @@ test("the timeout covers reading the body", { timeout: 20_000 }, async () => {
   const error = await failure(transport({ urls: "http://mock.invalid", fetch, timeoutMs: 100 }).request(WRITE));
   assert.match(error.message, /no response within 100 ms/);
   assert.equal(error.outcomeUnknown, true);
-});
-
-test("a frozen broker is given up before the timeout", { timeout: 20_000 }, async (t) => {
-  const [frozen, good] = [await serve(t, () => {}), await serve(t, ok)];
-  const shared = transport({ urls: [frozen.url, good.url], timeoutMs: 600_000 });
-  assert.equal((await shared.request({ ...READ, livenessIntervalMs: 20 })).url, good.url);
-});
-
-test("a slow broker that passes liveness checks is waited for", async (t) => {
-  const checkedTwice = gate();
-  const slow = await serve(t, async ({ path }) => {
-    if (path === "/write") {
-      await checkedTwice.opened;
-    } else if (slow.requests.length > 2) {
-      checkedTwice.open();
-    }
-    return ok();
-  });
-
-  const shared = transport({ urls: [slow.url, await refusingUrl(t)] });
-  assert.equal((await shared.request({ ...WRITE, livenessIntervalMs: 10 })).url, slow.url);
 });
 
 test("an endless response is cut off", async () => {
@@ -179,7 +158,7 @@ test("no mistyped password is shown", async () => {
   }
 });
 
-test("closing the client ends its liveness checks", async (t) => {
+test("closing the client ends its probes", async (t) => {
   const checking = gate();
   const hang = (url, { signal }) => {
     if (url.endsWith("/health/live")) {
@@ -190,7 +169,7 @@ test("closing the client ends its liveness checks", async (t) => {
   const closing = transport({ urls: "127.0.0.1:1,127.0.0.1:2", fetch: hang });
   const caller = new AbortController();
   t.after(() => caller.abort());
-  closing.request({ ...READ, livenessIntervalMs: 1, signal: caller.signal }).catch(() => {});
+  closing.request({ ...READ, signal: caller.signal }).catch(() => {});
 
   const check = await checking.opened;
   closing.close();
@@ -200,6 +179,7 @@ test("closing the client ends its liveness checks", async (t) => {
 test("bad client options are refused at once", () => {
   const urls = [[], "ftp://host", "http://host?x=1", [7]].map((value) => ({ urls: value }));
   const others = [{ url: "x" }, { timeoutMs: 0 }, { timeoutMs: 2 ** 31 }, { tenant: "" }, { sendTimeoutMs: "1" }];
+  others.push({ discovery: "false" }, { logger: {} }, { logger: null });
   for (const options of [...urls, ...others, "http://host"]) {
     assert.throws(() => new Client(options), InvalidRequestError);
   }

@@ -88,13 +88,15 @@ export class Connection {
 }
 
 /** Returns a client for the variables of the `waggle` command. A token file is read again after a 401. */
-export function clientOfEnvironment(): Client {
-  const { WAGGLE_URL, WAGGLE_TOKEN, WAGGLE_TOKEN_FILE, WAGGLE_TENANT } = process.env;
+export function clientOfEnvironment(logger: Logger): Client {
+  const { WAGGLE_URL, WAGGLE_TOKEN, WAGGLE_TOKEN_FILE, WAGGLE_TENANT, WAGGLE_NO_DISCOVERY } = process.env;
   const readToken = WAGGLE_TOKEN_FILE ? () => readFile(WAGGLE_TOKEN_FILE, "utf8") : undefined;
 
   return new Client({
     urls: WAGGLE_URL || undefined,
     token: WAGGLE_TOKEN || readToken,
     tenant: WAGGLE_TENANT || undefined,
+    discovery: !/^(true|1)$/i.test(WAGGLE_NO_DISCOVERY ?? ""),
+    logger,
   });
 }

@@ -60,7 +60,7 @@ export class AppCore {
       return this.testConnection;
     }
 
-    this.#connection ??= new Connection(this.name, clientOfEnvironment(), this.logger);
+    this.#connection ??= new Connection(this.name, clientOfEnvironment(this.logger), this.logger);
     return this.#connection;
   }
 

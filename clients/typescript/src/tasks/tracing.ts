@@ -1,6 +1,6 @@
 // Continues traces from senders into handlers, if the application has OpenTelemetry.
 import type * as OpenTelemetry from "@opentelemetry/api";
-import type { Server } from "../brokers.js";
+import type { Server } from "../routes/endpoint.js";
 import { describe, HandlerTimeoutError, Snooze } from "../worker/outcomes.js";
 import type { TaskJob } from "./definition.js";
 import { errorTypeOf } from "./stack.js";

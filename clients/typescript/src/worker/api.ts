@@ -140,6 +140,11 @@ export class GroupApi {
     return this.#transport.newConnectionMs;
   }
 
+  /** A text that changes with the routes that are up. */
+  get routesInUse(): string {
+    return this.#transport.routesInUse;
+  }
+
   /** Keeps the token and the addresses for another thread fresh. */
   refreshTargets(): void {
     this.#transport.refreshTargets();
@@ -202,7 +207,7 @@ export class GroupApi {
     if (reply.popError !== undefined) {
       const error = errorOfResponse(reply.popError.status, reply.popError);
       if (reply.popError.status >= 500 && !isUnreadableReason(error.reason)) {
-        this.#transport.passOver(url);
+        this.#transport.reportFailure(url, "a pop failed");
       }
       return error;
     }
@@ -227,7 +232,7 @@ export class GroupApi {
     if (leased.delivery === "") {
       return new UnsupportedError(`${problem}; upgrade all brokers, and let any proxy pass the Accept header`);
     }
-    this.#transport.passOver(url);
+    this.#transport.reportFailure(url, "the Accept header did not reach it");
     return new UnavailableError(`${problem}; let the proxy pass the Accept header`);
   }
 
@@ -364,7 +369,7 @@ export class GroupApi {
     try {
       return decode();
     } catch (error) {
-      this.#transport.passOver(response.url);
+      this.#transport.reportFailure(response.url, "its response was unexpected");
       throw error;
     }
   }

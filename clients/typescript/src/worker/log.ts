@@ -1,10 +1,10 @@
 import { inspect } from "node:util";
 import { boundText, describe } from "./outcomes.js";
 
-/** The details of a log event. They include `queue` and `group`, and `error` holds the value that was thrown. */
+/** The details of a log event. A worker's include `queue` and `group`, and `error` holds the value that was thrown. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** Receives a worker's log events. `console` and winston fit as they are. */
+/** Receives the log events of a client or worker. `console` and winston fit as they are. */
 export interface Logger {
   /** Reports a failed job or request that the worker recovers from. */
   warn(message: string, fields: LogFields): unknown;

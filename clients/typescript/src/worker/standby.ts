@@ -91,6 +91,9 @@ export class Standby {
   readonly #settings: Settings;
   readonly #hungAt = new SharedTime(Number.MAX_SAFE_INTEGER);
   readonly #turnedAt = new SharedTime(performance.now());
+  /** This queue's leases, and the routes that the thread has last been told of for all of them. */
+  readonly #watched = new Map<string, Watched>();
+  #routes = "";
 
   constructor(api: GroupApi, settings: Settings) {
     this.#api = api;
@@ -102,7 +105,7 @@ export class Standby {
     return thread !== undefined && users.has(this.#settings);
   }
 
-  /** Starts the thread, unless it runs already or the client has a `fetch` that the thread would bypass. */
+  /** Starts the thread, unless it runs already or it would bypass the client's `fetch` or a dispatcher. */
   open(): void {
     if (!this.#api.isDirect) {
       return;
@@ -145,6 +148,7 @@ export class Standby {
       hungAt: this.#hungAt.cell,
     };
     leases.set(leaseId, lease);
+    this.#watched.set(leaseId, lease);
     thread?.postMessage(order);
   }
 
@@ -174,6 +178,7 @@ export class Standby {
   /** Ends the watch of a lease. */
   release(leaseId: string): void {
     leases.delete(leaseId);
+    this.#watched.delete(leaseId);
     thread?.postMessage(leaseId);
   }
 
@@ -185,6 +190,23 @@ export class Standby {
     if (handlerTimeoutMs !== undefined) {
       const allowedMs = handlerTimeoutMs * Math.min(handlers, MAX_HANDLERS_IN_A_ROW);
       this.#hungAt.set(performance.now() + allowedMs + ABANDON_AFTER_MS);
+    }
+
+    if (this.#watched.size > 0) {
+      this.#passOnRoutes();
+    }
+  }
+
+  /** The event loop may be held before the next renewal, so the thread learns of other routes at once. */
+  #passOnRoutes(): void {
+    const routes = this.#api.routesInUse;
+    if (routes === this.#routes) {
+      return;
+    }
+
+    this.#routes = routes;
+    for (const lease of this.#watched.values()) {
+      this.watch(lease, []);
     }
   }
 }
