@@ -10,10 +10,24 @@ import { until } from "./worker-support.js";
 const START_MS = 120_000;
 
 /** Starts a broker as a cluster of its own. Returns its URL, and the program and variables for commands. */
-export async function startBroker(t, ...flags) {
+export function startBroker(t, ...flags) {
+  return start(t, uniqueName().slice(0, 20), [...flags, "--mesh", "off"]);
+}
+
+/** Starts brokers as a cluster of their own. Each is as from startBroker, and has its `process`. */
+export async function startCluster(t, count) {
+  const schema = uniqueName().slice(0, 20);
+  const brokers = [];
+  while (brokers.length < count) {
+    brokers.push(await start(t, schema, ["--mesh-listen", "127.0.0.1:0"]));
+  }
+  return brokers;
+}
+
+async function start(t, schema, flags) {
   const program = process.env.WAGGLE_TEST_PROGRAM;
-  const env = { WAGGLE_DATABASE_URL: databaseUrl(), WAGGLE_SCHEMA: uniqueName().slice(0, 20) };
-  const broker = spawn(program, ["serve", ...flags, "--listen", "127.0.0.1:0", "--mesh", "off"], { env });
+  const env = { WAGGLE_DATABASE_URL: databaseUrl(), WAGGLE_SCHEMA: schema };
+  const broker = spawn(program, ["serve", ...flags, "--listen", "127.0.0.1:0"], { env });
   const closed = once(broker, "close");
   const lines = [];
   for (const output of [broker.stdout, broker.stderr]) {
@@ -31,5 +45,5 @@ export async function startBroker(t, ...flags) {
   const urls = JSON.parse(listening).url;
   await until(async () => (await fetch(`${urls}/health/ready`)).ok, START_MS);
 
-  return { urls, program, env };
+  return { urls, program, env, process: broker };
 }

@@ -129,7 +129,7 @@ test("a transaction commits once", async () => {
   assert.throws(() => transaction.send("q", 1), InvalidRequestError);
 });
 
-test("no write is retried after a lost response", async (t) => {
+test("no write is retried while its outcome is unknown", async (t) => {
   const server = await serve(t, (_, response) => void response.destroy());
   const client = new Client({ urls: server.url });
   const calls = [
@@ -142,7 +142,7 @@ test("no write is retried after a lost response", async (t) => {
   for (const call of calls) {
     await assert.rejects(call(), { outcomeUnknown: true });
   }
-  assert.equal(server.requests.length, calls.length);
+  assert.equal(server.requests.filter(({ path }) => path !== "/api/v1/outcome").length, calls.length);
 });
 
 test("an unclear response settles no job, and a second commit has the same IDs", async (t) => {
