@@ -166,12 +166,12 @@ describe("with a fake clock", () => {
     };
   }
 
-  for (const [name, probe, probes, isEnded, isGivenUp] of [
-    ["a healthy broker", () => new Response("", { headers: { "waggle-long-waits": "true" } }), 2, false, false],
-    ["a proxy without the route", () => new Response("", { status: 404 }), 1, true, true],
-    ["a refused connection", () => Promise.reject(new Error("refused")), 1, true, true],
-    ["a frozen broker", () => undefined, 1, false, true],
-    ["a frozen broker's peer", () => new Response(), 1, true, true],
+  for (const [name, probe, isEnded, isGivenUp] of [
+    ["a healthy broker", () => new Response("", { headers: { "waggle-long-waits": "true" } }), false, false],
+    ["a proxy without the route", () => new Response("", { status: 404 }), true, true],
+    ["a refused connection", () => Promise.reject(new Error("refused")), true, true],
+    ["a frozen broker", () => undefined, false, true],
+    ["a frozen broker's peer", () => new Response(), true, true],
   ]) {
     test(`clients share their probes of ${name}`, async (t) => {
       const network = simulate(t, (path) => (path === "/pop" ? undefined : probe()));
@@ -180,7 +180,7 @@ describe("with a fake clock", () => {
       }
       await network.advance(10_000);
 
-      assert.equal(network.sent(/live/).length, probes);
+      assert.equal(network.sent(/live/).length, 2);
       assert.equal(network.sent(/end$/).length > 0, isEnded);
       assert.equal(network.sent(/pop$/).length, isGivenUp ? 6 : 3);
     });
