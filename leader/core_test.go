@@ -130,7 +130,7 @@ func TestStep(t *testing.T) {
 			state: state{phase: winning, inFlight: true}, event: event{kind: resignAsked}, phase: winning,
 			actions: []action{actInterrupt},
 		}, {
-			name:  "leading asks when a third of the lease has gone",
+			name:  "leading asks when its heartbeat is due",
 			state: leadingSince(16 * second), event: event{kind: ticked}, phase: leading, actions: []action{actBeat},
 		}, {
 			name:  "leading does not ask twice at once",

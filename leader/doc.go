@@ -30,7 +30,7 @@
 //	               |                             |
 //	session closed |                             | epoch incremented within the trust window
 //	and jobs ended |                             v
-//	               |                          leading      sends a heartbeat every third of the lease
+//	               |                          leading      sends a heartbeat every tenth of the lease
 //	               |                             |
 //	               |                             | error, doubt, window expired, resign, stop, or the jobs ended
 //	               |                             v
@@ -63,9 +63,11 @@
 //     increments the epoch. On resuming, the process finds its timer expired and steps down, and the fence rejects its
 //     in-flight transactions. If the monotonic clock stopped too, as on a suspended machine, the next heartbeat detects
 //     the loss.
-//   - If the process dies but its session stays open, a broker whose mesh reports it dead checks its last heartbeat. It
-//     terminates the session if that is older than two thirds of a lease by the server's clock ([Holding]). A mesh
-//     report alone never terminates a session.
+//   - If the process freezes, or dies while its session stays open, a broker whose mesh has stopped hearing it asks the
+//     database. It terminates the session if the leader has missed two heartbeats by the server's clock, and the server
+//     is waiting for the leader ([Holding]). Silence on the mesh alone never terminates a session.
+//   - A slow heartbeat ends the term only after two thirds of a lease, and no peer terminates a session that is running
+//     one. So a shorter stall of the database changes nothing.
 //   - A promoted standby holds no locks and may lack the latest epoch. The fence detects its new timeline.
 //   - If the database stops responding, the trust window expires on the local clock.
 //

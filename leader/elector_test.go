@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"waggle/internal/lib/retry"
 )
 
 // server is the database of these tests: one lock, one epoch, and faults.
@@ -24,6 +26,8 @@ type server struct {
 	stamped time.Time
 	// silent makes every question wait for its context.
 	silent bool
+	// stalledUntil makes every question wait until then.
+	stalledUntil time.Time
 	refuse error
 	// newer says that a live broker knows more than the others.
 	newer  bool
@@ -51,11 +55,14 @@ func (s *server) dial(ctx context.Context) (Session, error) {
 
 func (s *server) answer(ctx context.Context) error {
 	s.mu.Lock()
-	silent := s.silent
+	silent, stall := s.silent, time.Until(s.stalledUntil)
 	s.mu.Unlock()
 	if silent {
 		<-ctx.Done()
 		return ctx.Err()
+	}
+	if stall > 0 {
+		return retry.Sleep(ctx, stall)
 	}
 	return nil
 }
@@ -271,6 +278,24 @@ func TestElector(t *testing.T) {
 			require.Equal(t, 2*time.Second, tries[len(tries)-1].Sub(tries[0]))
 			require.Zero(t, c.logs.FilterMessageSnippet("does not lead").Len())
 			require.EqualValues(t, len(tries)-1, testutil.ToFloat64(c.metrics.campaigns.WithLabelValues(outcomeSpared)))
+			c.end()
+		},
+		"a leader stamps itself every second": func(t *testing.T, s *server) {
+			c := s.start(t, nil)
+			for range 100 {
+				time.Sleep(330 * time.Millisecond)
+				s.do(func() { require.LessOrEqual(t, time.Since(s.stamped), time.Second) })
+			}
+			c.end()
+		},
+		"a stall of the database below two thirds of the lease ends no reign": func(t *testing.T, s *server) {
+			c := s.start(t, nil)
+			for range 20 {
+				time.Sleep(8070 * time.Millisecond)
+				s.do(func() { s.stalledUntil = time.Now().Add(6600 * time.Millisecond) })
+			}
+			require.True(t, leads(c))
+			require.EqualValues(t, 1, c.Status().Epoch)
 			c.end()
 		},
 		"a silent database ends the reign when trust ends, not later": func(t *testing.T, s *server) {

@@ -33,6 +33,13 @@
 // stays suspect until that read completes, for at most 2 s. Left and dead peers stay listed for 60 s. A v1 peer sends
 // no beacons or leave frames and is alive as long as memberlist lists it. [Mesh.View] returns an immutable snapshot.
 //
+// # Silence
+//
+// [Mesh.Silent] is quicker than the states. It reports a peer whose beacon is 100 ms overdue, and one that is dead.
+// Beacons go out every second, or every 2 s from 20 brokers on. In such a large mesh, each broker still sends one every
+// second to its two neighbours, the peers that follow it in the order of start ids, and they echo it. So in a mesh of
+// any size, some brokers notice a frozen peer within 1.1 s.
+//
 // # Frames
 //
 // A frame is a version byte followed by MessagePack, at most 1,100 bytes, and has one [Kind]: wake, invalidation,

@@ -72,7 +72,7 @@ func prepareLimitedGroup(ctx context.Context, c *client.Client) error {
 }
 
 // A broker freezes while it holds a row, with more of its requests in line. The other's requests fill their pool and
-// wait. They all go on without the mesh calling anyone dead, and each response of the thawed broker is true.
+// wait. They all succeed, and each response of the thawed broker is true.
 func TestRequestsOutlastAFrozenLockHolder(t *testing.T) {
 	t.Parallel()
 	for name, row := range contendedRows {
@@ -80,7 +80,7 @@ func TestRequestsOutlastAFrozenLockHolder(t *testing.T) {
 			t.Parallel()
 			c := startContention(t, row)
 			t.Logf("the other broker went on %v after the freeze", c.outlastFreeze(t))
-			assert.Contains(t, c.other.Log.String(), "WG0212")
+			c.other.Log.Await(t, "WG0212")
 		})
 	}
 }

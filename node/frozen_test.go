@@ -6,10 +6,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/ledger"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -54,6 +57,27 @@ func TestAFrozenBrokerLosesItsLocks(t *testing.T) {
 	var stored int
 	require.NoError(t, conn.QueryRow(t.Context(), "select sum(count) from waggle.segment").Scan(&stored))
 	require.Equal(t, want, stored)
+}
+
+// Each broker in turn freezes at a random moment under load, until the others have gone on without it.
+func TestFreezesLoseNothing(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	c := startJobCluster(t, nil)
+	stream := ledger.Start(t, "stream", c.brokers.URLs(), 4, 3)
+	for round := range 15 {
+		frozen := c.brokers[round%len(c.brokers)]
+		c.killWorkers(t)
+		frozen.Signal(syscall.SIGSTOP)
+		testkit.Pause(time.Second, 4*time.Second) // some thaw just as their sessions are ended
+		frozen.Signal(syscall.SIGCONT)
+	}
+
+	ended := countLogged(c.brokers, "WG0212")
+	t.Logf("%d sessions were ended", ended)
+	require.NotZero(t, ended)
+	stream.Finish(t, true)
+	c.audit(t)
 }
 
 // freezeInFlush stops the broker while a push waits at the gate, and reports whether that left a flush open. It can miss: leader jobs

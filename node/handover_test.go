@@ -16,9 +16,7 @@ import (
 // The times between two leaders, 20 of each kind, against what the documents promise. It takes minutes and an otherwise
 // idle machine, so it runs by `make test-leader` only.
 func TestHandOverTimes(t *testing.T) {
-	if os.Getenv("WAGGLE_TEST_LEADER") == "" {
-		t.Skip("numbers take minutes and an idle machine: make test-leader")
-	}
+	requireLeaderSuite(t)
 	const rounds = 20
 	c := testkit.StartCluster(t, pgtest.New(t).URL, 3)
 	c.AwaitMesh(t)
@@ -30,7 +28,7 @@ func TestHandOverTimes(t *testing.T) {
 	}{
 		{"told to stop (SIGTERM)", syscall.SIGTERM, time.Second},
 		{"killed (SIGKILL)", syscall.SIGKILL, 2500 * time.Millisecond},
-		{"frozen (SIGSTOP)", syscall.SIGSTOP, 11500 * time.Millisecond},
+		{"frozen (SIGSTOP)", syscall.SIGSTOP, 3500 * time.Millisecond},
 	} {
 		var times []time.Duration
 		for range rounds {
@@ -48,9 +46,20 @@ func TestHandOverTimes(t *testing.T) {
 			}
 			c.AwaitMesh(t)
 		}
-		slices.Sort(times)
-		t.Logf("%-22s p50 %7v  max %7v  of %d, limit %v", end.name, times[rounds/2].Round(time.Millisecond),
-			times[rounds-1].Round(time.Millisecond), rounds, end.limit)
-		require.Less(t, times[rounds-1], end.limit, end.name)
+		requireTimesBelow(t, end.limit, end.name, times)
 	}
+}
+
+func requireLeaderSuite(t *testing.T) {
+	if os.Getenv("WAGGLE_TEST_LEADER") == "" {
+		t.Skip("numbers take minutes and an idle machine: make test-leader")
+	}
+}
+
+func requireTimesBelow(t *testing.T, limit time.Duration, name string, times []time.Duration) {
+	slices.Sort(times)
+	median, longest := times[len(times)/2], times[len(times)-1]
+	t.Logf("%-22s p50 %7v  max %7v  of %d, limit %v", name, median.Round(time.Millisecond),
+		longest.Round(time.Millisecond), len(times), limit)
+	require.Less(t, longest, limit, name)
 }

@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -14,24 +16,10 @@ import (
 // on: the mesh's word alone ends nobody.
 func TestAHealthyLeaderOutlivesACutMesh(t *testing.T) {
 	t.Parallel()
-	database := pgtest.New(t).URL
-	var c testkit.Cluster
-	var relays []*testkit.Relay
-	for _, name := range []string{"left", "right"} {
-		r, settings := testkit.StartRelay(t)
-		m := testkit.NewMember(t, name, database, settings...)
-		m.Launch(t)
-		relays, c = append(relays, r), append(c, m)
-	}
-	for _, m := range c {
-		m.AwaitListening(t)
-	}
-	c.AwaitMesh(t)
+	c, cut := startBehindRelays(t, pgtest.New(t).URL, 2)
 	leader, epoch, _ := c.AwaitLeader(t, c[0], 0)
 	follower := c.Others(leader)[0]
-	for _, r := range relays {
-		r.Cut(true)
-	}
+	cut(true)
 	testkit.Eventually(t, "the follower takes the leader for dead", func() bool {
 		return follower.Metric(t, `waggle_mesh_peers{state="dead"}`) == 1
 	})
@@ -46,10 +34,29 @@ func TestAHealthyLeaderOutlivesACutMesh(t *testing.T) {
 	require.Equal(t, 1.0, leader.Metric(t, "waggle_leader_is_leader"))
 	require.Equal(t, 1.0, follower.Metric(t, `waggle_mesh_peers{state="dead"}`), "it was taken for dead all the time")
 	require.NotContains(t, follower.Log.String(), "WG0208")
-	for _, r := range relays {
-		r.Cut(false)
+	cut(false)
+	c.AwaitMesh(t)
+}
+
+// startBehindRelays starts brokers whose mesh the returned function cuts apart, or joins again.
+func startBehindRelays(t *testing.T, database string, count int) (c testkit.Cluster, cut func(apart bool)) {
+	var relays []*testkit.Relay
+	for i := range count {
+		r, settings := testkit.StartRelay(t)
+		m := testkit.NewMember(t, fmt.Sprint("broker-", i+1), database, settings...)
+		m.Launch(t)
+		relays, c = append(relays, r), append(c, m)
+	}
+	for _, m := range c {
+		m.AwaitListening(t)
 	}
 	c.AwaitMesh(t)
+
+	return c, func(apart bool) {
+		for _, r := range relays {
+			r.Cut(apart)
+		}
+	}
 }
 
 // A frozen broker keeps its connections. The others have a leader all the same, and the thawed one does not lead.
@@ -64,6 +71,9 @@ func TestAFrozenLeaderIsReplaced(t *testing.T) {
 	next, nextEpoch, took := rest.AwaitLeader(t, rest[0], epoch)
 	t.Logf("%s leads %v after %s froze", next.Name, took, frozen.Name)
 	require.Equal(t, epoch+1, nextEpoch)
+	testkit.Eventually(t, "a peer, and not the lease, has ended its session", func() bool {
+		return countLogged(rest, "WG0208") > 0
+	})
 	frozen.Signal(syscall.SIGCONT)
 	frozen.Log.Await(t, `"code":"WG0204"`)
 	testkit.Eventually(t, "one of them leads", func() bool {
@@ -75,4 +85,11 @@ func TestAFrozenLeaderIsReplaced(t *testing.T) {
 	})
 	require.Zero(t, frozen.Metric(t, "waggle_leader_is_leader"))
 	requireRetention(t, frozen, "after the leader was frozen")
+}
+
+func countLogged(c testkit.Cluster, code string) (lines int) {
+	for _, m := range c {
+		lines += strings.Count(m.Log.String(), `"code":"`+code+`"`)
+	}
+	return lines
 }

@@ -1,4 +1,4 @@
--- Examination.UnstoppableRemedies: what end_stuck_sessions.sql lacks under this role, for the sessions of registered brokers. This
+-- Examination.UnstoppableRemedies: what frozen_end.sql and end_stuck_sessions.sql lack under this role, for the sessions of registered brokers. This
 -- session represents brokers that are not running. Locks nothing.
 select distinct c.remedy
 from pg_stat_activity a

@@ -61,6 +61,6 @@ type Options struct {
 	Installations []string
 	// Count is how often the suite stress runs each test (COUNT).
 	Count int
-	// Load is the number of busy processes beside the suite stress (LOAD).
+	// Load is the number of busy processes beside the suites stress and leader-soak (LOAD).
 	Load int
 }

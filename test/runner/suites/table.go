@@ -164,13 +164,13 @@ func All(o Options) []Suite {
 	}, {
 		Name:    "leader",
 		Summary: "Leader failover times, and the election under faults. Needs an idle machine",
-		Usual:   6 * time.Minute,
+		Usual:   9 * time.Minute,
 		Setup:   []string{postgres},
 		Steps: []Step{{
 			// Without the race detector, because these times are promises about the program.
 			Packages:  []string{"./node"},
 			Variables: []string{"WAGGLE_TEST_LEADER=1"},
-			Flags:     []string{"-timeout=20m", named("TestHandOverTimes")},
+			Flags:     []string{"-timeout=20m", named("TestHandOverTimes", "TestFreezeTimes.*", "TestAPausedServer.*")},
 			Verbose:   true,
 		}, {
 			Packages:  []string{"./leader"},
@@ -178,6 +178,20 @@ func All(o Options) []Suite {
 			Flags:     []string{"-timeout=10m", named("TestLeadersInALongBadTime")},
 			Race:      true,
 			Verbose:   true,
+		}},
+	}, {
+		Name:    "leader-soak",
+		Summary: "No needless leader change in ten minutes of overload, or of mesh partitions. ONLY=partitioned",
+		Usual:   21 * time.Minute,
+		Setup:   []string{postgres},
+		Steps: []Step{{
+			Packages:  []string{"./node"},
+			Variables: []string{"WAGGLE_TEST_LEADER_SOAK=1"},
+			Flags: []string{
+				"-timeout=30m", "-run=^TestNoLiveBrokerIsTakenForFrozen$/" + o.Only,
+				fmt.Sprintf("-exec='%s/deploy/dev/with-cpu-load.sh' %d", o.Root, o.Load),
+			},
+			Verbose: true,
 		}},
 	}, {
 		Name:    "long",
