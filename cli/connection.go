@@ -15,6 +15,8 @@ type Connection struct {
 	URL    []string `name:"url" sep:"," default:"http://127.0.0.1:6632" help:"Broker URLs, comma-separated or repeated. Requests fail over to the next URL."`
 	Token  string   `secret:"" help:"Bearer token: an API key or a JWT."`
 	Tenant string   `help:"Tenant UUID, for operators and for brokers that run with --tenancy-header."`
+
+	NoDiscovery bool `help:"Use only the given URLs, and not the other brokers of their cluster."`
 }
 
 // connect makes the client; bad flags are usage errors.
@@ -22,7 +24,9 @@ func (c *Connection) connect() (*client.Client, error) { return c.connectAndTell
 
 // connectAndTell makes a client that reports the attempts which it repeats.
 func (c *Connection) connectAndTell(failed func(url string, err error)) (*client.Client, error) {
-	cl, err := client.New(client.Config{URLs: c.URL, Token: c.Token, Tenant: c.Tenant, Failed: failed})
+	cl, err := client.New(client.Config{
+		URLs: c.URL, NoDiscovery: c.NoDiscovery, Token: c.Token, Tenant: c.Tenant, Failed: failed,
+	})
 	if err != nil {
 		return nil, Fail(ExitUsage, fmt.Errorf("--url: %w", err))
 	}

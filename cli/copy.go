@@ -29,6 +29,7 @@ type copyCmd struct {
 	SkipStartCheck bool     `env:"-" help:"Check for work that cannot move only at the end of the copy."`
 
 	LeaveDeadLetters bool `env:"-" help:"Copy although dead letters or dead timers stay at the source."`
+	NoDiscovery      bool `help:"Use only the given URLs, and not the other brokers of their clusters."`
 
 	source, target *client.Client
 	queues         map[string]*queuecopy.Queue
@@ -40,11 +41,14 @@ const leftBehind = "not copied: dead letters, dead timers, schedules, key-value 
 
 // Run implements the command.
 func (c *copyCmd) Run(ctx context.Context, s *Session) (err error) {
-	if c.source, err = client.New(client.Config{URLs: c.From, Token: c.FromToken, Tenant: c.FromTenant}); err != nil {
+	from := client.Config{URLs: c.From, NoDiscovery: c.NoDiscovery, Token: c.FromToken, Tenant: c.FromTenant}
+	if c.source, err = client.New(from); err != nil {
 		return usageError("--from: %w", err)
 	}
 	defer c.source.Close()
-	if c.target, err = client.New(client.Config{URLs: c.To, Token: c.ToToken, Tenant: cmp.Or(c.ToTenant, c.FromTenant)}); err != nil {
+	to := client.Config{URLs: c.To, NoDiscovery: c.NoDiscovery, Token: c.ToToken}
+	to.Tenant = cmp.Or(c.ToTenant, c.FromTenant)
+	if c.target, err = client.New(to); err != nil {
 		return usageError("--to: %w", err)
 	}
 	defer c.target.Close()
@@ -71,7 +75,7 @@ func (c *copyCmd) Run(ctx context.Context, s *Session) (err error) {
 
 // checkTenancy refuses a tenant that the brokers would ignore. Brokers with tenancy reject an invalid one.
 func checkTenancy(ctx context.Context, urls []string, token, tenant string) error {
-	probe, err := client.New(client.Config{URLs: urls, Token: token, Tenant: "invalid"})
+	probe, err := client.New(client.Config{URLs: urls, NoDiscovery: true, Token: token, Tenant: "invalid"})
 	if err != nil || tenant == "" || tenant == defaultTenant.String() {
 		return err
 	}

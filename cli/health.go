@@ -73,7 +73,9 @@ func (c *HealthCmd) ready(ctx context.Context) error {
 	}
 	address := scheme + localAddress(listenAddress(c.Listen, c.BindAddr, c.Port))
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	cl, err := client.New(client.Config{URLs: []string{address}, HTTP: &http.Client{Transport: transport}})
+	cl, err := client.New(client.Config{
+		URLs: []string{address}, HTTP: &http.Client{Transport: transport}, NoDiscovery: true,
+	})
 	if err != nil {
 		return Fail(ExitUsage, fmt.Errorf("--listen: %w", err))
 	}

@@ -100,7 +100,7 @@ func (c *migratePlanCmd) askSpools(ctx context.Context) []upgrade.Spool {
 	ctx, cancel := context.WithTimeout(ctx, spoolsTimeout)
 	defer cancel()
 
-	cl, err := client.New(client.Config{URLs: c.URL, Token: c.Token, Rounds: 1})
+	cl, err := client.New(client.Config{URLs: c.URL, Token: c.Token, Rounds: 1, NoDiscovery: true})
 	if err != nil {
 		return []upgrade.Spool{{Unknown: "--url: " + err.Error()}}
 	}

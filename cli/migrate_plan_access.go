@@ -78,7 +78,7 @@ func askCluster(ctx context.Context, urls []string, token string) (client.Cluste
 	ctx, cancel := context.WithTimeout(ctx, accessTimeout)
 	defer cancel()
 
-	cl, err := client.New(client.Config{URLs: urls, Token: token, Rounds: 1})
+	cl, err := client.New(client.Config{URLs: urls, Token: token, Rounds: 1, NoDiscovery: true})
 	if err != nil {
 		return client.Cluster{}, err
 	}

@@ -44,7 +44,7 @@ type Ack struct {
 	// settles the job, and the group has HistorySeconds. A larger one fails the whole request.
 	Result *json.RawMessage `json:"result,omitempty"`
 
-	// base is the URL of the broker that gave the lease, if known.
+	// base is the name of the link to the broker that gave the lease, if known.
 	base string
 	// nothingWaits is that of its PopAnswer.
 	nothingWaits bool
@@ -179,7 +179,6 @@ func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body a
 		key:      to.PartitionID,
 		first:    to.base,
 		messages: true,
-		alive:    hurry,
 	}
 	got, err := c.do(ctx, k)
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"waggle/client/internal/router"
 )
 
 // AckAndPop is AckEach followed by Pop, in one request. group is that of the acks, and r.Group that of the pop. The
@@ -70,7 +72,7 @@ type ackPopResponse struct {
 	// popIgnored is set if the broker is too old to pop in this request.
 	popIgnored bool
 	// from is the broker that responded.
-	from *server
+	from *router.Link
 }
 
 func (c *Client) sendAckAndPop(ctx context.Context, group string, acks []Ack, r PopRequest) (*ackPopResponse, error) {
@@ -81,8 +83,6 @@ func (c *Client) sendAckAndPop(ctx context.Context, group string, acks []Ack, r 
 
 	k := popCall(r)
 	k.method, k.path, k.body = http.MethodPost, "/api/v1/ack/batch", body
-	k.first = acks[0].base
-	k.alive = hurry // also while it waits: a frozen broker may not have applied the acks, and their leases are running
 	from, err := c.do(ctx, k)
 	if err != nil {
 		return nil, err
@@ -98,10 +98,10 @@ func (c *Client) sendAckAndPop(ctx context.Context, group string, acks []Ack, r 
 
 	response.from = from.from
 	if response.pop != nil {
-		response.pop.base, response.pop.Compact = from.from.base, from.compact
+		response.pop.base, response.pop.Compact = from.from.Name, from.compact
 	}
 	if failure := response.popFailure; failure != nil {
-		failure.Method, failure.URL = k.method, from.from.shown+k.path
+		failure.Method, failure.URL = k.method, from.from.Shown+k.path
 	}
 	return response, nil
 }
@@ -120,14 +120,12 @@ func (c *Client) finishPop(ctx context.Context, r PopRequest, response *ackPopRe
 		return nil, failure
 	}
 
-	if !isUnreadable(failure) {
-		c.passOver(response.from)
-	}
+	c.noteFailure(response.from, failure)
 	if r.AutoAck && !neverHappened(failure) {
-		return nil, &LostAnswerError{URL: response.from.shown, Err: failure}
+		return nil, &LostAnswerError{URL: response.from.Shown, Err: failure}
 	}
 	if c.config.Failed != nil {
-		c.config.Failed(response.from.shown, failure)
+		c.config.Failed(response.from.Shown, failure)
 	}
 	return c.Pop(ctx, r)
 }

@@ -13,7 +13,7 @@ const (
 	failedPop   = acceptedAck + `null,"popError":{"status":500,"error":"pop failed","reason":"contention"}}`
 )
 
-// ackAndPopAt sends one ack whose lease came from the first broker.
+// ackAndPopAt sends a pop that prefers the first broker, with one ack whose lease came from the last.
 func ackAndPopAt(t *testing.T, r PopRequest, brokers ...*fake) ([]AckResult, *PopAnswer, error) {
 	t.Helper()
 	config := Config{Rounds: 1}
@@ -21,11 +21,16 @@ func ackAndPopAt(t *testing.T, r PopRequest, brokers ...*fake) ([]AckResult, *Po
 		config.URLs = append(config.URLs, b.URL)
 	}
 
-	acks := []Ack{{TransactionID: "t", Status: Completed, base: brokers[0].URL}}
-	return newClient(t, config).AckAndPop(t.Context(), "g", acks, r)
+	c := newClient(t, config)
+	for firstChoice(c, popCall(r).key) != brokers[0].URL {
+		r.Queue += "q"
+	}
+
+	acks := []Ack{{TransactionID: "t", Status: Completed, base: brokers[len(brokers)-1].URL}}
+	return c.AckAndPop(t.Context(), "g", acks, r)
 }
 
-func TestAckAndPopIsOneRequestToTheBrokerOfTheLease(t *testing.T) {
+func TestAckAndPopIsOneRequestToTheBrokerOfTheQueue(t *testing.T) {
 	t.Parallel()
 	a, b := newFake(t, 200, acceptedAck+keyLease+`}`), newFake(t, 200, acceptedAck+`null,"later":[]}`)
 	request := PopRequest{Queue: "q", Delivery: PerKey}

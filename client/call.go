@@ -18,12 +18,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/client/internal/router"
 	"waggle/client/internal/winddown"
 	"waggle/fault"
 	"waggle/internal/domain/compact"
+	"waggle/internal/domain/discoverywire"
 	"waggle/internal/domain/filterhint"
 	"waggle/internal/domain/longpoll"
-	"waggle/internal/lib/retry"
 )
 
 const (
@@ -31,15 +32,6 @@ const (
 	maxAnswer = 256 << 20
 	// maxErrorText bounds how much of an answer without "error" is shown.
 	maxErrorText = 300
-
-	aliveTimeout = time.Second
-	// hurry is after how long without an answer a broker has to show that it lives: a frozen one takes connections and never answers, and
-	// meanwhile leases end. It is longer for pops that wait, of which there may be many.
-	hurry        = 3 * time.Second
-	waitingHurry = 10 * time.Second
-
-	firstPause = 200 * time.Millisecond
-	maxPause   = 2 * time.Second
 )
 
 // call is one request, however often it is tried.
@@ -50,7 +42,7 @@ type call struct {
 	body []byte
 	// compactBody is set if body is a compact push request instead of JSON.
 	compactBody bool
-	// key chooses the preferred broker, unless first names its base URL.
+	// key chooses the preferred broker, unless first is the name of a link.
 	key   string
 	first string
 	// compact accepts the binary encoding. ifBroker restricts the request to one broker process.
@@ -67,10 +59,10 @@ type call struct {
 	token string
 	// once forbids a repeat after the request may have taken effect.
 	once bool
+	// requestID, if set, lets the client ask for the outcome of such a request; see outcome.go.
+	requestID string
 	// timeout bounds one attempt; zero means the configured one.
 	timeout time.Duration
-	// alive, when set, is how often a broker that has not answered yet must show that it lives, if there are others to try.
-	alive time.Duration
 	// wrote, when set, counts how often it was sent to one broker.
 	wrote *atomic.Int32
 	// itemsLock, when set, guards the items of a push, and is held by its caller; see releaseItems.
@@ -89,7 +81,7 @@ type answer struct {
 	// compactV3 is set in addition to both for version 3, which extends version 2.
 	compactV3 bool
 	// from is the broker that gave it.
-	from *server
+	from *router.Link
 	// date is the header of that name.
 	date string
 	// warnings are the Waggle-Warning headers.
@@ -102,127 +94,21 @@ type answer struct {
 	longWaits bool
 	// nothingWaits is set if the broker lets the acks of these messages wait for others.
 	nothingWaits bool
+	// outcome is the header Waggle-Outcome.
+	outcome string
 	// again says that an earlier try may have taken effect.
 	again bool
 }
 
-// do tries the call at one broker after the other until one answers below 500.
-func (c *Client) do(ctx context.Context, k call) (*answer, error) {
-	failures := &UnreachableError{}
-	again := false
-	k.wrote = &atomic.Int32{}
-	backoff := retry.Policy{Initial: firstPause, Max: maxPause}.Start()
-	for round := range c.config.Rounds {
-		if round > 0 {
-			if err := backoff.Wait(ctx); err != nil {
-				return nil, fmt.Errorf("%w: %w", err, failures)
-			}
-		}
-		for _, s := range c.order(k.key, k.first) {
-			if k.pops && winddown.IsStopping(ctx) {
-				return nil, context.Canceled
-			}
-			got, err := c.attempt(ctx, s, k)
-			if err == nil {
-				s.downUntil.Store(0)
-				got.again = again || k.wrote.Load() > 1 // the transport repeats it, too
-				return got, nil
-			}
-			if errors.Is(err, errRefresh) {
-				if again || k.wrote.Load() > 0 {
-					return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
-				}
-				return nil, err
-			}
-			if ctx.Err() != nil {
-				if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-					c.doubt(s)
-				}
-				if k.once && k.method != http.MethodGet && (k.wrote.Load() > 0 || c.config.Direct != nil) {
-					return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, context.Cause(ctx))
-				}
-				return nil, context.Cause(ctx)
-			}
-			if errors.Is(err, ErrClosed) {
-				return nil, ErrClosed
-			}
-			var refused *Error
-			if errors.As(err, &refused) && refused.Status < http.StatusInternalServerError {
-				if refused.foreign {
-					c.passOver(s)
-				} else {
-					s.downUntil.Store(0)
-				}
-				refused.Again = again || k.wrote.Load() > 1
-				return nil, err
-			}
-			if !isUnreadable(err) {
-				c.passOver(s)
-			}
-			again = again || !neverHappened(err) || k.wrote.Swap(0) > answers(err)
-			if k.once && again {
-				return nil, &LostAnswerError{URL: s.shown, Err: err}
-			}
-			failures.sent = again
-			failures.note(s.shown, shorten(err))
-			if c.config.Failed != nil {
-				c.config.Failed(s.shown, shorten(err))
-			}
-		}
-	}
-	return nil, failures
-}
-
-// answers is 1 for an error that is an answer.
-func answers(err error) int32 {
-	var refused *Error
-	if errors.As(err, &refused) {
-		return 1
-	}
-	return 0
-}
-
-// passOver has calls prefer other brokers for a while.
-func (c *Client) passOver(s *server) { s.downUntil.Store(time.Now().Add(c.config.DownFor).UnixNano()) }
-
-// doubt finds out whether a broker lives that has not answered in the time that the caller had: a frozen one would cost the next call as
-// much.
-func (c *Client) doubt(s *server) {
-	if len(c.servers) == 1 || !s.doubted.CompareAndSwap(false, true) {
-		return
-	}
-	go func() {
-		defer s.doubted.Store(false)
-		if !c.lives(context.Background(), s) {
-			c.passOver(s)
-		}
-	}()
-}
-
-// lives asks twice, because a healthy broker may pause for a second. A proxy that does not know the path answers for it.
-func (c *Client) lives(ctx context.Context, s *server) bool {
-	for range 2 {
-		_, err := c.try(ctx, s, call{method: http.MethodGet, path: "/health/live", timeout: aliveTimeout})
-		var refused *Error
-		if err == nil || errors.As(err, &refused) && refused.Status < http.StatusInternalServerError {
-			return true
-		}
-	}
-	return false
-}
-
-func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
+func (c *Client) try(ctx context.Context, s *router.Link, k call) (*answer, error) {
 	timeout := k.timeout
 	if timeout <= 0 {
 		timeout = c.config.Timeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if k.alive > 0 && len(c.servers) > 1 {
-		var giveUp context.CancelCauseFunc
-		ctx, giveUp = context.WithCancelCause(ctx)
-		go c.watchOver(ctx, s, k.alive, giveUp)
-	}
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
 	var body io.Reader
 	if k.body != nil {
 		body = bytes.NewReader(k.body)
@@ -234,10 +120,10 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	if k.wrote != nil {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { k.wrote.Add(1) }})
 	}
-	if strings.HasPrefix(s.base, "https:") {
-		ctx = s.distance.Measure(ctx)
+	if strings.HasPrefix(s.Base, "https:") {
+		ctx = s.Distance.Measure(ctx)
 	}
-	req, err := http.NewRequestWithContext(ctx, k.method, s.base+k.path, body)
+	req, err := http.NewRequestWithContext(ctx, k.method, s.Base+k.path, body)
 	if err != nil {
 		return nil, fmt.Errorf("build request: %w", shorten(err))
 	}
@@ -270,18 +156,27 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		k.poll.token.Store(&token)
 		k.poll.setHeaders(ctx, req.Header)
 	}
+	if k.requestID != "" {
+		req.Header.Set(discoverywire.RequestIDHeader, k.requestID)
+	}
+
+	watch := c.router.Watch(s, req.Header, k.survivesLostResponse(), giveUp)
+	defer watch.End()
 	sent := time.Now()
-	resp, err := c.http.Do(req)
+	resp, err := s.HTTP.Do(req)
 	if err != nil {
-		if errors.Is(context.Cause(ctx), errFrozen) {
-			return nil, errFrozen
+		if errors.Is(context.Cause(ctx), router.ErrSilent) {
+			return nil, router.ErrSilent
 		}
 		if failed, ok := errors.AsType[*url.Error](err); ok {
-			failed.URL, failed.Err = s.shown+k.path, c.mask.Error(failed.Err)
+			failed.URL, failed.Err = s.Shown+k.path, c.mask.Error(failed.Err)
 		}
 		return nil, err
 	}
 	defer resp.Body.Close()
+	if err := watch.Responded(resp); err != nil {
+		return nil, err
+	}
 	if k.pops && resp.StatusCode == http.StatusOK {
 		winddown.Delivering(ctx)
 		winddown.NoteWaited(ctx, sent, resp.Header.Get(longpoll.WaitedHeader))
@@ -307,12 +202,13 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 			longWaits:    resp.Header.Get(longpoll.LongHeader) != "",
 			nothingWaits: resp.Header.Get(longpoll.ShareAcksHeader) != "",
 			warnings:     resp.Header.Values("Waggle-Warning"),
+			outcome:      resp.Header.Get(discoverywire.OutcomeHeader),
 			instance:     resp.Header.Get(compact.BrokerHeader),
 			takesDelay:   resp.Header.Get("Waggle-Delayed-Push") == "true", takesCompactPush: takesCompactPush,
 		}, nil
 	}
 
-	refused := refusal(k.method, s.shown+k.path, resp.StatusCode, content)
+	refused := refusal(k.method, s.Shown+k.path, resp.StatusCode, content)
 	refused.takesCompactPush = takesCompactPush
 	if k.messages {
 		c.classify(refused, content)
@@ -328,20 +224,6 @@ func readAll(resp *http.Response) ([]byte, error) {
 	}
 	_, err := content.ReadFrom(io.LimitReader(resp.Body, maxAnswer))
 	return content.Bytes(), err
-}
-
-// errFrozen ends an attempt at a broker that takes connections and says nothing.
-var errFrozen = errors.New("broker is not responding, even to liveness checks")
-
-// watchOver gives the attempt up when the broker does not live. One that is only slow is waited for: what it does counts, and would be
-// refused when it is repeated elsewhere.
-func (c *Client) watchOver(ctx context.Context, s *server, every time.Duration, giveUp context.CancelCauseFunc) {
-	for retry.Sleep(ctx, every) == nil {
-		if !c.lives(ctx, s) {
-			giveUp(errFrozen)
-			return
-		}
-	}
 }
 
 // doJSON decodes the answer into out.
@@ -402,7 +284,7 @@ func neverHappened(err error) bool {
 		return refused.Status == http.StatusInternalServerError && refused.Message == noDatabase && refused.Reason != fault.OutcomeUnknown
 	}
 	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial"
+	return errors.As(err, &op) && op.Op == "dial" || errors.Is(err, router.ErrOtherBroker)
 }
 
 // isUnreadable reports whether a broker could not read tiered messages. It has applied nothing, and is healthy.

@@ -4,17 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"waggle/client/internal/liveness"
-	"waggle/client/internal/winddown"
+	"waggle/client/internal/router"
 	"waggle/internal/lib/secreturl"
 )
 
@@ -37,6 +36,11 @@ const (
 type Config struct {
 	// URLs are the brokers' base URLs; none means DefaultURL. A URL without a scheme is taken as http.
 	URLs []string
+	// NoDiscovery keeps the client to URLs. Otherwise it also uses each address of a name, and the other brokers of the
+	// cluster, unless it reaches them through a proxy or HTTP has a transport other than an *http.Transport.
+	NoDiscovery bool
+	// Logger is told when a broker becomes unavailable, and when it returns. The default is slog.Default().
+	Logger *slog.Logger
 	// Token is sent as a bearer token when not empty.
 	Token string
 	// RefreshToken, if set, returns a new token. The client calls it before the first request if Token is empty, and
@@ -47,7 +51,8 @@ type Config struct {
 	Tenant string
 	// Timeout bounds one attempt of a call; a waiting pop is given its own timeout and five seconds on top.
 	Timeout time.Duration
-	// DownFor is how long a broker that failed is passed over.
+	// DownFor is how long a broker that responded with a server error is left alone, and the longest delay between the
+	// probes of one that is down. The default is five seconds.
 	DownFor time.Duration
 	// Rounds is how often a call goes through the brokers before it gives up, with a growing pause between rounds.
 	Rounds int
@@ -66,29 +71,15 @@ type Client struct {
 	// mask removes what may be a password from the errors of the transport.
 	mask secreturl.Mask
 
-	config  Config
-	http    *http.Client
-	owned   *http.Transport
-	servers []*server
-	token   *tokenSource
+	config Config
+	http   *http.Client
+	owned  *http.Transport
+	router *router.Router
+	token  *tokenSource
 	// readsWire is set once a broker has reported that no broker of the cluster can ignore the wire object.
 	readsWire  atomic.Bool
 	pushes     pushNegotiation
 	sharedAcks ackSender
-}
-
-// server is one broker's address and the moment until which it is passed over.
-type server struct {
-	base string
-	// host is that of base, without the port.
-	host string
-	// shown is base for people to read: a password in it is replaced.
-	shown     string
-	downUntil atomic.Int64
-	// doubted says that somebody asks it whether it lives.
-	doubted   atomic.Bool
-	pollLimit liveness.Limit
-	distance  winddown.Distance
 }
 
 // New checks the configuration; it does not connect.
@@ -107,13 +98,13 @@ func New(config Config) (*Client, error) {
 	}
 	c := &Client{config: config, http: config.HTTP, token: newTokenSource(config)}
 	c.mask = secreturl.NewMask(strings.Join(config.URLs, ",")) // a comma in a password may have divided a URL
+	var bases []*url.URL
 	for _, text := range config.URLs {
 		base, err := baseURL(text)
 		if err != nil {
 			return nil, c.mask.Error(err)
 		}
-		shown := c.mask.Text(secreturl.Show(base.String()))
-		c.servers = append(c.servers, &server{base: base.String(), host: base.Hostname(), shown: shown})
+		bases = append(bases, base)
 	}
 	c.config.URLs = nil // the caller's slice
 	if c.http == nil {
@@ -125,6 +116,15 @@ func New(config Config) (*Client, error) {
 		copied.CheckRedirect = refuseRedirect
 		c.http = &copied
 	}
+
+	// The router must not refer to the client, or its timer would keep one that was dropped without Close.
+	mask := c.mask
+	c.router = router.New(router.Config{
+		URLs: bases, Discovery: !config.NoDiscovery, DownFor: config.DownFor, HTTP: c.http, Token: c.token.get,
+		UserAgent: userAgent, Show: func(url string) string { return mask.Text(secreturl.Show(url)) },
+		Logger: config.Logger,
+	})
+	runtime.AddCleanup(c, (*router.Router).Pause, c.router)
 	return c, nil
 }
 
@@ -135,15 +135,16 @@ func (c *Client) Format(state fmt.State, _ rune) {
 
 // URLs are the brokers' base URLs in the order they were given, for people to read: passwords are replaced.
 func (c *Client) URLs() []string {
-	urls := make([]string, len(c.servers))
-	for i, s := range c.servers {
-		urls[i] = s.shown
+	var urls []string
+	for _, link := range c.router.Configured() {
+		urls = append(urls, link.Shown)
 	}
 	return urls
 }
 
-// Close gives the client's idle connections back.
+// Close ends the client's probes and gives its idle connections back.
 func (c *Client) Close() {
+	c.router.Pause()
 	if c.owned != nil {
 		c.owned.CloseIdleConnections()
 	}
@@ -195,54 +196,3 @@ func newTransport() *http.Transport {
 var errRedirect = errors.New("broker responded with a redirect")
 
 func refuseRedirect(*http.Request, []*http.Request) error { return errRedirect }
-
-// order lists the servers for one call: those that are up before those that are down, the one with the base URL first
-// first, then the one that key prefers. An empty key keeps the order of the configuration.
-func (c *Client) order(key, first string) []*server {
-	servers := slices.Clone(c.servers)
-	if key != "" && len(servers) > 1 {
-		weights := make(map[*server]uint64, len(servers))
-		for _, s := range servers {
-			h := fnv.New64a()
-			h.Write([]byte(s.base))
-			h.Write([]byte{0})
-			h.Write([]byte(key))
-			weights[s] = mix(h.Sum64())
-		}
-		slices.SortStableFunc(servers, func(a, b *server) int {
-			switch {
-			case weights[a] > weights[b]:
-				return -1
-			case weights[a] < weights[b]:
-				return 1
-			}
-			return 0
-		})
-	}
-	if first != "" {
-		if at := slices.IndexFunc(servers, func(s *server) bool { return s.base == first }); at > 0 {
-			preferred := servers[at]
-			servers = slices.Insert(slices.Delete(servers, at, at+1), 0, preferred)
-		}
-	}
-	now := time.Now().UnixNano()
-	up := make([]*server, 0, len(servers))
-	var down []*server
-	for _, s := range servers {
-		if s.downUntil.Load() > now {
-			down = append(down, s)
-		} else {
-			up = append(up, s)
-		}
-	}
-	return append(up, down...)
-}
-
-// mix spreads FNV's weak high bits: similar URLs and keys would otherwise rank alike.
-func mix(x uint64) uint64 {
-	x ^= x >> 33
-	x *= 0xff51afd7ed558ccd
-	x ^= x >> 33
-	x *= 0xc4ceb9fe1a85ec53
-	return x ^ x>>33
-}

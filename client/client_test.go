@@ -6,15 +6,16 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/client/internal/routing"
 	"waggle/internal/testkit/porttest"
 )
 
@@ -50,6 +51,10 @@ func newFakeFunc(t *testing.T, answer http.HandlerFunc) *fake {
 	t.Helper()
 	f := &fake{}
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Waggle-Worker") == "" {
+			return // a probe, which even an ill broker answers
+		}
+
 		body, _ := io.ReadAll(r.Body)
 		f.mu.Lock()
 		f.requests = append(f.requests, seen{r.Method, r.RequestURI, r.Header.Clone(), string(body)})
@@ -82,10 +87,21 @@ func deadURL(t *testing.T) string {
 func newClient(t *testing.T, config Config) *Client {
 	t.Helper()
 	config.DownFor = cmp.Or(config.DownFor, time.Hour) // the default could expire during a slow test
+	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	c, err := New(config)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
+}
+
+// firstChoice returns the URL at which a request with the key would begin.
+func firstChoice(c *Client, key string) string {
+	return c.router.Choose(routing.Wish{Key: key}, nil).Base
+}
+
+// passOver takes a configured broker down, for as long as newClient's DownFor.
+func passOver(c *Client, index int) {
+	c.router.Failed(c.router.Configured()[index], true, "the test says so")
 }
 
 func TestNewRefusesBadURLs(t *testing.T) {
@@ -113,35 +129,13 @@ func TestCallsFailOver(t *testing.T) {
 		require.Len(t, ill.got(), 1, "a broker that failed is passed over")
 		require.Len(t, well.got(), 3)
 	})
-	t.Run("and come back to it after a while", func(t *testing.T) {
-		t.Parallel()
-		var healed atomic.Bool
-		first := newFakeFunc(t, func(w http.ResponseWriter, _ *http.Request) {
-			if !healed.Load() {
-				w.WriteHeader(500)
-				return
-			}
-			_, _ = io.WriteString(w, `{"queues":[]}`)
-		})
-		second := newFake(t, 200, `{"queues":[]}`)
-		c := newClient(t, Config{URLs: []string{first.URL, second.URL}})
-		_, err := c.Queues(t.Context())
-		require.NoError(t, err)
-		healed.Store(true)
-		c.servers[0].downUntil.Store(time.Now().UnixNano())
-		_, err = c.Queues(t.Context())
-		require.NoError(t, err)
-		require.Len(t, first.got(), 2)
-		require.Len(t, second.got(), 1)
-	})
 	t.Run("but not on a refusal", func(t *testing.T) {
 		t.Parallel()
 		first, second := newFake(t, 404, `{"error":"Queue not found","code":"x"}`), newFake(t, 200, `{}`)
 		c := newClient(t, Config{URLs: []string{first.URL, second.URL}})
-		_, err := c.try(t.Context(), c.servers[0], call{method: "GET", path: "/a"})
+		_, err := c.Queues(t.Context())
 		require.Error(t, err)
-		c.servers = c.servers[:1]
-		_, err = c.Queue(t.Context(), "q")
+		_, err = c.Queues(t.Context())
 		var refused *Error
 		require.ErrorAs(t, err, &refused)
 		require.Equal(t, 404, refused.Status)
@@ -179,7 +173,7 @@ func TestLostAnswers(t *testing.T) {
 		t.Parallel()
 		bad, good := newFakeFunc(t, hangUp), newFake(t, 200, message)
 		c := newClient(t, Config{URLs: []string{bad.URL, good.URL}})
-		c.servers[1].downUntil.Store(time.Now().Add(time.Minute).UnixNano())
+		passOver(c, 1)
 		_, err := c.Pop(t.Context(), PopRequest{Queue: "q", AutoAck: true})
 		var lost *LostAnswerError
 		require.ErrorAs(t, err, &lost)
@@ -189,7 +183,7 @@ func TestLostAnswers(t *testing.T) {
 		t.Parallel()
 		good := newFake(t, 200, message)
 		c := newClient(t, Config{URLs: []string{deadURL(t), good.URL}})
-		c.servers[1].downUntil.Store(time.Now().Add(time.Minute).UnixNano())
+		passOver(c, 1)
 		got, err := c.Pop(t.Context(), PopRequest{Queue: "q", AutoAck: true})
 		require.NoError(t, err)
 		require.Len(t, got.Messages, 1)
@@ -213,7 +207,7 @@ func TestPopEndsWithItsContext(t *testing.T) {
 		close(gone)
 	})
 	c := newClient(t, Config{URLs: []string{f.URL, deadURL(t)}})
-	c.servers[1].downUntil.Store(time.Now().Add(time.Minute).UnixNano())
+	passOver(c, 1)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	why := errors.New("had enough")
 	go func() {
@@ -223,24 +217,7 @@ func TestPopEndsWithItsContext(t *testing.T) {
 	_, err := c.Pop(ctx, PopRequest{Queue: "q", Wait: true})
 	require.ErrorIs(t, err, why)
 	<-gone
-	require.Zero(t, c.servers[0].downUntil.Load(), "the caller's wish is not the broker's fault")
-}
-
-func TestOrderPrefersOneBrokerPerKeyAndUsesAll(t *testing.T) {
-	t.Parallel()
-	c := newClient(t, Config{URLs: []string{"a", "b", "c"}})
-	used := map[string]int{}
-	for _, key := range []string{"q1", "q2", "q3", "q4", "q5", "q6", "q7", "q8", "q9", "q10", "q11", "q12"} {
-		first := c.order(key, "")[0].base
-		require.Equal(t, first, c.order(key, "")[0].base)
-		used[first]++
-		for _, s := range c.servers {
-			order := c.order(key, s.base)
-			require.Equal(t, s, order[0])
-			require.ElementsMatch(t, c.servers, order)
-		}
-	}
-	require.Len(t, used, 3)
+	require.Equal(t, f.URL, firstChoice(c, ""), "the caller's wish is not the broker's fault")
 }
 
 func TestHeaders(t *testing.T) {

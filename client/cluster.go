@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"waggle/client/internal/router"
 )
 
 // Health is one broker's answer to /health.
@@ -32,22 +34,22 @@ type Health struct {
 
 // Health asks every broker of the configuration, once each and without fail-over.
 func (a *Admin) Health(ctx context.Context) []Health {
-	all := make([]Health, len(a.client.servers))
+	all := make([]Health, len(a.client.router.Configured()))
 	done := make(chan struct{})
-	for i, s := range a.client.servers {
+	for i, s := range a.client.router.Configured() {
 		go func() {
 			defer func() { done <- struct{}{} }()
 			all[i] = a.health(ctx, s)
 		}()
 	}
-	for range a.client.servers {
+	for range a.client.router.Configured() {
 		<-done
 	}
 	return all
 }
 
-func (a *Admin) health(ctx context.Context, s *server) Health {
-	h := Health{URL: s.shown}
+func (a *Admin) health(ctx context.Context, s *router.Link) Health {
+	h := Health{URL: s.Shown}
 	got, err := a.client.try(ctx, s, call{method: http.MethodGet, path: "/health"})
 	if err != nil {
 		var refused *Error
@@ -137,6 +139,7 @@ func (a *Admin) Member(m Member, timeout time.Duration) (*Client, error) {
 	}
 	config := a.client.config
 	config.URLs, config.Timeout, config.Rounds = []string{m.HTTP}, timeout, 1
+	config.NoDiscovery = true
 	other, err := New(config)
 	if err != nil {
 		return nil, err
@@ -144,27 +147,27 @@ func (a *Admin) Member(m Member, timeout time.Duration) (*Client, error) {
 
 	other.token = a.client.token
 	if other.owned != nil {
-		other.owned.TLSClientConfig = &tls.Config{ServerName: a.nameFor(other.servers[0])}
+		other.owned.TLSClientConfig = &tls.Config{ServerName: a.nameFor(other.router.Configured()[0])}
 	}
 	return other, nil
 }
 
 // nameFor is what the certificate of another broker has to be good for. One that is known by its address only is held against the name
 // by which this client calls its brokers; empty means what the URL says.
-func (a *Admin) nameFor(other *server) string {
-	if !other.hasAddress() {
+func (a *Admin) nameFor(other *router.Link) string {
+	if !hasAddress(other) {
 		return ""
 	}
-	for _, s := range a.client.servers {
-		if strings.HasPrefix(s.base, "https:") && !s.hasAddress() {
-			return s.host
+	for _, s := range a.client.router.Configured() {
+		if strings.HasPrefix(s.Base, "https:") && !hasAddress(s) {
+			return s.Host
 		}
 	}
 	return ""
 }
 
 // hasAddress tells whether the URL has an IP address and no name.
-func (s *server) hasAddress() bool { return net.ParseIP(s.host) != nil }
+func hasAddress(s *router.Link) bool { return net.ParseIP(s.Host) != nil }
 
 // Cluster asks one broker for its view of the cluster.
 func (a *Admin) Cluster(ctx context.Context) (Cluster, error) {

@@ -39,7 +39,7 @@ func (c *Client) SupportsDelay(ctx context.Context) (bool, error) {
 
 // pushNothing makes a push without items. The headers of its response say what the cluster can store.
 func (c *Client) pushNothing(ctx context.Context) (*answer, error) {
-	return c.do(ctx, call{method: http.MethodPost, path: "/api/v1/push", body: []byte(`{"items":[]}`), alive: hurry})
+	return c.do(ctx, call{method: http.MethodPost, path: "/api/v1/push", body: []byte(`{"items":[]}`)})
 }
 
 func (i *Item) isDelayed() bool { return i.Delay != 0 || !i.DeliverAt.IsZero() }

@@ -4,9 +4,9 @@
 //	orders := client.NewStream[Order](c, "orders")
 //	err = orders.Send(ctx, order, client.WithKey(order.Customer))
 //
-// A Client is configured with the URLs of some or all brokers. Any broker can serve any request, so the client fails
-// over to the next one when a broker is unreachable or returns a server error. A failed broker is skipped for five
-// seconds unless no other is available. Requests for the same queue prefer the same broker, to keep its caches warm.
+// A Client needs the URL of one broker, and learns the others. Any broker can serve any request, so the client fails
+// over when one is unreachable, silent or returns a server error, and leaves that alone until it has answered a probe.
+// Requests for the same queue prefer the same broker, to keep its caches warm. See docs/reference/failover.md.
 //
 // Retry behavior:
 //   - Push is retried. Items without a transaction ID are assigned one first, so a retry is detected as a duplicate
@@ -16,6 +16,7 @@
 //     otherwise the caller gets a *LostAnswerError. A server error counts as a lost response, unless it reports that
 //     the broker has no database connection.
 //   - AckAndPop is retried like Pop.
+//   - KV and Transact are repeated once a broker has confirmed that the lost attempt was not applied.
 //   - Ack, AckBatch, AckEach, Extend, ExtendJobs, CancelJob, Configure (without IfVersion), ConfigureGroup,
 //     DeleteQueue and all reads are retried.
 //

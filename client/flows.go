@@ -217,16 +217,16 @@ func (c *Client) Flow(ctx context.Context, id string) (*Flow, error) {
 
 // DescribeFlow is Flow that also asks the jobs' groups for FlowStage.Unfinished. Brokers before 0.8.0 omit that.
 func (c *Client) DescribeFlow(ctx context.Context, id string) (*Flow, error) {
-	return c.readFlow(ctx, call{method: http.MethodGet, path: flowPath(id) + "?details=true", key: id, alive: hurry})
+	return c.readFlow(ctx, call{method: http.MethodGet, path: flowPath(id) + "?details=true", key: id})
 }
 
 // AwaitFlow is Flow as one long poll of at most 5 minutes. It returns when the flow is not running, at the timeout, or
 // when the broker stops.
 func (c *Client) AwaitFlow(ctx context.Context, id string, timeout time.Duration) (*Flow, error) {
-	k := call{method: http.MethodGet, path: flowPath(id), key: id, alive: hurry}
+	k := call{method: http.MethodGet, path: flowPath(id), key: id}
 	if timeout > 0 {
 		k.path += "?wait=true&timeout=" + strconv.FormatInt(timeout.Milliseconds(), 10)
-		k.timeout, k.alive = timeout+c.config.Timeout, waitingHurry
+		k.timeout = timeout + c.config.Timeout
 	}
 	return c.readFlow(ctx, k)
 }

@@ -63,7 +63,7 @@ func (c *Client) ExtendJobs(
 
 	var renewal Renewal
 	path := "/api/v1/lease/" + url.PathEscape(lease) + "/extend"
-	k := call{method: http.MethodPost, path: path, body: body, key: lease, alive: hurry, messages: true}
+	k := call{method: http.MethodPost, path: path, body: body, key: lease, messages: true}
 	response, err := c.doJSON(ctx, k, &renewal)
 	if err != nil {
 		return Renewal{}, err

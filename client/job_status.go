@@ -135,11 +135,11 @@ func (c *Client) readJobStatus(
 		query.Set("offset", strconv.FormatInt(*job.Offset, 10))
 	}
 
-	k := call{method: http.MethodGet, key: job.Queue, alive: hurry}
+	k := call{method: http.MethodGet, key: job.Queue}
 	if timeout > 0 {
 		query.Set("wait", "true")
 		query.Set("timeout", strconv.FormatInt(timeout.Milliseconds(), 10))
-		k.timeout, k.alive = timeout+c.config.Timeout, waitingHurry
+		k.timeout = timeout + c.config.Timeout
 	}
 	k.path = openMessagesPath(job.Queue, job.Group) + "/status?" + query.Encode()
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -124,8 +125,8 @@ type KVResult struct {
 	NextAfter string    `json:"nextAfter,omitempty"`
 }
 
-// KV runs up to 256 operations atomically. A request that writes is not retried once it may have been applied: the error is then
-// ErrOutcomeUnknown.
+// KV runs up to 256 operations atomically, and at most once. If the response to a write is lost, the client asks for
+// its outcome. The error is ErrOutcomeUnknown only if no broker can tell, or the context ends first.
 func (c *Client) KV(ctx context.Context, operations ...KVOp) ([]KVResult, error) {
 	if len(operations) == 0 {
 		return nil, nil
@@ -135,7 +136,10 @@ func (c *Client) KV(ctx context.Context, operations ...KVOp) ([]KVResult, error)
 		Results []KVResult `json:"results"`
 	}
 	writes := slices.ContainsFunc(operations, func(o KVOp) bool { return !strings.HasPrefix(o.Op, "get") })
-	k := call{method: http.MethodPost, path: "/api/v1/kv", key: operations[0].Namespace, once: writes, alive: hurry}
+	k := call{method: http.MethodPost, path: "/api/v1/kv", key: operations[0].Namespace, once: writes}
+	if writes {
+		k.requestID = rand.Text()
+	}
 	switch err := c.sendJSON(ctx, k, operations, &response); {
 	case err != nil:
 		return nil, err

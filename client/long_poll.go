@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"waggle/client/internal/liveness"
+	"waggle/client/internal/router"
 	"waggle/client/internal/winddown"
 	"waggle/internal/domain/filterhint"
 	"waggle/internal/domain/longpoll"
@@ -48,13 +49,13 @@ func (p *longPoll) setHeaders(ctx context.Context, header http.Header) {
 }
 
 // attempt sends a request to one broker. A worker's waiting pop ends if the worker stops or the broker freezes.
-func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error) {
+func (c *Client) attempt(ctx context.Context, s *router.Link, k call) (*answer, error) {
 	stop := winddown.StopOf(ctx)
 	if !k.waits || stop == nil {
 		return c.tryWithToken(ctx, s, k)
 	}
 
-	winddown.PollsAt(ctx, &s.distance)
+	winddown.PollsAt(ctx, &s.Distance)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	poll := &longPoll{id: rand.Text(), timeout: c.pollTimeout(s)}
@@ -64,21 +65,21 @@ func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error
 	detach := context.AfterFunc(stop, end)
 	defer detach()
 
-	release := waitingPolls.Watch(liveness.Target{URL: s.base, HTTP: c.config.HTTP}, &liveness.Poll{
+	release := waitingPolls.Watch(liveness.Target{URL: s.Name, HTTP: c.config.HTTP}, &liveness.Poll{
 		Probe: func(ctx context.Context) bool { return c.allowsLongPolls(ctx, s) },
 		End:   end,
 		GiveUp: func(silent bool) {
 			if silent {
-				s.pollLimit.Silent()
+				s.PollLimit.Silent()
 			}
-			cancel(errFrozen)
+			cancel(router.ErrSilent)
 		},
 	})
 	defer release()
 
 	// The body has as much time as a short poll.
 	bodyTimeout := k.timeout
-	stalled := time.AfterFunc(bodyTimeout+liveness.MaxTimeout, func() { cancel(errFrozen) })
+	stalled := time.AfterFunc(bodyTimeout+liveness.MaxTimeout, func() { cancel(router.ErrSilent) })
 	defer stalled.Stop()
 	poll.responded = func() {
 		release()
@@ -88,11 +89,10 @@ func (c *Client) attempt(ctx context.Context, s *server, k call) (*answer, error
 
 	k.poll = poll
 	k.timeout += poll.timeout
-	k.alive = 0
 	began := time.Now()
 	got, err := c.tryWithToken(ctx, s, k)
 	if err != nil && ctx.Err() == nil && mayBeCutOff(err) {
-		s.pollLimit.CutOff(began)
+		s.PollLimit.CutOff(began)
 	}
 	return got, err
 }
@@ -106,18 +106,18 @@ func (c *Client) popInProcess(ctx context.Context, r PopRequest) (*PopAnswer, er
 }
 
 // pollTimeout respects the limits of an application's own HTTP client.
-func (c *Client) pollTimeout(s *server) time.Duration {
+func (c *Client) pollTimeout(s *router.Link) time.Duration {
 	if transport, ok := c.http.Transport.(*http.Transport); ok && transport.MaxConnsPerHost > 0 {
 		return 0
 	}
 	if c.http.Timeout > 0 {
-		return min(s.pollLimit.Timeout(), c.http.Timeout/2)
+		return min(s.PollLimit.Timeout(), c.http.Timeout/2)
 	}
-	return s.pollLimit.Timeout()
+	return s.PollLimit.Timeout()
 }
 
 // endPoll asks for the end of a poll until ctx ends with it.
-func (c *Client) endPoll(ctx context.Context, s *server, poll *longPoll) {
+func (c *Client) endPoll(ctx context.Context, s *router.Link, poll *longPoll) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 
@@ -135,7 +135,7 @@ func (c *Client) endPoll(ctx context.Context, s *server, poll *longPoll) {
 	}
 }
 
-func (c *Client) allowsLongPolls(ctx context.Context, s *server) bool {
+func (c *Client) allowsLongPolls(ctx context.Context, s *router.Link) bool {
 	got, err := c.try(ctx, s, call{method: http.MethodGet, path: "/health/live", timeout: liveness.MaxTimeout})
 	return err == nil && got.longWaits
 }
@@ -144,7 +144,7 @@ func (c *Client) allowsLongPolls(ctx context.Context, s *server) bool {
 func mayBeCutOff(err error) bool {
 	refused, ok := errors.AsType[*Error](err)
 	if !ok {
-		return true
+		return !errors.Is(err, router.ErrSilent)
 	}
 	fromGateway := refused.Status >= http.StatusBadGateway && refused.Reason == ""
 	return fromGateway || refused.Status == http.StatusRequestTimeout

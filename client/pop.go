@@ -80,7 +80,7 @@ type PopAnswer struct {
 	// Compact is set if the response was not JSON.
 	Compact bool `json:"-"`
 
-	// base is the URL of the broker that gave the answer: it remembers what it handed out.
+	// base is the name of the link to the broker that gave the answer: it remembers what it handed out.
 	base string
 	// nothingWaits says that no job waited behind the messages. Only the long polls of workers are told.
 	nothingWaits bool
@@ -155,19 +155,19 @@ func (c *Client) popOverHTTP(ctx context.Context, r PopRequest) (*PopAnswer, err
 	if err != nil {
 		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
 	}
-	got.base, got.Compact = from.from.base, from.compact
+	got.base, got.Compact = from.from.Name, from.compact
 	got.nothingWaits = from.nothingWaits
 	return got, nil
 }
 
 // popCall returns the routing, encoding, retry rule and timeouts of a request that pops.
 func popCall(r PopRequest) call {
-	k := call{key: r.Queue + "\x00" + r.Group, once: r.AutoAck, alive: hurry, messages: true, pops: true}
+	k := call{key: r.Queue + "\x00" + r.Group, once: r.AutoAck, messages: true, pops: true}
 	if r.Compact && !r.AutoAck {
 		k.compact, k.key = true, r.Queue // the broker that a Stream sends to has the messages cached
 	}
 	if r.Wait {
-		k.timeout, k.alive = r.timeout()+waitAllowance, waitingHurry
+		k.timeout = r.timeout() + waitAllowance
 	}
 	return k
 }

@@ -35,7 +35,7 @@ type spooled struct {
 	incomplete bool
 }
 
-// origin is a broker process and the URL through which it responded. The zero value means any broker.
+// origin is a broker process and the name of the link through which it responded. The zero value means any broker.
 type origin struct{ instance, base string }
 
 func (p *producer) pushInOrder(items []Item) ([]PushResult, error) {
@@ -122,9 +122,9 @@ func (p *producer) pushTo(to origin, items []Item) ([]PushResult, origin, error)
 	}
 	results, err := readPush(got, len(items), p.needsIDs)
 	if err == nil && errors.Is(notStored(results), ErrUnavailable) && to.instance == "" {
-		p.client.passOver(got.from)
+		p.client.router.Failed(got.from, true, reasonNotStored)
 	}
-	return results, origin{got.instance, got.from.base}, err
+	return results, origin{got.instance, got.from.Name}, err
 }
 
 func readCompactPush(body []byte, items int, withIDs bool) ([]PushResult, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/client/internal/router"
 	"waggle/fault"
 	"waggle/internal/lib/jsonscan"
 )
@@ -92,8 +93,8 @@ func (c *Client) Push(ctx context.Context, items []Item) ([]PushResult, error) {
 			left = append(left, i)
 		}
 	}
-	if len(left) > 0 && len(c.servers) > 1 { // perhaps it is only this broker that has lost its database
-		c.passOver(from)
+	if len(left) > 0 && c.router.HasAlternative(from) { // perhaps it is only this broker that has lost its database
+		c.router.Failed(from, true, reasonNotStored)
 		again := make([]Item, len(left))
 		for k, i := range left {
 			again[k] = items[i]
@@ -133,7 +134,7 @@ func notStored(results []PushResult) error {
 }
 
 // push makes one call, and also returns the broker that answered.
-func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server, error) {
+func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *router.Link, error) {
 	key := ""
 	if len(items) > 0 {
 		key = items[0].Queue + "\x00" + items[0].Partition

@@ -44,7 +44,7 @@ func (c *Client) sendPush(ctx context.Context, k call, items []Item) (*answer, e
 		return nil, err
 	}
 
-	k.method, k.path, k.messages, k.alive = http.MethodPost, "/api/v1/push", true, hurry
+	k.method, k.path, k.messages = http.MethodPost, "/api/v1/push", true
 	if !c.pushes.prefersCompact(items) {
 		return c.sendJSONPush(ctx, k, items)
 	}

@@ -61,7 +61,7 @@ func TestServerErrorsOfCallsThatMustNotBeRepeated(t *testing.T) {
 	pop := func(t *testing.T, status int, body string) (second *fake, err error) {
 		first, second := newFake(t, status, body), newFake(t, 204, "")
 		c := newClient(t, Config{URLs: []string{first.URL, second.URL}})
-		c.servers[1].downUntil.Store(time.Now().Add(time.Minute).UnixNano())
+		passOver(c, 1)
 		_, err = c.Pop(t.Context(), PopRequest{Queue: "q", AutoAck: true})
 		return second, err
 	}
@@ -87,7 +87,7 @@ func TestAcksLeaveAFrozenBroker(t *testing.T) {
 			require.NoError(t, err)
 		}
 
-		require.Equal(t, hurry+2*aliveTimeout, time.Since(began))
+		require.Equal(t, 1700*time.Millisecond, time.Since(began))
 		require.EqualValues(t, 3, frozenRequests.Load(), "one ack and two liveness checks")
 	})
 }
@@ -150,7 +150,7 @@ func TestWhatABrokerCannotStoreGoesToAnother(t *testing.T) {
 	well := newFake(t, 201, `[{"index":0,"message_id":"n","transaction_id":"b","queueName":"q","status":"queued"}]`)
 	c := newClient(t, Config{URLs: []string{ill.URL, well.URL}})
 	queue := "q"
-	for c.order(queue+"\x00", "")[0].base != ill.URL { // the one that the client prefers for it
+	for firstChoice(c, queue+"\x00") != ill.URL { // the one that the client prefers for it
 		queue += "q"
 	}
 	got, err := c.Push(t.Context(), []Item{{Queue: queue, TransactionID: "a"}, {Queue: queue}})
@@ -159,7 +159,7 @@ func TestWhatABrokerCannotStoreGoesToAnother(t *testing.T) {
 	require.Equal(t, 1, got[1].Index)
 	require.Contains(t, well.last(t).Body, `"transactionId":"b"`)
 	require.NotContains(t, well.last(t).Body, `"transactionId":"a"`)
-	require.Equal(t, well.URL, c.order("", "")[0].base, "the next call does not begin with it")
+	require.Equal(t, well.URL, firstChoice(c, ""), "the next call does not begin with it")
 }
 
 // The caller's time may be over before anybody has asked whether the broker lives.
@@ -172,9 +172,9 @@ func TestAFrozenBrokerIsFoundOutByCallsThatWaitNoLonger(t *testing.T) {
 		_, err := c.Queues(ctx)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 
-		time.Sleep(2 * aliveTimeout)
+		time.Sleep(time.Second)
 		synctest.Wait()
-		require.Equal(t, healthyURL, c.order("", "")[0].base)
+		require.Equal(t, healthyURL, firstChoice(c, ""))
 		_, err = c.Queues(t.Context())
 		require.NoError(t, err)
 	})

@@ -81,7 +81,7 @@ func (c *Client) JobSteps(ctx context.Context, queue, idempotencyKey string) ([]
 	var response struct {
 		Steps []JobStep `json:"steps"`
 	}
-	k := call{method: http.MethodGet, path: stepsPath + "?" + query.Encode(), key: queue, alive: hurry}
+	k := call{method: http.MethodGet, path: stepsPath + "?" + query.Encode(), key: queue}
 	err := c.sendStep(ctx, k, nil, &response)
 	return response.Steps, err
 }
@@ -91,7 +91,7 @@ func (c *Client) JobSteps(ctx context.Context, queue, idempotencyKey string) ([]
 // The queue is the job's, and selects the preferred broker.
 func (c *Client) StoreStep(ctx context.Context, queue string, request StepRequest) (JobStep, error) {
 	var step JobStep
-	err := c.sendStep(ctx, call{method: http.MethodPost, path: stepsPath, key: queue, alive: hurry}, request, &step)
+	err := c.sendStep(ctx, call{method: http.MethodPost, path: stepsPath, key: queue}, request, &step)
 	return step, err
 }
 
@@ -101,7 +101,7 @@ func (c *Client) SuspendJob(ctx context.Context, queue string, wait StepRef) (su
 	var response struct {
 		Suspended bool `json:"suspended"`
 	}
-	k := call{method: http.MethodPost, path: "/api/v1/tasks/suspend", key: queue, alive: hurry}
+	k := call{method: http.MethodPost, path: "/api/v1/tasks/suspend", key: queue}
 	err := c.sendStep(ctx, k, wait, &response)
 	return response.Suspended, err
 }

@@ -59,6 +59,6 @@ func (c *Client) RegisterTasks(ctx context.Context, r TaskRegistration) (TaskReg
 	}
 
 	var result TaskRegistrationResult
-	err := c.sendJSON(ctx, call{method: http.MethodPost, path: path, alive: hurry}, r, &result)
+	err := c.sendJSON(ctx, call{method: http.MethodPost, path: path}, r, &result)
 	return result, replaceMissingRoute(err, errNoRegistration)
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"waggle/client/internal/router"
 	"waggle/internal/lib/retry"
 )
 
@@ -86,7 +87,7 @@ func (s *tokenSource) fetch(ctx context.Context, rejected string) error {
 
 // tryWithToken makes one attempt, and a second one with a new token after a 401. A 401 means that nothing was
 // applied, so any request may be repeated.
-func (c *Client) tryWithToken(ctx context.Context, s *server, k call) (*answer, error) {
+func (c *Client) tryWithToken(ctx context.Context, s *router.Link, k call) (*answer, error) {
 	if c.token.refresh == nil {
 		return c.try(ctx, s, k)
 	}

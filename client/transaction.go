@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -32,9 +33,10 @@ type TransactionResult struct {
 	Timers []TimerResult
 }
 
-// Transact commits a transaction. A rollback is a *RollbackError, which matches ErrDuplicate, ErrLeaseLost or ErrPrecondition. The request is
-// not retried once it may have been applied: the error is then ErrOutcomeUnknown. With ErrDelayIgnored, the
-// transaction has committed.
+// Transact commits a transaction, at most once. A rollback is a *RollbackError, which matches ErrDuplicate,
+// ErrLeaseLost or ErrPrecondition. If the response is lost, the client asks for the outcome. The error is
+// ErrOutcomeUnknown only if no broker can tell, or the context ends first. With ErrDelayIgnored, the transaction has
+// committed.
 func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult, error) {
 	t.Push = withPartitions(t.Push)
 	body, err := t.encode()
@@ -47,7 +49,7 @@ func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult
 	if err != nil {
 		return TransactionResult{}, err
 	}
-	k := call{method: http.MethodPost, path: "/api/v1/transaction", body: body, once: true, alive: hurry}
+	k := call{method: http.MethodPost, path: "/api/v1/transaction", body: body, once: true, requestID: rand.Text()}
 	if len(t.Push) > 0 {
 		k.key = t.Push[0].Queue + "\x00" + t.Push[0].Partition
 	} else if len(t.Ack) > 0 {

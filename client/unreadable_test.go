@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/client/internal/routing"
 	"waggle/fault"
 )
 
@@ -16,12 +17,14 @@ func TestUnreadableMessagesDoNotMarkABrokerAsDown(t *testing.T) {
 	for _, reason := range []string{fault.ObjectStoreUnavailable, fault.ObjectDamaged} {
 		body := fmt.Sprintf(`{"error":"unreadable","code":%[1]q,"reason":%[1]q}`, reason)
 		broker := newFake(t, http.StatusServiceUnavailable, body)
-		c := newClient(t, Config{URLs: []string{broker.URL}, Rounds: 1})
+		second := newFake(t, http.StatusServiceUnavailable, body)
+		c := newClient(t, Config{URLs: []string{broker.URL, second.URL}, Rounds: 1})
+		passOver(c, 1)
 
 		_, err := c.Pop(t.Context(), PopRequest{Queue: "q", AutoAck: true})
 		require.Equal(t, reason, CauseOf(err).Reason)
 		require.NotErrorIs(t, err, ErrOutcomeUnknown)
 		require.Equal(t, fault.Retryable(reason), errors.Is(err, ErrUnavailable))
-		require.Zero(t, c.servers[0].downUntil.Load())
+		require.Equal(t, c.router.Configured()[0], c.router.Choose(routing.Wish{First: second.URL}, nil))
 	}
 }

@@ -79,7 +79,7 @@ const joinTimeout = 20 * time.Second
 // The error matches ErrFilterConflict if a live consumer has another filter, which can take 6 s to find out. It matches
 // ErrUnsupported with brokers up to 0.7.0.
 func (c *Client) JoinGroup(ctx context.Context, group, queue string, own GroupFilter, options JoinOptions) error {
-	if c.config.Direct != nil && c.servers[0].base == DefaultURL {
+	if c.config.Direct != nil && c.router.Configured()[0].Base == DefaultURL {
 		return fmt.Errorf("joining a group is %w: Config.Direct needs URLs for it", ErrUnsupported)
 	}
 

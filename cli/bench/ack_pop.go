@@ -29,7 +29,7 @@ type ackPopper interface {
 // ackPopSide runs live1 with the consumers that the side names.
 func (r *runner) ackPopSide(ctx context.Context, side string) (*sample, error) {
 	c, err := client.New(client.Config{
-		URLs: []string{r.cluster.Brokers[0].HTTP}, Token: r.cluster.Token, Tenant: r.cluster.Tenant,
+		URLs: []string{r.cluster.Brokers[0].HTTP}, Token: r.cluster.Token, Tenant: r.cluster.Tenant, NoDiscovery: true,
 	})
 	if err != nil {
 		return nil, err

@@ -105,7 +105,9 @@ func (r *runner) fillToScan(ctx context.Context, side string) (*filterScan, erro
 }
 
 func (r *runner) clientOf(b Broker) (*client.Client, error) {
-	return client.New(client.Config{URLs: []string{b.HTTP}, Token: r.cluster.Token, Tenant: r.cluster.Tenant})
+	return client.New(client.Config{
+		URLs: []string{b.HTTP}, Token: r.cluster.Token, Tenant: r.cluster.Tenant, NoDiscovery: true,
+	})
 }
 
 func (s *filterScan) delivered() int64 {

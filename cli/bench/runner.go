@@ -189,7 +189,9 @@ func (r *runner) connect() error {
 		return errors.New("the cluster has no brokers")
 	}
 	var err error
-	r.client, err = client.New(client.Config{URLs: urls, Token: r.cluster.Token, Tenant: r.cluster.Tenant})
+	r.client, err = client.New(client.Config{
+		URLs: urls, Token: r.cluster.Token, Tenant: r.cluster.Tenant, NoDiscovery: true,
+	})
 	return err
 }
 

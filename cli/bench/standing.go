@@ -192,7 +192,10 @@ func (r *runner) eachTenant(ctx context.Context, tenants []string, do func(c *cl
 					if c != nil {
 						c.Close()
 					}
-					if c, err = client.New(client.Config{URLs: []string{r.cluster.Brokers[0].HTTP}, Token: r.cluster.Token, Tenant: cmp.Or(tenants[i], r.cluster.Tenant)}); err != nil {
+					if c, err = client.New(client.Config{
+						URLs: []string{r.cluster.Brokers[0].HTTP}, Token: r.cluster.Token,
+						Tenant: cmp.Or(tenants[i], r.cluster.Tenant), NoDiscovery: true,
+					}); err != nil {
 						break
 					}
 				}
@@ -233,7 +236,9 @@ func useOnce(ctx context.Context, c *client.Client, queue string) error {
 
 // tenancy tells whether the first broker heeds the tenant's header: then it refuses one that is no UUID.
 func (r *runner) tenancy(ctx context.Context) bool {
-	c, err := client.New(client.Config{URLs: []string{r.cluster.Brokers[0].HTTP}, Token: r.cluster.Token, Tenant: "none"})
+	c, err := client.New(client.Config{
+		URLs: []string{r.cluster.Brokers[0].HTTP}, Token: r.cluster.Token, Tenant: "none", NoDiscovery: true,
+	})
 	if err != nil {
 		return false
 	}

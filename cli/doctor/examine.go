@@ -100,7 +100,9 @@ func (f *Facts) askBrokers(ctx context.Context, config *Config) error {
 	mask := secreturl.NewMask(strings.Join(config.URLs, ",")) // a comma in a password may have divided a URL
 	var named []*client.Client
 	for _, url := range config.URLs {
-		broker, err := client.New(client.Config{URLs: []string{url}, Token: config.Token, Timeout: brokerPatience, Rounds: 1})
+		broker, err := client.New(client.Config{
+			URLs: []string{url}, Token: config.Token, Timeout: brokerPatience, Rounds: 1, NoDiscovery: true,
+		})
 		if err != nil {
 			return mask.Error(err)
 		}

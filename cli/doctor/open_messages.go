@@ -33,7 +33,7 @@ func (f *Facts) askAboutCrowded(ctx context.Context, config *Config) {
 }
 
 func askAboutGroup(ctx context.Context, url, token string, g pg.CrowdedGroup) (*client.DeliveryOpen, error) {
-	config := client.Config{URLs: []string{url}, Token: token, Timeout: databasePatience, Rounds: 1}
+	config := client.Config{URLs: []string{url}, Token: token, Timeout: databasePatience, Rounds: 1, NoDiscovery: true}
 	if health.OfTenant(g.Tenant) != "" {
 		config.Tenant = g.Tenant
 	}

@@ -37,7 +37,9 @@ func (f *Facts) askAboutSizes(ctx context.Context, config *Config) {
 }
 
 func (f *Facts) askSizes(ctx context.Context, url, token string) error {
-	broker, err := client.New(client.Config{URLs: []string{url}, Token: token, Timeout: databasePatience, Rounds: 1})
+	broker, err := client.New(client.Config{
+		URLs: []string{url}, Token: token, Timeout: databasePatience, Rounds: 1, NoDiscovery: true,
+	})
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -39,6 +40,7 @@ func (c *connection) declarationOf(app *App) *declaration {
 // clientFromEnvironment reads the variables of the command line.
 func clientFromEnvironment() (*client.Client, error) {
 	config := client.Config{Token: os.Getenv("WAGGLE_TOKEN"), Tenant: os.Getenv("WAGGLE_TENANT")}
+	config.NoDiscovery, _ = strconv.ParseBool(os.Getenv("WAGGLE_NO_DISCOVERY")) // unset is false
 	if urls := os.Getenv("WAGGLE_URL"); urls != "" {
 		config.URLs = strings.Split(urls, ",")
 	}

@@ -126,7 +126,7 @@ func TestAStoppingWorkerPollsNoOtherBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var pops atomic.Int32
 		timeStop(t, worker.Config{}, func(r *http.Request) (*http.Response, error) {
-			if r.Method == http.MethodGet {
+			if isPop(r) {
 				pops.Add(1)
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -144,6 +144,9 @@ func TestAStopHandsBackMessagesThatArriveSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var acks []byte
 		timeStop(t, worker.Config{}, func(r *http.Request) (_ *http.Response, err error) {
+			if r.URL.Path == "/health/live" {
+				return respond(http.StatusOK, "")
+			}
 			if !isPop(r) {
 				acks, err = io.ReadAll(r.Body)
 				assert.NoError(t, err)

@@ -2,10 +2,12 @@ package testkit
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"slices"
@@ -24,9 +26,17 @@ func NewClient(t testing.TB, urls ...string) *client.Client {
 	return NewClientOf(t, client.Config{URLs: urls, DownFor: 300 * time.Millisecond})
 }
 
-// NewClientOf is NewClient with a complete configuration.
+// NewClientOf is NewClient with a complete configuration. Tests choose their brokers, so the client learns no others.
 func NewClientOf(t testing.TB, config client.Config) *client.Client {
 	t.Helper()
+	config.NoDiscovery = true
+	return NewDiscoveringClient(t, config)
+}
+
+// NewDiscoveringClient is NewClientOf for a client that may learn other brokers.
+func NewDiscoveringClient(t testing.TB, config client.Config) *client.Client {
+	t.Helper()
+	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	c, err := client.New(config)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)

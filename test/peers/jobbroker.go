@@ -77,7 +77,7 @@ func startBroker(program, databaseURL, name string) (*brokerProcess, error) {
 }
 
 func (b *brokerProcess) awaitMesh(ctx context.Context, size int) error {
-	c, err := client.New(client.Config{URLs: []string{b.address}, Rounds: 1})
+	c, err := client.New(client.Config{URLs: []string{b.address}, Rounds: 1, NoDiscovery: true})
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func startWaggleJobs(ctx context.Context, program, databaseURL string, setup wag
 	}
 
 	for _, urls := range urlsByClient {
-		c, err := client.New(client.Config{URLs: urls})
+		c, err := client.New(client.Config{URLs: urls, NoDiscovery: true})
 		if err != nil {
 			w.stop()
 			return nil, err

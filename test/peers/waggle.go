@@ -129,7 +129,7 @@ func (w *waggle) topic(_ context.Context, task work) (topic, error) {
 	if _, err := t.caller().call(t.pop(false)); err != nil || !w.ownClient {
 		return t, err
 	}
-	own, err := client.New(client.Config{URLs: []string{"http://" + w.client.Addr}})
+	own, err := client.New(client.Config{URLs: []string{"http://" + w.client.Addr}, NoDiscovery: true})
 	return &waggleClientTopic{t, own}, err
 }
 

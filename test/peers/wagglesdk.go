@@ -39,7 +39,7 @@ func (w *waggleSDK) consumers(work) int { return 1 }
 func (w *waggleSDK) start(ctx context.Context, folder string) (err error) {
 	if !w.embedded {
 		if err = w.waggle.start(ctx, folder); err == nil {
-			w.sdk, err = client.New(client.Config{URLs: []string{w.client.Addr}})
+			w.sdk, err = client.New(client.Config{URLs: []string{w.client.Addr}, NoDiscovery: true})
 		}
 		return err
 	}
