@@ -11,8 +11,8 @@
 //	python-asyncio   clients/python/tests/scenario.py, with the asyncio client
 //	python-blocking  the same, with the blocking client
 //
-// Without the variable, the tests are skipped. With it, a missing tool is a failure. One more scenario runs if
-// WAGGLE_TEST_RELEASE_030 is the path of that release's binary.
+// Without the variable, the tests are skipped. With it, a missing tool is a failure. More scenarios run if
+// WAGGLE_TEST_RELEASE_030 or WAGGLE_TEST_RELEASE_070 is the path of that release's binary.
 //
 // # Rules
 //
@@ -43,6 +43,12 @@
 //   - sends integers, text and bytes so that a worker in any language reads them unchanged.
 //   - derives a keyless message's partition from its transaction ID, in the same way in every language.
 //   - writes the same string for a job's handle in every language, and can use those of the others.
+//
+// Any client, given one broker:
+//
+//   - learns the others, also while all are replaced, but never through a proxy or with discovery off.
+//   - leaves a frozen broker without a failed call or a lost lease, and logs once that it has gone and returned.
+//   - applies each key-value write and transaction once, although responses are lost.
 //
 // Each feature in the table of docs/reference/clients.md has a scenario.
 //

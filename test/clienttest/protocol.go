@@ -6,6 +6,10 @@ import "encoding/json"
 type Options struct {
 	// URLs are those of the brokers.
 	URLs []string `json:"urls"`
+	// NoDiscovery keeps the client to URLs.
+	NoDiscovery bool `json:"noDiscovery,omitempty"`
+	// SendTimeoutMs limits each send, with its retries.
+	SendTimeoutMs int `json:"sendTimeoutMs,omitempty"`
 	// Queue is the queue that the program sends to or consumes.
 	Queue string `json:"queue"`
 	// Token is a fixed token.
@@ -120,6 +124,9 @@ type Command struct {
 	Load *Load `json:"load,omitempty"`
 	// EndLoad ends loads after their current sends.
 	EndLoad bool `json:"endLoad,omitempty"`
+	// HoldMs blocks the thread or event loop for this long, and at once increments the key "held" in the namespace
+	// Options.Queue. It reports Received with the new value as N, or Failed.
+	HoldMs int `json:"holdMs,omitempty"`
 	// Use takes the fixed steps of a feature, and then reports Used or Failed.
 	Use Feature `json:"use,omitempty"`
 	// Submit sends one message as a job of the group Group, and reports Sent with its Handle, or Failed.
@@ -189,7 +196,21 @@ type Load struct {
 	To int `json:"to"`
 	// Padding makes the payloads larger.
 	Padding string `json:"padding"`
+	// IntervalMs is a sender's pause after each step.
+	IntervalMs int `json:"intervalMs,omitempty"`
+	// Mode replaces the sends.
+	Mode Mode `json:"mode,omitempty"`
 }
+
+// Mode says what a step of a load does instead of a send.
+type Mode string
+
+const (
+	// Increment adds 1 to the sender's key in the namespace Options.Queue.
+	Increment Mode = "increment"
+	// Transaction commits the send and that increment together.
+	Transaction Mode = "transaction"
+)
 
 // Kind says what an event reports.
 type Kind string
@@ -201,7 +222,7 @@ const (
 	Committed Kind = "committed" // its transaction committed: ID
 	Ended     Kind = "ended"     // it is about to return or fail: ID, Key, Attempt
 	Received  Kind = "received"  // ID, Key, Bytes, Binary, Headers, SchemaVersion
-	Sent      Kind = "sent"      // a send was confirmed: ID, or in a load Key and N
+	Sent      Kind = "sent"      // a send was confirmed: ID, or in a load Key, N and TookMs
 	Failed    Kind = "failed"    // a send or transaction failed: ID or Key, Error
 	Loaded    Kind = "loaded"    // all senders of a load have ended
 	TokenRead Kind = "tokenRead" // the client asked for a token
@@ -231,6 +252,8 @@ type Event struct {
 	Attempt int `json:"attempt,omitempty"`
 	// N is a number of a load, or a count.
 	N int `json:"n,omitempty"`
+	// TookMs is the duration of a load's step.
+	TookMs float64 `json:"tookMs,omitempty"`
 	// Error is the name of an error class in TypeScript and Python, such as LeaseLostError. The cause of a
 	// cancelled job is reported as JobCancelledError.
 	Error string `json:"error,omitempty"`

@@ -2,6 +2,7 @@ package clienttest_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -126,6 +127,24 @@ func (p *proxy) loseResponses(count int64, matches func(*http.Request) bool) *at
 		panic(http.ErrAbortHandler)
 	})
 	return remaining
+}
+
+// delayNext breaks the connection of the next request that matches, and hands out a function that delivers it later.
+func (p *proxy) delayNext(matches func(*http.Request) bool) <-chan func() {
+	delayed := make(chan func(), 1)
+	var isDone atomic.Bool
+	p.set(func(w http.ResponseWriter, r *http.Request, body []byte, next forwarder) {
+		if !matches(r) || isDone.Swap(true) {
+			next(w, body)
+			return
+		}
+
+		late := r.Clone(context.Background())
+		late.Body = io.NopCloser(bytes.NewReader(body))
+		delayed <- func() { p.forward.ServeHTTP(httptest.NewRecorder(), late) }
+		panic(http.ErrAbortHandler)
+	})
+	return delayed
 }
 
 // dropDelivery makes the broker behave like release 0.3.0, which ignores the delivery mode of a pop.

@@ -47,7 +47,7 @@ func run() error {
 		return err
 	}
 
-	config := client.Config{URLs: p.URLs, Token: p.Token}
+	config := client.Config{URLs: p.URLs, NoDiscovery: p.NoDiscovery, Token: p.Token}
 	if p.TokenFile != "" {
 		config.RefreshToken = p.readToken
 	}
@@ -94,6 +94,8 @@ func (p *program) obey(ctx context.Context) {
 			go p.send(ctx, *command.Send)
 		case command.Load != nil:
 			go p.load(ctx, *command.Load)
+		case command.HoldMs > 0:
+			go p.holdAndIncrement(ctx, milliseconds(command.HoldMs))
 		case command.Use != "":
 			go p.use(ctx, command.Use)
 		case command.Submit != nil:

@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"math/big"
 	"strconv"
 	"sync"
+	"time"
 
 	"waggle/client"
 	"waggle/test/clienttest"
@@ -54,19 +56,62 @@ func (p *program) load(ctx context.Context, load clienttest.Load) {
 	report(clienttest.Event{Kind: clienttest.Loaded})
 }
 
-func (p *program) sendNumbers(ctx context.Context, key string, load clienttest.Load) {
-	type numbered struct {
-		N       int    `json:"n"`
-		Padding string `json:"padding"`
-	}
+// numbered is the payload of a load.
+type numbered struct {
+	N       int    `json:"n"`
+	Padding string `json:"padding"`
+}
 
+func (p *program) sendNumbers(ctx context.Context, key string, load clienttest.Load) {
 	for n := load.From; n < load.To && !p.loadEnded.Load(); n++ {
-		if err := p.values.Send(ctx, numbered{n, load.Padding}, client.WithKey(key)); err != nil {
+		began := time.Now()
+		if err := p.takeStep(ctx, load.Mode, key, numbered{n, load.Padding}); err != nil {
 			report(clienttest.Event{Kind: clienttest.Failed, Key: key, Error: errorName(err)})
 			return
 		}
 		if p.Measure == 0 {
-			report(clienttest.Event{Kind: clienttest.Sent, Key: key, N: n})
+			report(clienttest.Event{Kind: clienttest.Sent, Key: key, N: n, TookMs: time.Since(began).Seconds() * 1e3})
 		}
+		time.Sleep(milliseconds(load.IntervalMs))
 	}
+}
+
+func (p *program) takeStep(ctx context.Context, mode clienttest.Mode, key string, payload numbered) error {
+	switch mode {
+	case clienttest.Increment:
+		_, err := p.client.KV(ctx, client.KVIncr(p.Queue, key, 1))
+		return err
+	case clienttest.Transaction:
+		return p.sendAndIncrement(ctx, key, payload)
+	}
+
+	if p.SendTimeoutMs > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, milliseconds(p.SendTimeoutMs))
+		defer cancel()
+	}
+	return p.values.Send(ctx, payload, client.WithKey(key))
+}
+
+func (p *program) sendAndIncrement(ctx context.Context, key string, payload numbered) error {
+	item, err := p.values.Item(ctx, payload, client.WithKey(key))
+	if err != nil {
+		return err
+	}
+
+	increment := client.KVIncr(p.Queue, key, 1)
+	_, err = p.client.Transact(ctx, client.Transaction{Push: []client.Item{item}, KV: []client.KVOp{increment}})
+	return err
+}
+
+// holdAndIncrement only sleeps, because Go has no event loop to hold.
+func (p *program) holdAndIncrement(ctx context.Context, hold time.Duration) {
+	time.Sleep(hold)
+
+	event := clienttest.Event{Kind: clienttest.Received}
+	results, err := p.client.KV(ctx, client.KVIncr(p.Queue, "held", 1))
+	if err == nil {
+		err = json.Unmarshal(results[0].Value, &event.N)
+	}
+	reportOrFail(event, err)
 }
