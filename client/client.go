@@ -8,10 +8,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"waggle/client/internal/router"
 	"waggle/internal/lib/secreturl"
@@ -117,14 +117,13 @@ func New(config Config) (*Client, error) {
 		c.http = &copied
 	}
 
-	// The router must not refer to the client, or its timer would keep one that was dropped without Close.
-	mask := c.mask
+	// The router must not hold the client, or its timer would keep one that was dropped without Close.
+	mask, owner := c.mask, weak.Make(c)
 	c.router = router.New(router.Config{
 		URLs: bases, Discovery: !config.NoDiscovery, DownFor: config.DownFor, HTTP: c.http, Token: c.token.get,
 		UserAgent: userAgent, Show: func(url string) string { return mask.Text(secreturl.Show(url)) },
-		Logger: config.Logger,
+		Logger: config.Logger, IsAbandoned: func() bool { return owner.Value() == nil },
 	})
-	runtime.AddCleanup(c, (*router.Router).Pause, c.router)
 	return c, nil
 }
 

@@ -4,8 +4,10 @@ import (
 	"bufio"
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -90,6 +92,34 @@ func TestAcksLeaveAFrozenBroker(t *testing.T) {
 		require.Equal(t, 1700*time.Millisecond, time.Since(began))
 		require.EqualValues(t, 3, frozenRequests.Load(), "one ack and two liveness checks")
 	})
+}
+
+func TestProbesEndWithTheClient(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*Client){"closed": (*Client).Close, "dropped": func(*Client) {}} {
+		synctest.Test(t, func(t *testing.T) {
+			var requests atomic.Int32
+			transport := handlerTransport(func(w http.ResponseWriter, _ *http.Request) {
+				requests.Add(1)
+				w.WriteHeader(http.StatusBadGateway)
+			})
+			c, err := New(Config{
+				URLs: []string{frozenURL, healthyURL}, HTTP: &http.Client{Transport: transport}, Rounds: 1,
+				Logger: slog.New(slog.DiscardHandler),
+			})
+			require.NoError(t, err)
+			_, err = c.Queues(t.Context())
+			require.Error(t, err)
+
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			require.Greater(t, requests.Swap(0), int32(10))
+			end(c)
+			runtime.GC()
+			time.Sleep(time.Minute)
+			require.Zero(t, requests.Load(), name)
+		})
+	}
 }
 
 const frozenURL, healthyURL = "http://frozen", "http://healthy"

@@ -33,6 +33,8 @@ type Config struct {
 	Show func(url string) string
 	// Logger is told when a broker goes and returns. Nil means slog.Default().
 	Logger *slog.Logger
+	// IsAbandoned, if set, reports that no further request will come. The router then pauses itself.
+	IsAbandoned func() bool
 	// LookUp resolves a host name. Nil means the system's resolver.
 	LookUp LookUp
 }
@@ -148,6 +150,11 @@ func (r *Router) unlock() {
 }
 
 func (r *Router) tick() {
+	if r.config.IsAbandoned != nil && r.config.IsAbandoned() {
+		r.Pause()
+		return
+	}
+
 	for _, change := range r.startWork() {
 		r.log(change)
 	}
