@@ -21,6 +21,7 @@ func TestABrokerThatStartsLivesAndIsNotReady(t *testing.T) {
 			return w
 		}
 		f.requireJSON(ask("/health/live"), http.StatusOK, `{"live":true}`)
+		require.Equal(t, "starting", ask("/health/live").Header().Get("Waggle-Unready"))
 		f.requireJSON(ask("/health/ready"), http.StatusServiceUnavailable, `{"ready":false,"code":"WG0001","reason":"starting"}`)
 		f.requireJSON(ask("/health"), http.StatusServiceUnavailable,
 			`{"status":"unhealthy","database":"disconnected","engine":"waggle","version":"0.1.0","code":"WG0001","reason":"starting"}`)

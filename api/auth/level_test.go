@@ -76,11 +76,11 @@ func TestLevelsAreSets(t *testing.T) {
 		may   []Level
 	}{
 		{0, []Level{Public}},
-		{RoleReadOnly, []Level{Public, ReadOnly}},
-		{RoleWriteOnly, []Level{Public, WriteOnly}},
-		{RoleReadOnly | RoleWriteOnly, []Level{Public, ReadOnly, WriteOnly}},
-		{RoleReadWrite, []Level{Public, ReadOnly, WriteOnly, ReadWrite}},
-		{RoleAdmin, []Level{Public, ReadOnly, WriteOnly, ReadWrite, Admin}},
+		{RoleReadOnly, []Level{Public, AnyRole, ReadOnly}},
+		{RoleWriteOnly, []Level{Public, AnyRole, WriteOnly}},
+		{RoleReadOnly | RoleWriteOnly, []Level{Public, AnyRole, ReadOnly, WriteOnly}},
+		{RoleReadWrite, []Level{Public, AnyRole, ReadOnly, WriteOnly, ReadWrite}},
+		{RoleAdmin, []Level{Public, AnyRole, ReadOnly, WriteOnly, ReadWrite, Admin}},
 	} {
 		for level := Public; level <= Admin; level++ {
 			require.Equal(t, slices.Contains(row.may, level), row.roles.May(level), "%b %s", row.roles, level)

@@ -18,7 +18,7 @@ import (
 // exemptRoutes belong to the data plane, or change no state.
 var exemptRoutes = []string{
 	"POST pop/waits/{}/end", "POST tasks/submit", "POST flows",
-	"POST tasks/steps", "POST tasks/steps/batch", "POST tasks/suspend",
+	"POST tasks/steps", "POST tasks/steps/batch", "POST tasks/suspend", "POST outcome",
 	"POST push", "POST ack", "POST ack/batch", "POST transaction", "POST lease/{}/extend", "POST fetch",
 	"POST partitions/changed", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST traces",
 	"POST timers", "DELETE timers/{}/{}", "POST kv", "PUT kv/{}/{}", "DELETE kv/{}/{}", "POST resources/kv/list",

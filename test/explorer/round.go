@@ -50,6 +50,9 @@ func play(t *testing.T, b *builds, p plan) *round {
 		site: newSite(t, b, p), plan: p,
 		permits: map[int][]*permit{}, used: map[string]bool{}, inClear: map[string]string{},
 	}
+	r.mayRewind = slices.ContainsFunc(p.faults, func(fault step) bool {
+		return slices.ContainsFunc(fault.row.permits, func(p permit) bool { return p.effects&rewinds != 0 })
+	})
 	r.sequences = newSequences(r.site, p.scripts)
 	defer r.eachSequence((*sequence).stop)
 	for _, option := range p.options {

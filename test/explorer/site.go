@@ -90,6 +90,8 @@ type site struct {
 	transport *http.Transport
 	operator  *client.Client
 
+	// mayRewind says that a fault of the plan takes the database back.
+	mayRewind bool
 	// atHealing has what must be undone when the faults end.
 	atHealing []func()
 	isHealed  atomic.Bool

@@ -27,6 +27,8 @@ var workRows = []*row{
 	{name: "schedule", covers: list(put("/schedules/{name}")), do: putSchedule},
 	{name: "transaction", covers: list(post("/transaction")), do: pushAndCount},
 	{name: "kv", covers: list(post("/kv")), do: countAndPush},
+	{name: "kv-unanswered", covers: list(post("/outcome")), do: countWithoutResponse},
+	{name: "transaction-unanswered", covers: list(post("/outcome")), do: transactWithoutResponse},
 	{name: "outbox", do: sendThroughOutbox},
 	{name: "kafka-produce", do: produce},
 	{name: "kafka-transaction", do: produceInTransactions},

@@ -145,7 +145,8 @@ var sums = map[string]string{
 var open = []string{
 	"GET /health", "GET /health/live", "GET /health/ready", "GET /auth/me", "GET /auth/login", "POST /auth/logout",
 	"POST /inbox/source", "GET openapi.json", "GET pop",
-	"POST pop/waits/own/end", "GET status/freshness?collect=true",
+	"POST pop/waits/own/end", "GET status/freshness?collect=true", "GET brokers",
+	"POST outcome", // feature/receipt.TestOutcomes
 }
 
 // closed are the prefixes of the routes that no grant opens.

@@ -22,7 +22,7 @@ var unmeasured = map[string][]string{
 	"uses no table": {
 		"waggle explain", "waggle version", "waggle help", "waggle completion", "waggle outbox ddl", "waggle inbox ddl",
 		"waggle connector test", "GET /ui/sign-in", "GET /ui/sign-out", "GET /auth/login", "POST /auth/logout",
-		"POST /internal/api/notify", "POST /api/v1/ephemeral/ack",
+		"POST /internal/api/notify", "POST /api/v1/ephemeral/ack", "GET /api/v1/brokers",
 	},
 	"is measured by TestTasksAndFlows": {
 		"POST /api/v1/tasks/submit", "POST /api/v1/tasks/cancel", "POST /api/v1/flows",
@@ -35,7 +35,7 @@ var unmeasured = map[string][]string{
 	},
 	"runs brokers or load": {"waggle serve", "waggle dev", "waggle bench"},
 	"is a message path": {
-		"POST /api/v1/pop/waits/:id/end",
+		"POST /api/v1/pop/waits/:id/end", "POST /api/v1/outcome",
 		"GET /api/v1/pop", "POST /api/v1/ack", "POST /api/v1/transaction", "POST /api/v1/lease/:leaseId/extend",
 		"POST /streams/v1/queries", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST /inbox/:source",
 	},

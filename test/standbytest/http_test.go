@@ -92,6 +92,10 @@ func (c *cluster) testFeatures(t *testing.T) {
 		`"applied":true`, "kv_precondition")
 	rider := `{"operations":[{"type":"push","queue":"ridden","payload":1}],"kv":[` + fmt.Sprintf(put, "c", true) + `]}`
 	c.repeat(t, "put in a transaction", call("POST /api/v1/transaction", rider), `"success":true`, "kv_precondition")
+	named := []string{"Waggle-Request-Id", "the-ID-of-an-applied-put"}
+	call("POST /api/v1/kv", "["+fmt.Sprintf(put, "d", false)+"]", named...)(t, c.first)
+	c.repeat(t, "outcome of a put", call("POST /api/v1/outcome", "", named...), `"applied":true`, `"applied":true`)
+	c.repeat(t, "outcome of nothing", call("POST /api/v1/outcome", "", named[0], "the-ID-of-no-request"), "204", "204")
 	c.repeat(t, "read of a key", call("GET /api/v1/kv/n/a", ""), "stored", "stored")
 	c.repeat(t, "delete of a key", call("DELETE /api/v1/kv/n/a", ""), `"applied":true`, `"applied":false`)
 

@@ -25,6 +25,13 @@ const jwtSecret = "a secret of at least thirty-two bytes"
 
 var withTokens = []string{"WAGGLE_JWT_ENABLED=true", "WAGGLE_JWT_SECRET=" + jwtSecret}
 
+const increment = `[{"op":"incr","ns":"n","key":"k","delta":1,"forever":true}]`
+
+// sendNamed posts a request, always with the same ID.
+func (s *site) sendNamed(path, body string) testkit.Response {
+	return testkit.Call(s, "POST", s.broker.URL+"/api/v1/"+path, body, "Waggle-Request-Id", "0123456789abcdef")
+}
+
 var cases = map[string]featureCase{
 	"cron-task-ticks": {
 		use: func(s *site) { s.call("POST", "tasks/declare", cronTask, "") },
@@ -115,6 +122,20 @@ var cases = map[string]featureCase{
 			another := s.request("POST", "tasks/steps", `{%s,"name":"invoice","kind":"error"}`, job)
 			require.Equal(s, http.StatusBadRequest, another.Status)
 		},
+	},
+	"outcomes": {
+		use: func(s *site) { require.Equal(s, http.StatusOK, s.sendNamed("kv", increment).Status) },
+		older: func(s *site) {
+			require.Equal(s, http.StatusNotFound, s.sendNamed("outcome", "").Status)
+			require.Contains(s, s.sendNamed("kv", increment).Body, `"value":2`)
+
+			s.sql("update waggle.kv set expires_at = now() where namespace = 'request IDs'")
+			testkit.Eventually(s, "the older leader deletes the receipt", func() bool {
+				s.request("POST", "cluster/leader/jobs/kv_expiry/run", "")
+				return s.holds("count(*) = 1 from waggle.kv")
+			})
+		},
+		again: func(s *site) { require.Equal(s, http.StatusConflict, s.sendNamed("outcome", "").Status) },
 	},
 	"encrypted-errors": {
 		prepare: func(s *site) []string { return []string{keysSetting(s.T, "a")} },

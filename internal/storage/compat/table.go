@@ -88,4 +88,9 @@ var Features = []*Feature{
 		Effect: Ignores, Older: "cancels a job without its children, and refuses `detach`",
 		Loses: childLosses,
 	},
+	{
+		Name: "outcomes", Title: "the outcomes of lost responses", Page: "reference/failover.md#outcomes",
+		Release: "0.8.0",
+		Effect:  Ignores, Older: "stores no response, so a write whose response is lost has an unknown outcome",
+	},
 }
