@@ -13,10 +13,10 @@ type discoveryHandlers struct {
 	discovery *discovery.Service
 }
 
-// discoveryRoutes are neutral, because the clients of every tenant need the addresses.
+// discoveryRoutes are scoped, because the clients of every tenant need the addresses.
 func (s *discoveryHandlers) discoveryRoutes() []*web.Route {
 	methods := map[string]web.Handler{http.MethodGet: s.listBrokers, http.MethodHead: s.listBrokers}
-	return []*web.Route{{Pattern: discoverywire.BrokersPath, Neutral: true, Methods: methods}}
+	return []*web.Route{{Pattern: discoverywire.BrokersPath, Scoped: true, Methods: methods}}
 }
 
 // listBrokers is GET /api/v1/brokers.

@@ -310,10 +310,11 @@ func TestEveryRoleAtEveryLevel(t *testing.T) {
 	v := newVerifier(t)
 	calls := map[Level][2]string{
 		Public: {"GET", "/health/live"}, ReadOnly: {"GET", "/status"}, WriteOnly: {"POST", "/api/v1/push"},
-		ReadWrite: {"GET", "/api/v1/pop"}, Admin: {"DELETE", "/api/v1/dlq"},
+		ReadWrite: {"GET", "/api/v1/pop"}, Admin: {"DELETE", "/api/v1/dlq"}, AnyRole: {"GET", "/api/v1/brokers"},
 	}
 	may := map[string]string{
-		"": "10000", "nobody": "10000", "read-only": "11000", "write-only": "10100", "read-write": "11110", "admin": "11111",
+		"": "100000", "nobody": "100000", "read-only": "111000", "write-only": "110100", "read-write": "111110",
+		"admin": "111111",
 	}
 	for role, allowed := range may {
 		token := sign(t, "HS256", []byte(secret), object{"role": role, "sub": "s"})

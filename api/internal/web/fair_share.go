@@ -12,6 +12,8 @@ var unshared = map[string]bool{
 	// A delay would let a lease expire, or keep a worker from stopping.
 	"/api/v1/lease/:leaseId/extend": true,
 	"/api/v1/pop/waits/:id/end":     true,
+	// This costs nothing, and a client that must leave a broker needs it at once.
+	"/api/v1/brokers": true,
 }
 
 // ephemeralPop may wait on a peer, which cannot end its share here. It only waits for its turn.

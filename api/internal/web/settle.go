@@ -21,8 +21,8 @@ var selfSettling = []string{
 	"/api/v1/timers", "/api/v1/traces", "/api/v1/ephemeral/", "/api/v1/outcome",
 	// These only read, although their method is POST.
 	"/api/v1/fetch", "/api/v1/partitions/changed", "/streams/v1/state/get", "/api/v1/resources/kv/",
-	// This does not use the database.
-	"/api/v1/pop/waits/",
+	// These do not use the database.
+	"/api/v1/pop/waits/", "/api/v1/brokers",
 	// Workers repeat this every few seconds, so a failover loses nothing.
 	"/api/v1/resources/worker-filters",
 }
