@@ -101,7 +101,7 @@ func unstartedBrokers(t testing.TB, count int) (brokers testkit.Cluster) {
 	return brokers
 }
 
-func drain(t testing.TB, broker *testkit.Member) {
+func stopGracefully(t testing.TB, broker *testkit.Member) {
 	t.Helper()
 	broker.Signal(syscall.SIGTERM)
 	require.Zero(t, broker.ExitCode(t, testkit.Timeout))
@@ -138,7 +138,7 @@ func TestAClientOutlivesTheReplacementOfAllBrokers(t *testing.T) {
 		for i, old := range brokers[:2] {
 			brokers[i+2].Restart(t)
 			awaitProbe(t, brokers[i+2])
-			drain(t, old)
+			stopGracefully(t, old)
 			a.advance()
 		}
 		a.requireNoHarm()
@@ -226,7 +226,7 @@ func TestClientsFailOverBetweenBrokersOfRelease070(t *testing.T) {
 		a := startApplication(q, q.options(&Worker{LeaseMs: failoverLeaseMs}))
 
 		for _, broker := range brokers {
-			drain(t, broker)
+			stopGracefully(t, broker)
 			a.advance()
 			broker.Restart(t)
 		}
