@@ -7,6 +7,8 @@ import { createServer } from "node:http";
 import { connect } from "node:net";
 import { describe, test } from "node:test";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
+import { nodeExchange } from "../dist/http/node.js";
+import { configuredEndpoints, resolvedEndpoint } from "../dist/routes/endpoint.js";
 import { failure, gate } from "./core-support.js";
 import {
   certify,
@@ -42,6 +44,12 @@ async function startName(t) {
   const b = await cluster.start({ host: "127.0.0.3", port: a.port, isOld: true });
   resolveTo(t, ["127.0.0.2", "127.0.0.3"]);
   return { a, b, transport: await discover(connectTo(t, `http://u:p@mq.test:${a.port}`), 3) };
+}
+
+function trust(t, ...certificates) {
+  const before = getCACertificates();
+  setDefaultCACertificates(certificates);
+  t.after(() => setDefaultCACertificates(before));
 }
 
 function assertAnonymous(requests) {
@@ -98,6 +106,32 @@ test("a write for a broker that has restarted goes on to the next route", async 
   const response = await transport.request({ ...WRITE, preferUrl: b.url });
   assert.deepEqual([response.url, response.repeated], [a.url, false]);
   await until(async () => (await transport.request({ ...READ, preferUrl: b.url })).url === b.url);
+});
+
+test("a route that loses its proof while a request waits for a token does not get it", async (t) => {
+  const [a, b] = await startCluster(t, 2);
+  const [refreshing, released] = [gate(), gate()];
+  const tokens = [() => "old", () => refreshing.open() ?? released.opened];
+  const transport = await discover(connectTo(t, a.url, { token: () => tokens.shift()() }), 2);
+
+  b.status = 401;
+  const request = transport.request({ ...READ, preferUrl: b.url });
+  await refreshing.opened;
+  b.isForeign = true;
+  await transport.request({ ...READ, path: "/other", preferUrl: b.url });
+  released.open("new");
+
+  assert.deepEqual([(await request).url, b.got("/read").length], [a.url, 1]);
+});
+
+test("an unrepeatable request avoids a draining broker that it has had to probe", async (t) => {
+  const [a, b] = await startCluster(t, 2);
+  const transport = await discover(connectTo(t, a.url), 2);
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, "now", () => now() + 5001);
+  a.isUnready = "draining";
+
+  assert.equal((await transport.request(WRITE)).url, b.url);
 });
 
 test("the list is asked for with the current token, and never calls for a new one", async (t) => {
@@ -210,9 +244,7 @@ describe("with TLS", () => {
   ]) {
     test(name, async (t) => {
       const cluster = await startSecureCluster(t, host);
-      const trusted = getCACertificates();
-      setDefaultCACertificates([cluster.named.cert, cluster.other.cert]);
-      t.after(() => setDefaultCACertificates(trusted));
+      trust(t, cluster.named.cert, cluster.other.cert);
       resolveTo(t, ["127.0.0.1"]);
 
       await keepBusy(await discover(connectTo(t, cluster.url), 2));
@@ -305,6 +337,37 @@ test("a held event loop is no silence", async (t) => {
   holdLoop(1000);
 
   assert.deepEqual([(await request).url, transport.logs], [slow.url, []]);
+});
+
+test("a route returns although the runtime has dropped the client's timer", async (t) => {
+  const [a, b] = await startCluster(t, 2);
+  const transport = connectTo(t, [a.url, b.url], { discovery: false });
+
+  const dropping = t.mock.method(globalThis, "setTimeout", () => 1);
+  transport.reportFailure(a.url, "a test");
+  dropping.mock.restore();
+
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, "now", () => now() + 60_000);
+  await until(async () => (await transport.request(READ)).url === a.url);
+});
+
+test("one dead connection to a chosen address closes the other unused ones", async (t) => {
+  const tls = certify(t, "DNS:mq.test");
+  trust(t, tls.cert);
+
+  for (const options of [{}, { tls }]) {
+    const broker = await new MockCluster(t).start(options);
+    const [named] = configuredEndpoints([broker.url.replace("127.0.0.1", "mq.test")]);
+    const request = { method: "GET", target: "/read", headers: {}, signal: t.signal, maxBytes: 1000 };
+    const read = () => nodeExchange(resolvedEndpoint(named, "127.0.0.1"), request);
+    await Promise.all([read(), read(), read()]);
+
+    const dead = new Set(broker.requests.map(({ socket }) => socket));
+    broker.handle = (_, socket) => dead.has(socket) && socket.destroy();
+    await assert.rejects(read());
+    assert.equal((await read()).status, 200);
+  }
 });
 
 describe("the standby thread", () => {

@@ -27,7 +27,7 @@ export class MockCluster {
 
   /**
    * Starts a broker. A test may set its `isFrozen`, `isForeign` (it has no keys and accepts everything), `isUnready`,
-   * `isOld` (it has no discovery), `id`, and `handle`, which may delay the application's requests.
+   * `isOld` (it has no discovery), `id`, and for the application's requests `status`, and `handle`, which delays them.
    */
   async start({ host = "127.0.0.1", port = 0, tls, ...fields } = {}) {
     const server = tls ? createSecureServer(tls) : createServer();
@@ -46,7 +46,7 @@ export class MockCluster {
 
   async #respond(broker, request, response) {
     const { url: path, headers, socket } = request.resume();
-    broker.requests.push({ path, headers, servername: socket.servername });
+    broker.requests.push({ path, headers, socket, servername: socket.servername });
     if (broker.isFrozen) {
       return;
     }
@@ -68,7 +68,8 @@ export class MockCluster {
       stamp["waggle-proof"] = broker.url + headers["waggle-challenge"];
       stamp["waggle-unready"] = broker.isUnready;
     } else if (path !== "/api/v1/brokers") {
-      await broker.handle?.(path);
+      await broker.handle?.(path, socket);
+      response.statusCode = broker.status ?? 200;
     }
 
     const body = path === "/api/v1/brokers" ? this.#list(broker, socket) : { success: true, leaseId: "lease" };

@@ -300,6 +300,13 @@ describe("discovery", () => {
     assert.deepEqual(s.order(), [A, C]);
   });
 
+  test("a learned route's list counts only if it is from the proved broker", () => {
+    const s = new Simulation([A], [A, B]).begin();
+    const self = { id: "other", url: C, ready: true, challenge: "c", proof: C };
+    s.table.endList(s.route(B), { kind: "list", list: { self, members: new Map([[C, self]]) } }, s.now);
+    assert.equal(s.route(C), undefined);
+  });
+
   test("if no route is up, the proof alone counts", () => {
     const s = new Simulation([A], [A, B]).begin();
     s.brokers[A].mode = "dead";
@@ -454,6 +461,13 @@ describe("probes", () => {
     s.run(1).fail(A);
     s.table.endProbe(probe, {}, 2);
     assert.deepEqual(s.order(), [B, C, A]);
+  });
+
+  test("go on after one whose end is never reported", () => {
+    const s = withoutDiscovery();
+    s.fail(A);
+    s.table.beginProbe(s.route(A), 0);
+    assert.deepEqual([s.run(31_000).probesOf(A), s.order()], [[30_000], [A, B, C]]);
   });
 
   test("take no route down that may lead to a load balancer", () => {

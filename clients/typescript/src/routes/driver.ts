@@ -23,6 +23,8 @@ export const PROBE_PATH = "/health/live";
 const LIST_PATH = "/api/v1/brokers";
 /** A timer that fires this late was kept waiting by the event loop. */
 const HELD_MS = 30;
+/** A timer that is this late may never fire: a serverless runtime drops those of a request that has ended. */
+const LOST_TIMER_MS = 1000;
 
 /** Runs a function outside the context of the request that has caused it, such as a span or a page's rendering. */
 const detached: (run: () => void) => void = globalThis.navigator?.userAgent?.startsWith("Node.js")
@@ -70,6 +72,10 @@ export class RouteDriver {
 
   /** Returns the routes that may get a request, best first. */
   rank(preference: Preference): Route[] {
+    if (performance.now() - this.#timerAt >= LOST_TIMER_MS) {
+      this.#poll();
+    }
+
     this.#checkNetwork();
     const ranked = this.#table.rank(preference, performance.now());
     this.#schedule();

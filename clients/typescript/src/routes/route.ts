@@ -52,6 +52,7 @@ export class Route {
 
   #probeAt = LONG_AGO;
   #probeDelayMs = FIRST_PROBE_MS;
+  #probedAt = LONG_AGO;
   #runningProbes = 0;
 
   #member: Member | undefined;
@@ -102,13 +103,11 @@ export class Route {
 
   /** When it needs a probe, apart from those of a check. */
   get probeAt(): number {
-    if (this.#runningProbes > 0) {
-      return NEVER;
-    }
-    if (this.#state !== "up") {
-      return this.#probeAt;
-    }
-    return this.isLearned ? this.#provenUntil : NEVER;
+    const whileUp = this.isLearned ? this.#provenUntil : NEVER;
+    const dueAt = this.#state === "up" ? whileUp : this.#probeAt;
+
+    // A serverless runtime can drop a running probe, whose end is then never reported.
+    return this.#runningProbes > 0 ? Math.max(dueAt, this.#probedAt + MAX_UNLIKELY_PROBE_MS) : dueAt;
   }
 
   /** When a learned route is forgotten. */
@@ -174,7 +173,8 @@ export class Route {
   }
 
   /** Notes that a probe is sent. */
-  beginProbe(): void {
+  beginProbe(now: number): void {
+    this.#probedAt = now;
     this.#runningProbes++;
   }
 

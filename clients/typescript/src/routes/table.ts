@@ -186,7 +186,7 @@ export class RouteTable {
 
   /** Notes that a probe is sent. */
   beginProbe(route: Route, now: number): Probe {
-    route.beginProbe();
+    route.beginProbe(now);
     return { route, sentAt: now, member: route.isLearned ? route.member : undefined };
   }
 
