@@ -100,7 +100,11 @@ def read_token():
 
 
 def client_options():
-    return {"token": read_token if "tokenFile" in OPTIONS else OPTIONS.get("token")}
+    return {
+        "token": read_token if "tokenFile" in OPTIONS else OPTIONS.get("token"),
+        "discovery": not OPTIONS.get("noDiscovery"),
+        "send_timeout": OPTIONS["sendTimeoutMs"] / 1000 if OPTIONS.get("sendTimeoutMs") else None,
+    }
 
 
 def worker_options(given):
@@ -138,6 +142,22 @@ def send_options(message):
 
 def numbers(load):
     return itertools.takewhile(lambda _: not load_ended.is_set(), range(load["from"], load["to"]))
+
+
+def take_step(program, load, key, n):
+    """Make the call of one step of a load. In asyncio, the result is awaited."""
+    payload = {"n": n, "padding": load.get("padding", "")}
+    match load.get("mode"):
+        case "increment":
+            return program.client.kv(QUEUE).increment(key)
+        case "transaction":
+            return program.client.transaction().send(QUEUE, payload, key=key).kv_increment(QUEUE, key).commit()
+    return program.queue.send(payload, key=key)
+
+
+def report_step(key, n, began):
+    if "measure" not in OPTIONS:
+        report("sent", key=key, n=n, tookMs=round((time.monotonic() - began) * 1000))
 
 
 def next_run(job):
@@ -244,6 +264,8 @@ class AsyncProgram:
             self.tasks.append(asyncio.create_task(self.send_load(command["load"])))
         elif "endLoad" in command:
             load_ended.set()
+        elif "holdMs" in command:
+            self.tasks.append(asyncio.create_task(self.hold(command["holdMs"] / 1000)))
         elif "use" in command:
             self.tasks.append(asyncio.create_task(self.use(command["use"])))
         else:
@@ -311,11 +333,21 @@ class AsyncProgram:
     async def send_numbers(self, key, load):
         try:
             for n in numbers(load):
-                await self.queue.send({"n": n, "padding": load["padding"]}, key=key)
-                if "measure" not in OPTIONS:
-                    report("sent", key=key, n=n)
+                began = time.monotonic()
+                await take_step(self, load, key, n)
+                report_step(key, n, began)
+                if load.get("intervalMs"):
+                    await asyncio.sleep(load["intervalMs"] / 1000)
         except Exception as error:
             report_error("failed", error, key=key)
+
+    async def hold(self, seconds):
+        time.sleep(seconds)  # noqa: ASYNC251
+        try:
+            result = await self.client.kv(QUEUE).increment("held")
+            report("received", n=result.value)
+        except Exception as error:
+            report_error("failed", error)
 
     async def follow(self, job):
         run = next_run(job)
@@ -405,6 +437,8 @@ class BlockingProgram:
             in_thread(self.send_load, command["load"])
         elif "endLoad" in command:
             load_ended.set()
+        elif "holdMs" in command:
+            in_thread(self.hold, command["holdMs"] / 1000)
         elif "use" in command:
             in_thread(self.use, command["use"])
         else:
@@ -474,11 +508,20 @@ class BlockingProgram:
     def send_numbers(self, key, load):
         try:
             for n in numbers(load):
-                self.queue.send({"n": n, "padding": load["padding"]}, key=key)
-                if "measure" not in OPTIONS:
-                    report("sent", key=key, n=n)
+                began = time.monotonic()
+                take_step(self, load, key, n)
+                report_step(key, n, began)
+                if load.get("intervalMs"):
+                    time.sleep(load["intervalMs"] / 1000)
         except Exception as error:
             report_error("failed", error, key=key)
+
+    def hold(self, seconds):
+        time.sleep(seconds)
+        try:
+            report("received", n=self.client.kv(QUEUE).increment("held").value)
+        except Exception as error:
+            report_error("failed", error)
 
     def follow(self, job):
         run = next_run(job)

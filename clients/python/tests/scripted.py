@@ -19,6 +19,10 @@ class Request:
         self.writer = writer
 
     @property
+    def is_probe(self):
+        return self.target.endswith("/health/live")
+
+    @property
     def items(self):
         return json.loads(self.body)["items"]
 
@@ -40,9 +44,12 @@ class Request:
 
 
 class Server:
-    """Passes requests to `respond`, or else keeps them for `next`."""
+    """Passes requests to `respond`, or else keeps them for `next`. By default it answers probes by itself."""
 
-    def __init__(self, respond=None, tls=None):
+    def __init__(self, respond=None, tls=None, answers_probes=True, host="127.0.0.1", port=0):
+        self.host = host
+        self.port = port
+        self.answers_probes = answers_probes
         self.respond = respond
         self.requests = []
         self._tls = tls
@@ -53,8 +60,9 @@ class Server:
         return await asyncio.wait_for(self._unanswered.get(), WAIT)
 
     async def __aenter__(self):
-        self._server = await asyncio.start_server(self._serve, "127.0.0.1", 0, ssl=self._tls, backlog=1024)
-        self.url = f"{'https' if self._tls else 'http'}://127.0.0.1:{self._server.sockets[0].getsockname()[1]}"
+        self._server = await asyncio.start_server(self._serve, self.host, self.port, ssl=self._tls, backlog=1024)
+        self.port = self._server.sockets[0].getsockname()[1]
+        self.url = f"{'https' if self._tls else 'http'}://{self.host}:{self.port}"
         return self
 
     async def __aexit__(self, *_):
@@ -74,6 +82,10 @@ class Server:
                 headers = {name.lower(): value for name, value in (line.split(": ", 1) for line in lines)}
                 body = await reader.readexactly(int(headers.get("content-length", 0)))
                 request = Request(*first.split()[:2], headers, body, writer)
+                if self.answers_probes and request.is_probe:
+                    request.reply()
+                    continue
+
                 self.requests.append(request)
                 (self.respond or self._unanswered.put_nowait)(request)
 

@@ -250,7 +250,7 @@ async def test_writes_are_not_repeated():
         calls += [client.kv("a").increment("k"), client.schedules.run("s")]
         errors = await asyncio.gather(*calls, return_exceptions=True)
     assert all(error.outcome_unknown for error in errors)
-    assert len(server.requests) == len(calls)
+    assert len([each for each in server.requests if each.target != "/api/v1/outcome"]) == len(calls)
 
 
 async def test_an_old_cluster_gets_no_binary_payload():

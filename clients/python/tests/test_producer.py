@@ -329,10 +329,9 @@ async def test_a_failed_resend_starts_over(server, client):
 
 async def test_copies_also_go_first_after_a_broker_that_does_not_name_itself():
     async with Server() as old, Server(lambda request: request.accept()) as new, connect(old, new) as client:
-        client._transport.pass_over(new.url)
+        client._transport.take_down(new.url, "planned")
         await spool(client, old, 0, instance=None)
         await old.stop()
-        client._transport._brokers[1].down_until = 0
         await start(client, 1, key="k")
     assert [request.payloads for request in new.requests] == [[0], [1]]
 

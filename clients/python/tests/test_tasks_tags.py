@@ -45,7 +45,7 @@ def app(request, name):
 
 def running(app):
     """Run a worker, unless a harness runs the jobs."""
-    return working(app) if app.client._async._transport._brokers else contextlib.nullcontext()
+    return working(app) if app.client._async._transport.has_brokers else contextlib.nullcontext()
 
 
 def test_the_header_is_compact_sorted_and_unescaped():

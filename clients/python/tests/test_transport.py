@@ -13,11 +13,15 @@ from scripted import WAIT, Server, refusing_url, turns
 
 import waggle
 from waggle import AsyncClient, _broker, _token, _transport
+from waggle._routing import rules
+from waggle._routing.route import State
 from waggle._worker.api import is_permanent
 
 
 @pytest.fixture(autouse=True)
 def short_pauses(monkeypatch):
+    monkeypatch.setattr(rules, "_FIRST_PROBE_DELAY", WAIT)  # A route that has failed stays down.
+    monkeypatch.setattr(rules, "_MAX_PROBE_DELAY", WAIT)
     monkeypatch.setattr(_transport, "FIRST_PAUSE", 0)
 
 
@@ -128,26 +132,6 @@ async def test_the_timeout_covers_the_body():
         assert "no response within" in str(await failure_of(get(client, rounds=1)))
 
 
-async def test_a_frozen_broker_is_left_before_the_timeout(monkeypatch):
-    monkeypatch.setattr(_broker, "CHECK_AFTER", 0.02)
-    monkeypatch.setattr(_broker, "CHECK_TIMEOUT", 0.05)
-    async with Server() as frozen, Server(ok) as live, AsyncClient([frozen.url, live.url], timeout=600) as client:
-        response = await asyncio.wait_for(get(client, rounds=10), WAIT)
-    assert response.url == live.url
-
-
-async def test_a_slow_broker_is_waited_for(monkeypatch):
-    monkeypatch.setattr(_broker, "CHECK_AFTER", 0.01)
-    monkeypatch.setattr(_broker, "CHECK_TIMEOUT", WAIT)
-    async with Server() as slow, Server(ok) as other, AsyncClient([slow.url, other.url]) as client:
-        call = asyncio.create_task(get(client))
-        requests = {request.target: request for request in [await slow.next(), await slow.next()]}
-        requests["/health/live"].reply()
-        await slow.next()
-        requests["/x"].reply()
-        assert (await call).url == slow.url
-
-
 @pytest.mark.parametrize("cancel", [True, False])
 async def test_a_call_that_ends_while_it_connects_leaves_no_socket_open(recwarn, cancel):
     with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -163,15 +147,6 @@ async def test_a_call_that_ends_while_it_connects_leaves_no_socket_open(recwarn,
 
     gc.collect()
     assert [str(warning.message) for warning in recwarn] == []
-
-
-async def test_a_cancelled_call_checks_its_broker():
-    async with Server() as frozen, Server(ok) as other, AsyncClient([frozen.url, other.url]) as client:
-        call = asyncio.create_task(client.kv("a").list())
-        client._transport.pass_over(other.url)
-        await frozen.next()
-        call.cancel()
-        assert (await frozen.next()).target == "/health/live"
 
 
 async def test_the_response_size_is_limited(monkeypatch):
@@ -349,7 +324,7 @@ async def test_unreadable_messages_neither_mark_a_broker_as_down_nor_stop_a_work
 
     async with Server(refuse) as server, AsyncClient(server.url) as client:
         error = await failure_of(get(client, repeatable=False))
-        assert client._transport._brokers[0].down_until <= 0
+        assert client._transport._monitor._routes.routes[0].state is State.UP
 
     assert error.retryable == (reason == "object_store_unavailable")
     assert not error.outcome_unknown

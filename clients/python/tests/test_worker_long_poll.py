@@ -14,6 +14,7 @@ from worker_support import hold_loop_until, reply, succeed, until
 
 from waggle import AsyncClient, AsyncWorker, Client, Worker, _liveness, _long_poll
 from waggle._broker import Broker
+from waggle._urls import addresses_of, default_tls
 from waggle._worker import engine
 
 
@@ -57,7 +58,7 @@ async def server(monkeypatch):
         else:
             request.reply(204, b"")
 
-    async with Server(respond) as server:
+    async with Server(respond, answers_probes=False) as server:
         server.polls, server.probes, server.ends = [], [], []
         yield server
 
@@ -72,6 +73,11 @@ async def working(url, **options):
         finally:
             worker.stop()
             await running
+
+
+def broker_at(url):
+    addresses = addresses_of([url])
+    return Broker(addresses[0], default_tls(addresses))
 
 
 async def nth(requests, index):
@@ -187,7 +193,7 @@ async def test_the_end_request_is_repeated_with_the_token_of_the_pop(server, no_
 
 
 async def test_the_limit_of_an_end_request_covers_connecting(server, monkeypatch):
-    broker = Broker(server.url, None)
+    broker = broker_at(server.url)
     monkeypatch.setattr(broker._network, "open_streams", lambda url, tls: asyncio.Event().wait())
     await asyncio.wait_for(broker.notify("/end", {}, 0.01), WAIT)
     await broker.close()
@@ -280,7 +286,7 @@ async def test_doubt_spares_a_young_poll(server, quick_probes, monkeypatch):
 @pytest.mark.parametrize("event", ["close", "fork"])
 async def test_a_probe_that_cannot_finish_is_replaced(server, quick_probes, monkeypatch, event):
     monkeypatch.setattr(_liveness, "_INTERVAL", 2 * WAIT)
-    other = Broker(server.url, None)
+    other = broker_at(server.url)
     watching = asyncio.create_task(_liveness.until_frozen(other, pytest.fail, pytest.fail))
     await nth(server.probes, 0)
     watching.cancel()

@@ -5,7 +5,6 @@ import weakref
 from collections.abc import Awaitable, Callable, Sequence
 from ssl import SSLContext  # gevent may later replace it with a subclass
 from typing import Any
-from urllib.parse import urlsplit
 
 from ._deadline import check_send_timeout
 from ._duration import Duration, seconds
@@ -38,6 +37,8 @@ class AsyncClient:
         tls: The certificates and settings for https URLs. The default is that of httpx.
         send_timeout: The limit for a whole send or submit, which then raises UnavailableError with the code
             "send_timeout". By default it is retried for a minute, and its last attempt may take longer.
+        discovery: Whether to learn the cluster's other brokers, and to count each address of a name as a broker. The
+            default is True. A client behind a proxy or load balancer never goes round it.
     """
 
     def __init__(
@@ -49,6 +50,7 @@ class AsyncClient:
         timeout: Duration = 30.0,
         tls: SSLContext | None = None,
         send_timeout: Duration | None = None,
+        discovery: bool = True,
     ) -> None:
         if urls is None:
             urls = DEFAULT_URL
@@ -56,13 +58,15 @@ class AsyncClient:
             raise InvalidRequestError("urls is empty; give the URL of at least one broker")
         if tls is not None and not isinstance(tls, SSLContext):
             raise InvalidRequestError("tls must be an ssl.SSLContext, such as ssl.create_default_context(cafile=...)")
+        if not isinstance(discovery, bool):
+            raise InvalidRequestError("discovery must be True or False")
 
         timeout = seconds(timeout, "timeout")
         if timeout == 0:
             raise InvalidRequestError("timeout must be more than 0")
 
         urls = urls.split(",") if isinstance(urls, str) else list(urls)
-        self._transport = Transport(urls, TokenSource(token, timeout), tenant, timeout, tls)
+        self._transport = Transport(urls, TokenSource(token, timeout), tenant, timeout, tls, discovery)
         self._producer = Producer(self._transport, check_send_timeout(send_timeout))
 
     def queue(self, name: str) -> AsyncQueue[Any]:
@@ -123,13 +127,21 @@ class Client:
         timeout: Duration = 30.0,
         tls: SSLContext | None = None,
         send_timeout: Duration | None = None,
+        discovery: bool = True,
     ) -> None:
         if urls and not isinstance(urls, str):
             urls = tuple(urls)  # A forked child reads them again.
         create = functools.partial(
-            AsyncClient, urls, token=token, tenant=tenant, timeout=timeout, tls=tls, send_timeout=send_timeout
+            AsyncClient,
+            urls,
+            token=token,
+            tenant=tenant,
+            timeout=timeout,
+            tls=tls,
+            send_timeout=send_timeout,
+            discovery=discovery,
         )
-        self._loop = Loop(create)
+        self._loop = Loop(_Successors(create))
         self._server = _only_server(self._async._transport)
 
         # A client that is dropped without close() must not leave its thread behind.
@@ -182,9 +194,24 @@ class Client:
         return self._loop.call(lambda: function(self._async))
 
 
+class _Successors:
+    """Creates the AsyncClient of each process. That of a forked child starts from the brokers that its parent knows."""
+
+    def __init__(self, create: Callable[[], AsyncClient]) -> None:
+        self._create = create
+        self._latest: AsyncClient | None = None
+
+    def __call__(self) -> AsyncClient:
+        client = self._create()
+        if self._latest is not None:
+            client._transport.inherit(self._latest._transport.known)
+        self._latest = client
+        return client
+
+
 def _only_server(transport: Transport) -> tuple[str, int] | None:
-    if len(transport._brokers) != 1:
+    if len(transport.addresses) != 1:
         return None
 
-    url = urlsplit(transport._brokers[0].url)
-    return url.hostname or "", url.port or (443 if url.scheme == "https" else 80)
+    [address] = transport.addresses
+    return address.host, address.port

@@ -167,7 +167,13 @@ class AsyncKV:
 
     async def _post(self, path: str, body: str, repeatable: bool) -> Response:
         return await self._client._transport.request(
-            "POST", path, body=body, affinity=self.namespace, repeatable=repeatable, limited=True
+            "POST",
+            path,
+            body=body,
+            affinity=self.namespace,
+            repeatable=repeatable,
+            has_receipt=not repeatable,
+            limited=True,
         )
 
 

@@ -13,7 +13,8 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ._broker import Broker, Exchange
+from ._broker import Broker
+from ._exchange import Exchange
 from ._promise import Promise
 from ._threads import unpatched
 from .errors import UnavailableError
@@ -63,8 +64,8 @@ class _Target:
         return probe
 
 
-# By process ID and URL, so that a forked child waits for no lock or probe of its parent.
-_targets: dict[tuple[int, str], _Target] = {}
+# By process ID, URL and IP address, so that a forked child waits for no lock or probe of its parent.
+_targets: dict[tuple[int, str, str], _Target] = {}
 
 
 async def until_frozen(broker: Broker, on_doubt: Callable[[], None], on_silence: Callable[[], None]) -> None:
@@ -74,7 +75,7 @@ async def until_frozen(broker: Broker, on_doubt: Callable[[], None], on_silence:
     """
     began = time.monotonic()
     await asyncio.sleep(_MIN_AGE)
-    target = _targets.setdefault((os.getpid(), broker.address), _Target())
+    target = _targets.setdefault((os.getpid(), broker.address.url, broker.address.ip), _Target())
 
     while True:
         probe = target.probe(broker)
@@ -96,9 +97,9 @@ async def until_frozen(broker: Broker, on_doubt: Callable[[], None], on_silence:
 
 
 async def _ask(broker: Broker) -> _Verdict:
-    exchange = Exchange("GET", "/health/live", {}, is_probe=True)
+    exchange = Exchange("GET", "/health/live", {}, is_background=True)
     try:
-        response = await broker.send(exchange, _PROBE_TIMEOUT, watch=False)
+        response = await broker.send(exchange, _PROBE_TIMEOUT)
     except UnavailableError:
         timed_out = time.monotonic() >= exchange.began + _PROBE_TIMEOUT
         return _Verdict.SILENT if timed_out else _Verdict.DOUBTFUL

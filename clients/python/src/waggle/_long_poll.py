@@ -13,7 +13,8 @@ import re
 import secrets
 import time
 
-from ._broker import Broker, Exchange, Progress, Response
+from ._broker import Broker
+from ._exchange import Exchange, Progress, Response
 from ._liveness import until_frozen
 from ._refusal import error_of_response
 from .errors import UnavailableError
@@ -70,13 +71,12 @@ class PollLimit:
 
 
 class LongPolls:
-    """Sends a client's long polls to one URL."""
+    """Sends a client's long polls on one route."""
 
-    def __init__(self, broker: Broker) -> None:
-        self._broker = broker
+    def __init__(self) -> None:
         self._limit = PollLimit()
 
-    async def send(self, exchange: Exchange, limit: float, watch: bool, progress: Progress) -> Response:
+    async def send(self, broker: Broker, exchange: Exchange, limit: float, progress: Progress) -> Response:
         """Make one attempt as Broker.send does, with the wait added to `limit`."""
         began = time.monotonic()
         wait = self._limit.wait
@@ -84,13 +84,13 @@ class LongPolls:
         exchange.headers["waggle-wait-timeout"] = str(round(wait * 1000))
 
         should_end = asyncio.Event()
-        ending = asyncio.create_task(self._end_after(should_end, exchange, progress))
+        ending = asyncio.create_task(self._end_after(broker, should_end, exchange, progress))
         stopping = asyncio.create_task(_relay(progress.stop, should_end))
-        frozen = asyncio.create_task(until_frozen(self._broker, should_end.set, lambda: self._limit.shorten(0)))
+        frozen = asyncio.create_task(until_frozen(broker, should_end.set, lambda: self._limit.shorten(0)))
         try:
-            response = await self._broker.send(exchange, limit + wait, watch, frozen)
+            response = await broker.send(exchange, limit + wait, frozen)
         except UnavailableError:
-            if exchange.sent and not frozen.done():
+            if exchange.sent and not frozen.done() and not exchange.has_left:
                 self._limit.suspect_cut_off(began)
             raise
         finally:
@@ -102,7 +102,7 @@ class LongPolls:
         progress.leased_at = _leased_at(began, response.headers.get("waggle-waited", ""))
         return response
 
-    async def _end_after(self, should_end: asyncio.Event, pop: Exchange, progress: Progress) -> None:
+    async def _end_after(self, broker: Broker, should_end: asyncio.Event, pop: Exchange, progress: Progress) -> None:
         """Repeat the end request until the pop's response shows success.
 
         It has the pop's token. A broker ties the poll to that, and ends the poll before it expires.
@@ -114,7 +114,7 @@ class LongPolls:
         pause = _FIRST_END_PAUSE
         while not pop.responding:
             began = time.monotonic()
-            await self._broker.notify(path, headers, max(_END_TIMEOUT, progress.end_time()))
+            await broker.notify(path, headers, max(_END_TIMEOUT, progress.end_time()))
 
             took = time.monotonic() - began
             await asyncio.sleep(min(pause + took, _MAX_END_PAUSE))

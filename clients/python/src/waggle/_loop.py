@@ -6,7 +6,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from typing import Any, Protocol
 
-from ._network import Resolver
+from ._network import resolver
 from ._promise import Promise
 from ._remote import RemoteTask
 from ._threads import start_thread, unpatched
@@ -203,11 +203,7 @@ class LoopThread:
 class _EventLoop(asyncio.SelectorEventLoop):
     """A loop on which psycopg and token functions resolve names without an executor."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._resolver = Resolver()
-
     async def getaddrinfo(
         self, host: Any, port: Any, *, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0
     ) -> Any:
-        return await self._resolver.getaddrinfo(host, port, family, type, proto, flags)
+        return await resolver.getaddrinfo(host, port, family, type, proto, flags)

@@ -6,6 +6,7 @@ That executor belongs to the application, which may fill it. It also refuses wor
 import asyncio
 import contextlib
 import ipaddress
+import os
 import socket
 import ssl
 from collections.abc import Callable, Coroutine
@@ -32,23 +33,42 @@ class Resolver:
 
     async def getaddrinfo(self, *arguments: object) -> Any:
         """Return the result of socket.getaddrinfo."""
-        lookup = self._lookups.get(arguments)
-        if lookup is None:
-            lookup = in_thread(partial(unpatched("socket", "getaddrinfo"), *arguments), "waggle-resolver")
-            self._lookups[arguments] = lookup
-            lookup.listen(partial(self._lookups.pop, arguments))
+        key = (os.getpid(), *arguments)  # A forked child has none of its parent's threads.
+        fresh: Promise[Any] = Promise()
+        lookup = self._lookups.setdefault(key, fresh)  # No lock: setdefault is atomic.
+        if lookup is fresh:
+            running = in_thread(partial(unpatched("socket", "getaddrinfo"), *arguments), "waggle-resolver")
+            running.listen(partial(self._finish, key, running))
 
         await lookup.wait()
         return lookup.result()
+
+    async def addresses(self, host: str) -> list[str]:
+        """Return the addresses of a host, in the system's order. Raises OSError."""
+        with contextlib.suppress(ValueError):
+            ipaddress.ip_address(host)
+            return [host]
+
+        entries = await self.getaddrinfo(host.encode(), None, socket.AF_UNSPEC, socket.SOCK_STREAM)
+        return list(dict.fromkeys(address[0] for *_, address in entries))
+
+    def _finish(self, key: tuple[object, ...], running: Promise[Any]) -> None:
+        self._lookups.pop(key).fulfill(running.result)
+
+
+resolver = Resolver()
+"""The resolver of all clients, in any thread."""
 
 
 class Network(httpcore.AsyncNetworkBackend):
     """Opens the connections to one host."""
 
-    def __init__(self) -> None:
-        self._resolver = Resolver()
+    def __init__(self, ip: str = "") -> None:
+        """With `ip`, all connections go to that address, whatever the host's name is."""
+        self._ip = ip
         self._sockets: Any = httpcore.AnyIOBackend()
-        self._last_working = ""
+        # The address that is tried first.
+        self.last_working = ip
 
     def connection(self, tls: ssl.SSLContext) -> httpx.AsyncHTTPTransport:
         """Return a transport with one connection, which it opens on demand."""
@@ -64,20 +84,20 @@ class Network(httpcore.AsyncNetworkBackend):
     ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Connect without httpx, to the address that worked last. Call this on the client's own loop."""
         host = url.raw_host.decode()
-        address = self._last_working or host
+        address = self.last_working or host
         if url.scheme == "https":
             return await asyncio.open_connection(address, url.port or 443, ssl=tls, server_hostname=host)
         return await asyncio.open_connection(address, url.port or 80)
 
     async def connect_tcp(self, host: str, port: int, timeout: float | None = None, *_: Any, **options: Any) -> Any:
         """Return a stream to one of the host's addresses."""
-        addresses = await self._addresses(host, timeout)
+        addresses = await self._addresses(self._ip or host, timeout)
 
         async def connect(address: str) -> Any:
             return await self._sockets.connect_tcp(address, port, timeout, **options)
 
         if len(addresses) == 1:
-            self._last_working = addresses[0]
+            self.last_working = addresses[0]
             return await connect(addresses[0])
         return await self._race(addresses, connect)
 
@@ -95,7 +115,7 @@ class Network(httpcore.AsyncNetworkBackend):
                     address = attempts.pop(attempt)
                     failure = attempt.exception()
                     if failure is None:
-                        self._last_working = address
+                        self.last_working = address
                         return attempt.result()
                     if not attempts and not untried:
                         raise failure
@@ -107,17 +127,11 @@ class Network(httpcore.AsyncNetworkBackend):
                     await result.aclose()
 
     async def _addresses(self, host: str, limit: float | None) -> list[str]:
-        with contextlib.suppress(ValueError):
-            ipaddress.ip_address(host)
-            return [host]
-
         try:
-            lookup = self._resolver.getaddrinfo(host.encode(), None, socket.AF_UNSPEC, socket.SOCK_STREAM)
-            entries = await asyncio.wait_for(lookup, limit)
+            addresses = await asyncio.wait_for(resolver.addresses(host), limit)
         except TimeoutError:
             raise httpcore.ConnectTimeout("the host name was not resolved in time") from None
         except OSError as failure:
             raise httpcore.ConnectError(str(failure)) from None
 
-        addresses = dict.fromkeys(address[0] for *_, address in entries)
-        return sorted(addresses, key=lambda address: address != self._last_working)
+        return sorted(addresses, key=lambda address: address != self.last_working)

@@ -161,7 +161,7 @@ class Pusher:
 
         # Perhaps only this broker has lost its database.
         if to is None and any(isinstance(outcome, WaggleError) and outcome.retryable for outcome in outcomes):
-            self._transport.pass_over(response.url)
+            self._transport.take_down(response.url, "it could not store a message")
         return response, outcomes
 
     async def _refuse_old_broker(self) -> None:

@@ -6,7 +6,7 @@ Both are encoded and checked in the handler, because a broker refuses a whole re
 from dataclasses import dataclass
 from typing import Protocol
 
-from ._broker import Response
+from ._exchange import Response
 from ._json import dumps
 from .errors import TooLargeError
 

@@ -218,6 +218,7 @@ class _Builder:
                 body=self._encode(),
                 affinity=self._affinity,
                 repeatable=False,
+                has_receipt=True,
                 limited=not self._acks,  # An ack must arrive within its lease.
             )
             outcome = response.read(self._read)
@@ -277,8 +278,8 @@ class AsyncTransaction(_Builder):
     async def commit(self) -> TransactionResult:
         """Apply the operations. A rollback raises DuplicateError, LeaseLostError or PreconditionError.
 
-        The request is not repeated once it may have been applied; the error then has `outcome_unknown`. After any
-        other failure, `commit` may be called again.
+        If the response is lost, the client asks the brokers for it, and repeats the request only if it was not applied.
+        If they cannot tell, the error has `outcome_unknown`. After any other failure, `commit` may be called again.
         """
         return await self._commit(self._client._transport)
 

@@ -1,32 +1,26 @@
-"""Requests to a cluster: failover among the brokers, token refresh and typed errors."""
+"""Requests to a cluster: the rounds through the brokers, and the thread that a worker's client moves to."""
 
 import asyncio
 import dataclasses
-import email.utils
-import hashlib
 import os
 import socket
 import ssl
-import time
 import weakref
 from collections.abc import Mapping, Sequence
 from functools import partial
 from urllib.parse import quote, urlencode
 
-from ._broker import Broker, Exchange, Progress, Response, brokers_of
+from ._attempt import Attempts
+from ._exchange import Exchange, Progress, Response
 from ._handle.slots import WaitSlots
 from ._json import utf8
-from ._long_poll import LongPolls
 from ._loop import Loop
-from ._refusal import (
-    broker_too_old,
-    error_of_response,
-    is_early_token,
-    is_from_broker,
-    is_retryable_reason,
-    is_unreadable_reason,
-)
+from ._outcome import OUTCOME_PATH, Receipt, reports_unknown_outcome
+from ._refusal import broker_too_old, error_of_response, is_retryable_reason
+from ._routing.monitor import Monitor
+from ._routing.route import Knowledge, Route
 from ._token import TokenSource, header_text
+from ._urls import addresses_of, default_tls
 from .errors import ClosedError, InvalidRequestError, UnavailableError, WaggleError
 
 __all__ = ["Response", "Transport", "error_of_response", "is_retryable_reason", "path_segment"]
@@ -37,7 +31,6 @@ FIRST_PAUSE = 0.2
 """The seconds between the first two rounds through the brokers. The pause doubles with each round."""
 
 _MAX_PAUSE = 2.0
-_MAX_RETRY_AFTER = 60.0
 
 
 def path_segment(name: str) -> str:
@@ -53,6 +46,7 @@ class _Route:
     """Where and how often a request is tried. `Transport.request` describes the fields."""
 
     repeatable: bool
+    has_receipt: bool
     timeout: float
     affinity: str | None
     prefer: str | None
@@ -71,31 +65,48 @@ class Transport:
         tenant: str | None,
         timeout: float,
         tls: ssl.SSLContext | None,
-        is_copy: bool = False,
+        discovery: bool = True,
+        monitor: Monitor | None = None,
     ) -> None:
+        """Only a copy gets a `monitor`, which is that of its original."""
         self.timeout = timeout
-        self._brokers = brokers_of(list(urls), tls)
-        self._long_polls = {broker: LongPolls(broker) for broker in self._brokers}
+        self.addresses = addresses_of(list(urls))
         self._token = token
         self._headers = {"user-agent": "waggle-python/0.8.0", "accept": "application/json"}
         self._host = quote(socket.gethostname(), errors="replace")
         if tenant is not None:
             self._headers["x-queen-tenant"] = header_text(tenant, "tenant")
 
+        self._is_copy = monitor is not None
+        if monitor is None:
+            monitor = Monitor(self.addresses, discovery, tls or default_tls(self.addresses), self._headers, token)
+            # A client that is dropped without a close must not leave its background work behind.
+            finalizer = weakref.finalize(self, monitor.stop)
+            finalizer.atexit = False  # The application's exit handlers may still send.
+        self._monitor = monitor
+        self._attempts = Attempts(self._monitor, token)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._wait_slots = WaitSlots()
         self._has_binary_support = False
         self._closed = False
 
         # See `move_to_thread`.
-        self._is_copy = is_copy
-        self._copy = partial(Transport, urls, token, tenant, timeout, tls, is_copy=True)
+        self._copy = partial(Transport, urls, token, tenant, timeout, tls)
         self._thread: Loop[Transport] | None = None
 
     @property
     def has_brokers(self) -> bool:
         """False for the transports of the test harnesses."""
-        return bool(self._brokers)
+        return bool(self.addresses)
+
+    @property
+    def known(self) -> Knowledge | None:
+        """The last list of brokers, for the `inherit` of a child process. Any thread may read it."""
+        return self._monitor.known
+
+    def inherit(self, known: Knowledge | None) -> None:
+        """Start from the brokers that the parent process knows, because the configured ones may be gone."""
+        self._monitor.inherit(known)
 
     def move_to_thread(self) -> Loop[Transport]:
         """Have a copy in a thread make all further requests, and return that thread.
@@ -105,7 +116,7 @@ class Transport:
         """
         self.check_usable()
         if self._thread is None:
-            self._thread = Loop(self._copy)
+            self._thread = Loop(partial(self._copy, monitor=self._monitor))
             finalizer = weakref.finalize(self, self._thread.close, wait=False)
             finalizer.atexit = False  # The application's exit handlers may still send.
         return self._thread
@@ -116,6 +127,7 @@ class Transport:
         path: str,
         *,
         repeatable: bool,
+        has_receipt: bool = False,
         query: Query | None = None,
         body: str | bytes | None = None,
         headers: Mapping[str, str] | None = None,
@@ -134,6 +146,7 @@ class Transport:
             method: The HTTP method.
             path: The escaped path; see `path_segment`.
             repeatable: Whether the request may be sent again after an unknown outcome.
+            has_receipt: Whether brokers store the response, so that an unknown outcome can be asked for.
             query: The query parameters. Those that are None are left out, and a list repeats its parameter.
             body: JSON text.
             headers: Further headers.
@@ -149,7 +162,9 @@ class Transport:
         self.check_usable()
         exchange = self._prepare(method, path + _query_string(query or {}), body, headers or {}, limited)
         exchange.progress = progress
-        route = _Route(repeatable, timeout or self.timeout, affinity, prefer, pinned, message_route, rounds)
+        route = _Route(
+            repeatable, has_receipt, timeout or self.timeout, affinity, prefer, pinned, message_route, rounds
+        )
         if self._thread is None:
             return await self._try_brokers(exchange, route)
 
@@ -190,13 +205,9 @@ class Transport:
         self.check_usable()
         return self._wait_slots
 
-    def pass_over(self, url: str) -> None:
-        """Have requests prefer other brokers than the one that gave a response."""
-        if self._thread is not None:
-            self._thread.client.pass_over(url)
-        for broker in self._brokers:
-            if broker.url == url:
-                broker.pass_over()
+    def take_down(self, url: str, reason: str) -> None:
+        """Take down the route of a response whose body shows a failure."""
+        self._monitor.failed_by_name(url, reason)
 
     def check_usable(self) -> None:
         """Raise an error if the client is closed or belongs to another event loop."""
@@ -210,13 +221,13 @@ class Transport:
             raise InvalidRequestError("this AsyncClient belongs to another event loop; create one for each loop")
 
         self._loop = loop
+        self._monitor.restart_after_fork()
         if self._is_copy:  # It has only ever had this loop.
             return
 
         self._token.home = loop
         self._wait_slots = WaitSlots()
-        for broker in self._brokers:
-            broker.reset()
+        self._attempts = Attempts(self._monitor, self._token)
 
     async def aclose(self) -> None:
         """End all requests with ClosedError and close the connections."""
@@ -227,27 +238,27 @@ class Transport:
         self._closed = True
         if self._token.refresh is not None:
             self._token.refresh.cancel()
-        for broker in self._brokers:
-            await broker.close()
+        self._monitor.stop()
+        await self._attempts.close()
         if self._thread is not None:
             await self._thread.aclose()
+        await self._monitor.aclose()
 
     async def _try_brokers(self, exchange: Exchange, route: _Route) -> Response:
         failures: dict[str, WaggleError] = {}
         unknown = False
         for number in range(route.rounds):
             if number > 0:
-                asked = max(failure.retry_after or 0 for failure in failures.values())
+                asked = max((failure.retry_after or 0 for failure in failures.values()), default=0)
                 if asked > _MAX_PAUSE:
                     break
                 await asyncio.sleep(max(asked, FIRST_PAUSE * 2 ** (number - 1)))
 
-            for broker in self._order(route.affinity, route.prefer):
-                if route.pinned and broker.url != route.prefer:
-                    continue
-
+            tried: list[Route] = []
+            while broker := self._monitor.choose(route.affinity, route.prefer, route.pinned, tried):
+                tried.append(broker)
                 try:
-                    outcome = await self._attempt(broker, exchange, route.timeout, route.message_route)
+                    outcome = await self._attempt(broker, exchange, route)
                 except WaggleError as refusal:
                     refusal.outcome_unknown |= unknown
                     raise
@@ -255,19 +266,50 @@ class Transport:
                 if isinstance(outcome, Response):
                     return dataclasses.replace(outcome, repeated=True) if unknown else outcome
 
-                failures[broker.url] = outcome
+                failures[broker.address.name] = outcome
                 unknown |= outcome.outcome_unknown
                 if outcome.status == 429:  # Going to another broker would evade the rate limit.
                     break
 
-                if not is_unreadable_reason(outcome.reason):
-                    broker.pass_over()
                 if unknown and not route.repeatable:
                     raise _summarize(failures, unknown)
                 if exchange.progress is not None and exchange.progress.stop.is_set():
                     raise _summarize(failures, unknown)
 
         raise _summarize(failures, unknown)
+
+    async def _attempt(self, broker: Route, exchange: Exchange, route: _Route) -> Response | WaggleError:
+        """See Attempts.make. If the outcome is unknown and the brokers store it, ask for it."""
+        make = partial(self._attempts.make, broker, limit=route.timeout, message_route=route.message_route)
+        if not route.has_receipt:
+            return await make(exchange, is_final=not route.repeatable)
+
+        receipt = Receipt()
+        outcome = await make(receipt.mark(exchange), is_final=False)
+        is_unknown = reports_unknown_outcome(outcome) if isinstance(outcome, Response) else outcome.outcome_unknown
+        if not is_unknown:
+            return outcome
+
+        stored = await self._ask_for_outcome(receipt, exchange, route)
+        is_applied = None if stored is None else receipt.is_applied(stored)
+        if stored is None or is_applied is None:
+            return outcome
+        if is_applied:
+            return stored
+
+        failure = outcome if isinstance(outcome, WaggleError) else UnavailableError("the commit was interrupted")
+        failure.outcome_unknown = False
+        return failure
+
+    async def _ask_for_outcome(self, receipt: Receipt, lost: Exchange, route: _Route) -> Response | None:
+        question = receipt.mark(self._prepare("POST", OUTCOME_PATH, None, {}, lost.limited))
+        try:
+            return await self._try_brokers(question, dataclasses.replace(route, repeatable=True, has_receipt=False))
+        except ClosedError as failure:
+            failure.outcome_unknown = True
+            raise
+        except WaggleError:
+            return None
 
     def _prepare(
         self, method: str, target: str, body: str | bytes | None, headers: Mapping[str, str], limited: bool
@@ -281,74 +323,12 @@ class Transport:
         content = utf8(body, "the request") if isinstance(body, str) else body
         return Exchange(method, target, merged, content, limited)
 
-    def _order(self, affinity: str | None, prefer: str | None) -> list[Broker]:
-        """Rank the brokers. Rendezvous hashing moves only the names of a broker that fails."""
-        if len(self._brokers) == 1:
-            return self._brokers
-
-        now = time.monotonic()
-
-        def rank(broker: Broker) -> tuple[bool, bool, bytes]:
-            weight = hashlib.sha256(ascii((broker.url, affinity)).encode()).digest() if affinity else b""
-            return broker.down_until > now, broker.url != prefer, weight
-
-        return sorted(self._brokers, key=rank)
-
-    async def _attempt(
-        self, broker: Broker, exchange: Exchange, limit: float, message_route: bool
-    ) -> Response | WaggleError:
-        """Return a success, or a failure that another attempt may not have. Raise any other failure."""
-        token = self._token.current or await self._token.replace("")
-        response = await self._send(broker, exchange, token, limit)
-
-        # A 401 means that nothing was applied, so any request may be repeated.
-        if isinstance(response, Response) and response.status == 401:
-            rejected = token
-            token = await self._token.replace(rejected)
-            if token != rejected:
-                response = await self._send(broker, exchange, token, limit)
-
-        if isinstance(response, WaggleError):
-            return response
-        if 200 <= response.status < 300:
-            return response
-
-        error = error_of_response(response.status, _redact(response.body, token or broker.basic_credentials))
-        error.retry_after = _retry_after(response.headers.get("retry-after"))
-        if response.status == 429 or not 400 <= response.status < 500:
-            return error
-
-        if message_route and not is_from_broker(exchange.method, response.status, response.body):
-            message = f"{error} (not a broker's response; check the URL and any proxy)"
-            return UnavailableError(message, status=response.status, retry_after=error.retry_after)
-
-        if response.status == 401:
-            error.retryable = self._token.function is not None or is_early_token(response.body)
-        raise error
-
-    async def _send(self, broker: Broker, template: Exchange, token: str, limit: float) -> Response | WaggleError:
-        exchange = dataclasses.replace(template, headers=dict(template.headers))
-        if token:
-            exchange.headers["authorization"] = f"Bearer {token}"
-        elif broker.basic_credentials:
-            exchange.headers["authorization"] = f"Basic {broker.basic_credentials}"
-
-        has_alternative = len(self._brokers) > 1
-        try:
-            if exchange.progress is not None and exchange.progress.is_long_poll:
-                return await self._long_polls[broker].send(exchange, limit, has_alternative, exchange.progress)
-            return await broker.send(exchange, limit, watch=has_alternative)
-        except UnavailableError as failure:
-            return failure
-        except asyncio.CancelledError:
-            # Callers with short deadlines would otherwise never get past a frozen broker.
-            if has_alternative and exchange.limited and not self._closed:
-                broker.check()
-            raise
-
 
 def _summarize(failures: dict[str, WaggleError], unknown: bool) -> WaggleError:
     """Combine the last failure of each broker. A broker's response says more than a failed connection."""
+    if not failures:
+        return UnavailableError("no broker served the request; its address is no longer known")
+
     main = max(failures.values(), key=lambda failure: (failure.status is not None, failure.retry_after or 0))
     kind = UnavailableError if any(failure.retryable for failure in failures.values()) else type(main)
     tried = ", ".join(f"{url} ({failure.args[0]})" for url, failure in failures.items())
@@ -371,19 +351,3 @@ def _query_string(query: Query) -> str:
             text = str(value).lower() if isinstance(value, bool) else str(value)
             pairs.append((name, utf8(text, name)))
     return "?" + urlencode(pairs) if pairs else ""
-
-
-def _redact(body: bytes, secret: str) -> bytes:
-    """Remove the credentials from an error page that quotes the request."""
-    return body.replace(secret.encode(), b"[redacted]") if len(secret) >= 8 else body
-
-
-def _retry_after(header: str | None) -> float | None:
-    if not header:
-        return None
-
-    try:
-        wait = int(header) if header.isdigit() else email.utils.parsedate_to_datetime(header).timestamp() - time.time()
-    except ValueError, OverflowError:
-        return None
-    return float(max(0, min(wait, _MAX_RETRY_AFTER)))

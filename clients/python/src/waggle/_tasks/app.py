@@ -11,7 +11,7 @@ from .._eager import eager
 from .._steps import routes, values
 from ..errors import InvalidRequestError
 from . import tracing
-from .connection import Connection
+from .connection import Connection, check_discovery
 from .flow import Flow, OnFailure
 from .flow_handle import FlowHandle
 from .job_list import JobFilter, JobList, ListedJob
@@ -50,6 +50,8 @@ class App:
         outbox: The application's own table for such jobs, as in "public.outbox", if its database is not the brokers'.
             Create it with `waggle outbox ddl`, and list it in the connectors file. The default is the built-in outbox.
         send_timeout: The limit for each submit of a job or flow. The default is the client's.
+        discovery: Whether the default client learns the cluster's other brokers. Default True, unless the variable
+            WAGGLE_NO_DISCOVERY is "true" or "1".
     """
 
     def __init__(
@@ -60,12 +62,13 @@ class App:
         schema: str = "waggle",
         outbox: str | None = None,
         send_timeout: Duration | None = None,
+        discovery: bool = True,
     ) -> None:
         if client is not None and not isinstance(client, Client):
             raise InvalidRequestError("an App needs a waggle.Client, which also serves its methods for asyncio")
 
         self.name = check_name(name, "app")
-        self._connection = Connection(client, schema, outbox)
+        self._connection = Connection(client, schema, outbox, check_discovery(discovery, client is not None))
         self._send_timeout = check_send_timeout(send_timeout)
         self._queues = {f"{name}.{priority}": weight for priority, weight in WEIGHTS.items()}
         self._tasks: dict[str, Definition] = {}

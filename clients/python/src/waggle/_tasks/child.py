@@ -2,7 +2,7 @@
 
 The parent sends a Loader, and the child responds with "ready" or "failed". Each "job" then gets one "done", after any
 number of "progress", "settlement", "cancelled", "wait" and "waited". The parent responds to "wait" with "answer". It
-may send "cancel" during a job, and "exit" between jobs.
+may send "cancel" during a job, and "brokers" and "exit" between jobs.
 
 The parent never writes to a second pipe, the lifeline. It closes when the parent ends, in whatever way.
 """
@@ -185,6 +185,9 @@ class _Server:
                         self._job = TaskJob(**fields, data=data, _reports=Reports(listener=self))
                         self._job._settlement.on_change = partial(self._report_settlement, self._job)
                         self._jobs.put(self._job)
+                    case ("brokers", known):
+                        for app in self._apps.values():
+                            app._connection.inherit(known)
                     case ("answer", number, deadlock):
                         self._answer(number, deadlock)
                     case ("cancel", reason) if self._job is not None:

@@ -35,7 +35,8 @@ def new_parser(module: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog=f"python -m {module}",
         description="Run tasks until SIGINT or SIGTERM. A second signal cancels the running jobs.",
-        epilog="The connection comes from WAGGLE_URL, WAGGLE_TOKEN or WAGGLE_TOKEN_FILE, and WAGGLE_TENANT.",
+        epilog="The connection comes from WAGGLE_URL, WAGGLE_TOKEN or WAGGLE_TOKEN_FILE, WAGGLE_TENANT and "
+        "WAGGLE_NO_DISCOVERY.",
     )
     parser.add_argument(
         "--processes",
@@ -135,7 +136,7 @@ def _work(arguments: argparse.Namespace, load: Loader) -> None:
         return
 
     limits = ChildLimits(arguments.max_jobs_per_child, arguments.max_memory_per_child)
-    runner = ProcessRunner(load, arguments.processes, limits, worker._report_loss, worker.stop)
+    runner = ProcessRunner(load, arguments.processes, limits, worker._report_loss, worker.stop, worker._known)
     with worker._signals(), runner:
         worker._run_in(runner)
 

@@ -15,6 +15,7 @@ from .._deadline import Deadline
 from .._duration import Duration
 from .._handle.ref import JobRef
 from .._producer import RETRY_FOR
+from .._routing.route import Knowledge
 from .._transport import Transport
 from ..errors import InvalidRequestError, WaggleError
 from ..outbox import OutboxMessage
@@ -33,18 +34,28 @@ class Connection:
     sequential_grace: float | None = None
     """Replaces the time for which a sequential handler waits for stored steps that it has left out."""
 
-    def __init__(self, client: Client | None, schema: str, outbox: str | None = None) -> None:
+    def __init__(self, client: Client | None, schema: str, outbox: str | None = None, discovery: bool = True) -> None:
+        self._discovery = discovery
         self._outbox = JobOutbox(schema, outbox)
         # There are no locks, because another thread could hold one at a fork. The first client in the list counts.
         self._clients = [] if client is None else [client]
+        self._inherited: Knowledge | None = None
         self._declarations: dict[tuple[int, str], Declaration] = {}
 
     @property
     def client(self) -> Client:
         """The given client, or one from the environment at its first use."""
         if not self._clients:
-            self._clients.append(client_from_environment())
+            client = client_from_environment(self._discovery)
+            client._async._transport.inherit(self._inherited)
+            self._clients.append(client)
         return self._clients[0]
+
+    def inherit(self, known: Knowledge | None) -> None:
+        """Have the client start from the brokers that the parent process knows."""
+        self._inherited = known
+        for client in self._clients:
+            client._async._transport.inherit(known)
 
     def call[T](self, function: Callable[[AsyncClient], Awaitable[T]]) -> T:
         """Run a coroutine function on the client's thread, and block until it ends."""
@@ -159,16 +170,28 @@ class Declaration:
         return None
 
 
-def client_from_environment() -> Client:
+def check_discovery(discovery: object, has_client: bool) -> bool:
+    """Return the option of an app. Raises InvalidRequestError."""
+    if not isinstance(discovery, bool):
+        raise InvalidRequestError("discovery must be True or False")
+    if has_client and not discovery:
+        raise InvalidRequestError("discovery does not change a given client; pass discovery=False to that Client")
+    return discovery
+
+
+def client_from_environment(discovery: bool = True) -> Client:
     """Return a client for the variables of the command line."""
+    if os.environ.get("WAGGLE_NO_DISCOVERY", "").lower() in ("true", "1"):
+        discovery = False
+
     urls = os.environ.get("WAGGLE_URL") or None
     tenant = os.environ.get("WAGGLE_TENANT") or None
     token = os.environ.get("WAGGLE_TOKEN") or None
     token_file = os.environ.get("WAGGLE_TOKEN_FILE")
     if token or not token_file:
-        return Client(urls, token=token, tenant=tenant)
+        return Client(urls, token=token, tenant=tenant, discovery=discovery)
 
     path = Path(token_file).absolute()
     if not os.access(path, os.R_OK):
         raise InvalidRequestError("the file in WAGGLE_TOKEN_FILE cannot be read; check its path and permissions")
-    return Client(urls, token=path.read_text, tenant=tenant)
+    return Client(urls, token=path.read_text, tenant=tenant, discovery=discovery)

@@ -21,6 +21,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, cast
 
 from .._json import loads
+from .._routing.route import Knowledge
 from .._threads import Action, Application, new_queue, subprocess_module
 from .._waits import ANSWER_TIMEOUT, Loan, WaitListener
 from .._worker.handlers import Invocation
@@ -74,8 +75,20 @@ class ProcessRunner:
     is_async = False
     lending = IN_CHILDREN
 
-    def __init__(self, load: Loader, processes: int, limits: ChildLimits, on_loss: OnLoss, stop: Action) -> None:
-        """`stop` must stop the worker. It is called if no child can start, and the `with` block then raises why."""
+    def __init__(
+        self,
+        load: Loader,
+        processes: int,
+        limits: ChildLimits,
+        on_loss: OnLoss,
+        stop: Action,
+        known: Callable[[], Knowledge | None],
+    ) -> None:
+        """`stop` must stop the worker. It is called if no child can start, and the `with` block then raises why.
+
+        `known` returns the brokers that the worker has learned.
+        """
+        self._known = known
         self._load = load
         self._limits = limits
         self._processes = processes
@@ -209,6 +222,7 @@ class ProcessRunner:
         began_ns = time.time_ns()
         try:
             invocation.begin()
+            child.share(self._known())
             verdict = child.run(invocation.job, invocation.on_wait)
         except Exception as error:
             verdict = error
@@ -245,6 +259,7 @@ class _Child:
         self.loss: ChildProcessError | None = None
 
         self._is_killed = False
+        self._shared: Knowledge | None = None
         self._channel, channel = multiprocessing.Pipe()
         lifeline, self._lifeline = multiprocessing.Pipe(duplex=False)
         with channel, lifeline:
@@ -276,6 +291,13 @@ class _Child:
         if response[0] == "failed":
             self._await_end()  # It prints the traceback.
             raise ChildProcessError(f"importing the app raised {response[1]}")
+
+    def share(self, known: Knowledge | None) -> None:
+        """Tell the child of the brokers. It may first need one when those of its configuration are long gone."""
+        if known is not self._shared:
+            self._shared = known
+            with contextlib.suppress(OSError):  # `run` reports the end of the child.
+                self._channel.send(("brokers", known))
 
     def run(self, job: Job[Any], on_wait: WaitListener = lambda _: None) -> Exception | None:
         """Have the child run a job, and return the verdict."""

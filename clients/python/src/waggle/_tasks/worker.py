@@ -12,6 +12,7 @@ from typing import Any
 from .._client import Client
 from .._duration import Duration
 from .._loop import LoopThread
+from .._routing.route import Knowledge
 from .._steps.job import TaskJob
 from .._threads import Action, Application, has_greenlets
 from .._transport import Transport
@@ -97,6 +98,10 @@ class TaskWorker(Consumer[Client]):
         task = self._apps_by_queue[job.queue]._task_for(job.headers)
         assert task is not None  # The router has checked.
         loss.report_ended_child(task, job, error, began_ns)
+
+    def _known(self) -> Knowledge | None:
+        """Return the brokers that the worker's client has learned."""
+        return self._apps[0].client._async._transport.known
 
     async def _declare_and_work(self, transport: Transport, runner: Runner) -> None:
         worker_id = str(uuid.uuid4())

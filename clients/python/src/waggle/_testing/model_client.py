@@ -5,10 +5,10 @@ from typing import Any
 
 import httpx
 
-from .._broker import Response
 from .._client import AsyncClient, Client
 from .._deadline import Deadline
 from .._duration import format_time
+from .._exchange import Response
 from .._handle.ref import parse_ref
 from .._handle.status import JobStatus, read_status
 from .._json import dumps, loads

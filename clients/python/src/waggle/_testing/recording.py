@@ -6,9 +6,9 @@ from typing import Any, NoReturn, cast
 
 import httpx
 
-from .._broker import Response
 from .._client import AsyncClient, Client
 from .._deadline import Deadline
+from .._exchange import Response
 from .._json import dumps, loads
 from .._message import Item, SendResult
 from .._producer import Producer

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
-from .._broker import Progress
+from .._exchange import Progress
 from .._group import group_path
 from .._json import dumps, loads, with_member
 from .._refusal import broker_too_old, is_unreadable_reason, printable
@@ -302,7 +302,7 @@ class Api:
         failures = self._ack_failures(response, content.get("results"), acks)
         if pop_error := content.get("popError"):
             if pop_error["status"] >= 500 and not is_unreadable_reason(pop_error.get("reason")):
-                self._transport.pass_over(response.url)
+                self._transport.take_down(response.url, "a pop failed with a server error")
             return Exchange(failures, pop_error=error_of_response(pop_error["status"], dumps(pop_error)))
         if content.get("pop"):
             return await self._refuse_json(response, failures, content["pop"])
@@ -354,7 +354,7 @@ class Api:
         try:
             yield
         except UnavailableError, LookupError, TypeError, ValueError:
-            self._transport.pass_over(response.url)
+            self._transport.take_down(response.url, "its response is not a broker's")
             raise response.malformed() from None
 
     def _ack_failures(self, response: Response, results: Any, count: int) -> list[AckFailure | None]:

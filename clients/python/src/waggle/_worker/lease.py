@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 
-from .._broker import Response
+from .._exchange import Response
 from .._remote import Mailbox
 from .._reports import Reports
 from ..errors import WaggleError

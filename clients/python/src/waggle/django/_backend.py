@@ -20,7 +20,7 @@ from .._deadline import check_send_timeout
 from .._duration import format_time
 from .._known import check_names
 from .._tasks.app import App
-from .._tasks.connection import Connection
+from .._tasks.connection import Connection, check_discovery
 from .._tasks.context import current_job
 from .._tasks.options import DEFAULT_TIMEOUT, Priority, SubmitOptions, TaskOptions, check_name, rules_of
 from .._tasks.routing import value_number
@@ -34,7 +34,18 @@ from ._results import apply_status, new_result
 from ._stored import QUEUE_NAME, ResultId, limited_transaction_id, read_job
 from ._values import argument_fields
 
-_OPTIONS = ("APP", "CLIENT", "IMPORTS", "RETRIES", "BACKOFF", "TIMEOUT", "SEND_TIMEOUT", "LIMITS", "ENQUEUE_ON_COMMIT")
+_OPTIONS = (
+    "APP",
+    "CLIENT",
+    "DISCOVERY",
+    "IMPORTS",
+    "RETRIES",
+    "BACKOFF",
+    "TIMEOUT",
+    "SEND_TIMEOUT",
+    "LIMITS",
+    "ENQUEUE_ON_COMMIT",
+)
 _SETTINGS = ("BACKEND", "QUEUES", "OPTIONS")
 _MAX_DELAY = timedelta(days=90)
 
@@ -47,6 +58,7 @@ class WaggleBackend(BaseTaskBackend):
 
     APP: The app's name for the queue "default". Another queue is the app `APP.QUEUE`. Default "django".
     CLIENT: The import path of a `waggle.Client`. The default comes from the same variables as an App's.
+    DISCOVERY: False keeps the default client from learning the cluster's other brokers. Default True.
     IMPORTS: The modules with tasks, besides the module `tasks` of each installed application.
     RETRIES, BACKOFF, TIMEOUT: As in `waggle.tasks.TaskOptions`, for all tasks of this backend.
     SEND_TIMEOUT: The limit for `enqueue`, as the `send_timeout` of an App.
@@ -74,6 +86,7 @@ class WaggleBackend(BaseTaskBackend):
         try:
             rules_of(self._task_options)
             self._send_timeout = check_send_timeout(self.options.get("SEND_TIMEOUT"))
+            self._discovery = check_discovery(self.options.get("DISCOVERY", True), bool(self.options.get("CLIENT")))
             self._name = check_name(self.options.get("APP", "django"), "app")
             self._limits = check_limits(self.options.get("LIMITS", {}))
         except InvalidRequestError as problem:
@@ -201,7 +214,7 @@ class WaggleBackend(BaseTaskBackend):
     def _app(self, queue_name: str) -> App:
         name = self._name if queue_name == "default" else f"{self._name}.{queue_name}"
         app = App(name, send_timeout=self._send_timeout)
-        app._connection = _shared_connection(self.options.get("CLIENT"))
+        app._connection = _shared_connection(self.options.get("CLIENT"), self._discovery)
         return app
 
     def _define(self, app: App, task: Task, queue_name: str) -> Definition:
@@ -252,9 +265,9 @@ def _check_run_after(run_after: datetime) -> None:
 
 
 @functools.cache
-def _shared_connection(client_path: str | None) -> Connection:
+def _shared_connection(client_path: str | None, discovery: bool) -> Connection:
     """Return one connection for the process, whereas Django creates a backend for each thread."""
-    return Connection(None if client_path is None else import_string(client_path), "waggle")
+    return Connection(None if client_path is None else import_string(client_path), "waggle", discovery=discovery)
 
 
 def _priority_of(task: Task) -> Priority:
