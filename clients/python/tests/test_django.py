@@ -110,10 +110,17 @@ def test_misplaced_settings_are_named(tasks):
         "did you mean 'OPTIONS'": {"OPTION": {"RETRIES": 0}},
         "RETRIES belongs in OPTIONS": {"RETRIES": 0},
         "must be True or False": {"OPTIONS": {"ENQUEUE_ON_COMMIT": "no"}},
+        "discovery must be True or False": {"OPTIONS": {"DISCOVERY": "no"}},
+        "pass discovery=False to that Client": {"OPTIONS": {"DISCOVERY": False, "CLIENT": "store.client"}},
     }
     for message, params in mistakes.items():
         with pytest.raises(ImproperlyConfigured, match=message):
             WaggleBackend("default", params)
+
+
+def test_discovery_can_be_turned_off(tasks):
+    with WaggleBackend("default", {"OPTIONS": {"DISCOVERY": False}})._app("default").client as client:
+        assert not client._async._transport._monitor._discovery
 
 
 async def test_async_tasks(tasks):

@@ -242,8 +242,9 @@ class Routes:
     def advance(self, now: float) -> list[Action]:
         """Return the actions that are due, and set `wake_at`."""
         self.wake_at = NEVER
+        covered = self._covered()
         for route in [route for route in self.routes if route.kind is Kind.LEARNED]:
-            self._age(route, now)
+            self._age(route, route in covered, now)
 
         actions: list[Action] = []
         has_several = self._has_several()
@@ -308,11 +309,12 @@ class Routes:
         resolved = [route for route in self.routes if route.kind is Kind.RESOLVED and route.state is State.UP]
         return [self.routes[route.position] for route in resolved]
 
-    def _is_covered(self, route: Route) -> bool:
-        """Report whether a route is a learned one whose broker is up on a configured or resolved route."""
-        if route.kind is not Kind.LEARNED:
-            return False
-        return any(twin.kind is not Kind.LEARNED and twin.state is State.UP for twin in self._twins(route))
+    def _covered(self) -> set[Route]:
+        """Return the learned routes whose broker is up on a configured or resolved route."""
+        served = {
+            route.advertised for route in self.routes if route.kind is not Kind.LEARNED and route.state is State.UP
+        }
+        return {route for route in self.routes if route.kind is Kind.LEARNED and route.advertised in served}
 
     def _add(self, route: Route) -> None:
         """Add a route if there is room, or if an unlisted one that is not up can make room."""
@@ -328,9 +330,9 @@ class Routes:
         route.is_dropped = True
         self.routes.remove(route)
 
-    def _age(self, route: Route, now: float) -> None:
+    def _age(self, route: Route, is_covered: bool, now: float) -> None:
         """Stop using a learned route whose proof has lapsed or that is not needed, and drop one that is long gone."""
-        is_spare = not route.is_reported and self._is_covered(route)
+        is_spare = is_covered and not route.is_reported
         if route.state is State.UP and (is_spare or self._is_due(route.proven_until, now)):
             route.state = State.UNPROVEN
             route.probe_at = now
@@ -375,8 +377,9 @@ class Routes:
         if not self._may_probe():
             return
 
+        covered = self._covered()
         for route in self.routes:
-            is_spare = route.state is State.UNPROVEN and self._is_covered(route)
+            is_spare = route.state is State.UNPROVEN and route in covered
             if route.probes == 0 and not is_spare and self._is_due(route.probe_at, now):
                 route.probe_at = NEVER
                 yield _start_probe(route, now)
@@ -442,7 +445,8 @@ class Routes:
 
     def _witnesses(self, suspect: Route, now: float) -> list[Route]:
         """Return the routes to other brokers that are most likely to answer."""
-        others = [route for route in self.routes if route.identity != suspect.identity and not self._is_covered(route)]
+        covered = self._covered()
+        others = [route for route in self.routes if route.identity != suspect.identity and route not in covered]
         others.sort(key=lambda route: (not _is_up(route, now), route.check is not None, -route.responded_at))
         return others[:_WITNESSES]
 
