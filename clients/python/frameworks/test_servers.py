@@ -49,3 +49,10 @@ def test_gevent_handlers_are_greenlets_and_may_block_them_all(host):
     expected = {"attempt": 1, "cancelled": False, "on_main_hub": True}
     assert host.events("ended") == [expected, expected]
     assert host.pop() == []
+
+
+def test_a_client_under_gevent_learns_a_broker_and_leaves_a_frozen_one(host):
+    host.start("green_failover.py")
+    host.wait()
+
+    assert host.events("served") == ["first"] + ["second"] * 20

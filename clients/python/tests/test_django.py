@@ -258,7 +258,7 @@ def test_a_malformed_payload_is_dead_lettered_without_being_quoted(tasks, payloa
 def test_enqueue_has_a_time_limit(tasks, monkeypatch):
     backend = WaggleBackend("default", {"OPTIONS": {"SEND_TIMEOUT": 0.05}})
     with refusing_url() as url, Client(url) as client:
-        monkeypatch.setattr("waggle.django._backend._shared_connection", lambda _: Connection(client, "waggle"))
+        monkeypatch.setattr("waggle.django._backend._shared_connection", lambda *_: Connection(client, "waggle"))
         with pytest.raises(UnavailableError, match="send_timeout"):
             backend.enqueue(tasks.add, (1, 1), {})
 

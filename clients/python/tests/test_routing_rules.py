@@ -416,6 +416,19 @@ def test_a_slow_link_is_no_silence():
     assert simulation.times(Leave) == []
 
 
+def test_an_answer_to_an_earlier_probe_does_not_show_that_the_network_works():
+    simulation = without_discovery(A, B)
+    simulation.nodes[A].mode = "frozen"
+    simulation.nodes[B].latency = 1.3
+    simulation.wait_at(A)
+    simulation.routes.suspect(simulation.route(B), simulation.now)
+    simulation.run(0.1)
+
+    simulation.nodes[B].mode = "frozen"
+    simulation.run(30)
+    assert simulation.times(Leave) == []
+
+
 def test_a_route_that_responds_is_not_probed():
     simulation = without_discovery(A, B)
     simulation.wait_at(A)

@@ -243,7 +243,8 @@ class Brokers:
     async def close(self) -> None:
         """End all exchanges and close the connections."""
         self._closed = True
-        await asyncio.gather(*(broker.close() for broker in self._of_route.values()))
+        if self._of_route:  # The recording client has no event loop.
+            await asyncio.gather(*(broker.close() for broker in self._of_route.values()))
 
     def _release_dropped(self) -> None:
         for route in [route for route in self._of_route if route.is_dropped]:

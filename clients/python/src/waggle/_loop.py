@@ -75,8 +75,9 @@ class LoopThread:
     While Python refuses new threads, as at the system's limit, the callers of `call` take turns at running the loop.
     """
 
-    def __init__(self, client: _Closable | None = None) -> None:
+    def __init__(self, client: _Closable | None = None, name: str = "waggle-loop") -> None:
         self._client = client
+        self._name = name
         self._stop = asyncio.Event()
         self._ended: Promise[None] = Promise()
 
@@ -164,7 +165,7 @@ class LoopThread:
                 self._ended.fulfill(self._run)
 
         try:
-            self._thread = start_thread(run, "waggle-loop")
+            self._thread = start_thread(run, self._name)
         except RuntimeError:
             return False
 

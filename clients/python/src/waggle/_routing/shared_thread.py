@@ -15,13 +15,15 @@ from .._threads import unpatched
 
 type Work = Callable[[], Awaitable[None]]
 
+_NAME = "waggle-monitor"
+
 
 class SharedThread:
     """Starts the thread for the first piece of work, and ends it after the last."""
 
     def __init__(self) -> None:
         self._lock = unpatched("_thread", "RLock")()  # guards what follows
-        self._thread = LoopThread()
+        self._thread = LoopThread(name=_NAME)
         # This also keeps a forked child from finalizing the connections of its parent's work.
         self._running: set[Work] = set()
 
@@ -44,7 +46,7 @@ class SharedThread:
             if self._running:
                 return None
             ending = self._thread
-            self._thread = LoopThread()
+            self._thread = LoopThread(name=_NAME)
 
         ending.close(wait=False)
         return ending
