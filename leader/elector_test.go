@@ -28,7 +28,7 @@ type server struct {
 	silent bool
 	// stalledUntil makes every question wait until then.
 	stalledUntil time.Time
-	refuse error
+	refuse       error
 	// newer says that a live broker knows more than the others.
 	newer  bool
 	dials  []time.Time

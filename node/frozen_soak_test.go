@@ -18,7 +18,7 @@ import (
 // Three loaded brokers on a busy machine keep their leader and their sessions for ten minutes.
 func TestNoLiveBrokerIsTakenForFrozen(t *testing.T) {
 	if os.Getenv("WAGGLE_TEST_LEADER_SOAK") == "" {
-		t.Skip("takes 20 minutes: make test-leader-soak")
+		t.Skip("takes 24 minutes: make test-leader-soak")
 	}
 	for name, partitioned := range map[string]bool{"whole": false, "partitioned": true} {
 		t.Run(name, func(t *testing.T) {

@@ -12,7 +12,8 @@ where b.start_id = any ($1::uuid[]) and b.left_at is null and a.datname = curren
     where left('waggle ' || o.name, 63) = left('waggle ' || b.name, 63) and o.left_at is null and o.seen_at > b.seen_at)
 group by b.start_id, b.seen_at
 -- A time in the future is from before the clock was set back.
-having not bool_or(a.query_start between clock_timestamp() - make_interval(secs => $2::float8 / 1000) and clock_timestamp())
+having not bool_or(
+    a.query_start between clock_timestamp() - make_interval(secs => $2::float8 / 1000) and clock_timestamp())
   -- If all sessions are younger than its last heartbeat, they are those of a successor that has not registered yet.
   and bool_or(a.backend_start not between b.seen_at and clock_timestamp())
   and bool_or(case

@@ -182,7 +182,7 @@ func All(o Options) []Suite {
 	}, {
 		Name:    "leader-soak",
 		Summary: "No needless leader change in ten minutes of overload, or of mesh partitions. ONLY=partitioned",
-		Usual:   21 * time.Minute,
+		Usual:   24 * time.Minute,
 		Setup:   []string{postgres},
 		Steps: []Step{{
 			Packages:  []string{"./node"},
