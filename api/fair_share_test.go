@@ -56,9 +56,17 @@ func TestGateIsSkippedByProbesAndLeaseExtensions(t *testing.T) {
 	t.Parallel()
 	f, gate := setupGate(t)
 	f.do(http.MethodGet, "/health/live", "")
+	f.do(http.MethodGet, "/api/v1/brokers", "")
 	f.do(http.MethodPost, "/api/v1/pop/waits/w/end", "")
 	f.server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/api/v1/lease/l/extend", nil))
 	require.Zero(t, gate.Stats().Entered)
+}
+
+func TestGateIsPassedByQuestionsForOutcomes(t *testing.T) {
+	t.Parallel()
+	f, gate := setupGate(t)
+	f.do(http.MethodPost, "/api/v1/outcome", "")
+	require.EqualValues(t, 1, gate.Stats().Entered)
 }
 
 func TestGateGivesQuietCallersBodyMemory(t *testing.T) {
