@@ -6,9 +6,16 @@ import (
 	mathrand "math/rand/v2"
 	"net/http"
 	"testing"
+	"time"
 
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+
+	"waggle/feature/kv"
 	"waggle/internal/domain/discoverywire"
+	"waggle/internal/storage/sweep"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/featuretest"
 )
 
 // BenchmarkReceipts alternates between requests with and without an ID, from 16 callers to one broker.
@@ -51,5 +58,34 @@ func BenchmarkReceipts(b *testing.B) {
 			b.ReportMetric(plain/float64(b.N), "plain/s")
 			b.ReportMetric(named/float64(b.N), "with-ID/s")
 		})
+	}
+}
+
+// BenchmarkExpiry has the receipts that expire between two runs of the leader's job, at 2,000 writes a second.
+func BenchmarkExpiry(b *testing.B) {
+	const rows = 600_000
+	url := testkit.DurableDatabase(b).URL
+	plane, conn := featuretest.Open(b, url, nil), testkit.ConnectTo(b, url)
+	service := kv.New(plane.Env, 1)
+	fenced, _ := plane.Lead(b)
+
+	for b.Loop() {
+		testkit.RunSQL(b, conn, `insert into waggle.kv (tenant, namespace, key, value, version, expires_at, updated_at)
+			select $1, 'request IDs', left(md5(n::text), 24), repeat('x', 150)::bytea, 1,
+				now() - interval '5 minutes' + n * interval '0.5 ms', now()
+			from generate_series(1, $2::int) n`, uuid.New(), rows)
+
+		began := time.Now()
+		_, err := service.Namespaces(b.Context(), uuid.New())
+		require.NoError(b, err)
+		b.ReportMetric(float64(time.Since(began).Milliseconds()), "ms/namespaces")
+
+		began = time.Now()
+		ctx := sweep.WithPositions(b.Context())
+		for more := true; more; {
+			_, more, err = service.Expire(ctx, fenced)
+			require.NoError(b, err)
+		}
+		b.ReportMetric(rows/time.Since(began).Seconds(), "deleted/s")
 	}
 }
