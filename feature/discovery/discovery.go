@@ -39,7 +39,8 @@ type Config struct {
 	Draining func() bool
 }
 
-// Service is one broker's side of discovery. It is safe for concurrent use, and a nil Service does nothing.
+// Service is one broker's side of discovery. It is safe for concurrent use. For Stamp, List and Prove, a nil
+// Service is one with discovery off.
 type Service struct {
 	// list is nil before Start, and with discovery off.
 	list atomic.Pointer[list]

@@ -41,12 +41,14 @@ func BenchmarkReceipts(b *testing.B) {
 		})
 	}
 
+	const put = `[{"op":"put","ns":"n","key":"%d","value":%s,"forever":true}]`
+	const push = `{"operations":[{"type":"push","queue":"q","partition":"%d","payload":%s}]}`
 	for _, each := range []struct {
 		name, path, format string
 		keys               int
 	}{
-		{"put", kvPath, `[{"op":"put","ns":"n","key":"%d","value":%s,"forever":true}]`, 10_000},
-		{"transaction", transactionPath, `{"operations":[{"type":"push","queue":"q","partition":"%d","payload":%s}]}`, 64},
+		{"put", kvPath, put, 10_000},
+		{"transaction", transactionPath, push, 64},
 	} {
 		b.Run(each.name, func(b *testing.B) {
 			measure(each.path, each.format, each.keys, false) // creates the keys and partitions

@@ -65,7 +65,7 @@ func (c caller) send(method, path, body string, ids ...string) response {
 
 	got, err := testkit.HTTPClient.Do(request)
 	require.NoError(c, err)
-	defer got.Body.Close()
+	defer func() { _ = got.Body.Close() }()
 	content, err := io.ReadAll(got.Body)
 	require.NoError(c, err)
 	return response{got.StatusCode, string(content), got.Header.Get(discoverywire.OutcomeHeader)}

@@ -38,8 +38,8 @@ var (
 	// shared transaction are known not to be applied, and must be retried.
 	ErrUsed = &broker.Rollback{
 		Reason: broker.ReasonDatabase,
-		Text: "this " + discoverywire.RequestIDHeader + " has been used, so the request was not applied again; ask POST " +
-			discoverywire.OutcomePath + " for its outcome",
+		Text: "this " + discoverywire.RequestIDHeader + " has been used, so this request was not applied; " +
+			"ask POST " + discoverywire.OutcomePath + " for the outcome of that ID",
 	}
 )
 
