@@ -9,7 +9,6 @@ import (
 	"waggle/broker"
 	"waggle/feature/receipt"
 	"waggle/feature/timer"
-	"waggle/pg"
 )
 
 // transactionRequest is a transaction as it was sent. Operations includes the delayed items.
@@ -83,13 +82,13 @@ func (t *transactionRequest) withoutDelayed(rider timer.PushRider) broker.Transa
 		return rest
 	}
 
-	rest.BeforeCommit = func(tx *pg.BundleTx, others []broker.OperationResult) {
+	receipt.Attach(&rest, func(others []broker.OperationResult) receipt.Sealed {
 		var pushed []timer.PushResult
 		if rider != nil {
 			pushed = rider.Results()
 		}
-		receipt.StoreAtCommit(tx, t.seal(t.merge(others, pushed)))
-	}
+		return t.seal(t.merge(others, pushed))
+	})
 	return rest
 }
 

@@ -100,3 +100,9 @@ func StoreAtCommit(tx *pg.BundleTx, receipts ...Sealed) {
 		store.InsertAtCommit(tx, receipts, lifetime, ErrUsed)
 	}
 }
+
+// Attach makes a transaction commit the receipt that seal returns for its results. seal runs in each attempt, after the
+// riders.
+func Attach(t *broker.Transaction, seal func([]broker.OperationResult) Sealed) {
+	t.BeforeCommit = func(tx *pg.BundleTx, results []broker.OperationResult) { StoreAtCommit(tx, seal(results)) }
+}

@@ -293,9 +293,7 @@ func TestAReceiptTakesNoRoundTrip(t *testing.T) {
 		push := broker.Operation{Push: &broker.PushItem{Queue: "q", Partition: "p", Payload: []byte("1")}}
 		transaction := broker.Transaction{Tenant: f.tenant, Operations: []broker.Operation{push}}
 		if r != nil {
-			transaction.BeforeCommit = func(tx *pg.BundleTx, _ []broker.OperationResult) {
-				receipt.StoreAtCommit(tx, r.Seal(nil))
-			}
+			receipt.Attach(&transaction, func([]broker.OperationResult) receipt.Sealed { return r.Seal(nil) })
 		}
 		_, err := f.plane.Env.Broker.Transact(t.Context(), transaction)
 		require.NoError(t, err)
