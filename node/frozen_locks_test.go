@@ -31,13 +31,13 @@ type contendedRow struct {
 
 var contendedRows = map[string]contendedRow{
 	"a key": {
-		lock:    "select from waggle.kv for update",
+		lock:    "select from waggle.kv where key = 'counter' for update",
 		prepare: func(context.Context, *client.Client) error { return nil },
 		request: func(ctx context.Context, c *client.Client) error {
 			_, err := c.KV(ctx, client.KVIncr("n", "counter", 1))
 			return err
 		},
-		changes: "select convert_from(value, 'utf8')::int from waggle.kv",
+		changes: "select convert_from(value, 'utf8')::int from waggle.kv where key = 'counter'",
 	},
 	"a group": {
 		lock:    "select from waggle.consumer_group for no key update",
