@@ -13,6 +13,7 @@ const readyTimeout = 3 * time.Second
 // database. The error of one that should not carries its reason.
 func (a *Admin) Ready(ctx context.Context) error {
 	path := "/health/ready"
-	_, err := a.client.try(ctx, a.client.router.Configured()[0], call{method: http.MethodGet, path: path, timeout: readyTimeout})
+	first := a.client.router.Configured()[0]
+	_, err := a.client.try(ctx, first, call{method: http.MethodGet, path: path, timeout: readyTimeout})
 	return err
 }

@@ -93,7 +93,8 @@ func (c *Client) Timers(ctx context.Context, operations ...TimerOp) ([]TimerResu
 	}
 
 	var response struct{ Results []TimerResult }
-	err := c.sendJSON(ctx, call{method: http.MethodPost, path: "/api/v1/timers", key: operations[0].Queue, once: true}, operations, &response)
+	k := call{method: http.MethodPost, path: "/api/v1/timers", key: operations[0].Queue, once: true}
+	err := c.sendJSON(ctx, k, operations, &response)
 	if err == nil && len(response.Results) != len(operations) {
 		return nil, fmt.Errorf("%d timer operations returned %d results", len(operations), len(response.Results))
 	}
