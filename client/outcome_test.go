@@ -92,7 +92,8 @@ func TestTheOutcomeOfALostWrite(t *testing.T) {
 func TestEachAttemptOfAWriteHasItsOwnID(t *testing.T) {
 	t.Parallel()
 	served := respondWith(200, "", committed)
-	c, paths, ids := scripted(t, respondWith(502, "", ""), respondWith(204, discoverywire.NotApplied, ""), served, served)
+	notApplied := respondWith(204, discoverywire.NotApplied, "")
+	c, paths, ids := scripted(t, respondWith(502, "", ""), notApplied, served, served)
 
 	_, err := c.KV(t.Context(), KVIncr("n", "k", 1))
 	require.NoError(t, err)

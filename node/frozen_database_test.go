@@ -121,7 +121,7 @@ func (f *freezable) otherRequests() map[string]string {
 		"/api/v1/pop/queue/new?wait=true&timeout=30000": "",
 		"/api/v1/pop?namespace=n":                       "",
 		"/api/v1/ack":                                   `{` + ack + `,"status":"completed"}`,
-		"/api/v1/ack?failed":                            `{` + ack + `,"status":"failed"}`,
+		"/api/v1/ack#failed":                            `{` + ack + `,"status":"failed"}`,
 		"/api/v1/lease/" + lease.LeaseID + "/extend":    `{"seconds":60}`,
 		"/api/v1/transaction":                           `{"operations":[{"type":"push","queue":"work","payload":1}]}`,
 		"/api/v1/configure":                             `{"queue":"work","options":{"leaseTime":30}}`,

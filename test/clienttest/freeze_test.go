@@ -54,7 +54,9 @@ func TestAFrozenBrokerFailsNoCall(t *testing.T) {
 		for _, broker := range brokers {
 			returns := a.logged(returnedLine, broker)
 			thaw := freeze(t, broker)
-			eventually(t, "the client has left "+broker.Name, func() bool { return a.logged(goneLine, broker) > returns })
+			eventually(t, "the client has left "+broker.Name, func() bool {
+				return a.logged(goneLine, broker) > returns
+			})
 			a.advance()
 			watch(a.advance)
 			require.Equal(t, a.logged(returnedLine, broker)+1, a.logged(goneLine, broker))

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -97,7 +98,8 @@ func (b *broker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Brokers: []discoverywire.Broker{{ID: b.id, URL: b.URL, Ready: true, Proof: "oursc"}},
 	}
 	for _, peer := range b.peers {
-		list.Brokers = append(list.Brokers, discoverywire.Broker{ID: "peer", URL: peer.URL, Ready: true, Proof: "oursc"})
+		entry := discoverywire.Broker{ID: "peer", URL: peer.URL, Ready: true, Proof: "oursc"}
+		list.Brokers = append(list.Brokers, entry)
 	}
 	_ = json.NewEncoder(w).Encode(list)
 }
@@ -211,7 +213,7 @@ func TestNothingInBetweenIsPassedBy(t *testing.T) {
 func TestEachAddressOfANameIsARouteUnderThatName(t *testing.T) {
 	t.Parallel()
 	first := newBroker(t, "first", nil)
-	second := newBrokerAt(t, strings.Replace(first.Listener.Addr().String(), "127.0.0.1", "127.0.0.2", 1), "second", nil)
+	second := newBrokerAt(t, "127.0.0.2:"+strconv.Itoa(first.port()), "second", nil)
 	named := strings.Replace(first.URL, "127.0.0.1", "localhost", 1)
 	r := newRouter(t, named, &http.Transport{}, "127.0.0.1", "127.0.0.2")
 

@@ -32,7 +32,8 @@ type Watch struct {
 	cancel     context.CancelCauseFunc
 }
 
-// Watch prepares a request's headers for the link, and calls cancel with ErrSilent if its broker goes silent before End.
+// Watch prepares a request's headers for the link. It calls cancel with ErrSilent if the broker goes silent
+// before End.
 func (r *Router) Watch(link *Link, header http.Header, isRepeatable bool, cancel context.CancelCauseFunc) *Watch {
 	now := time.Now()
 	w := &Watch{router: r, link: link, giveUpFrom: now, cancel: cancel}

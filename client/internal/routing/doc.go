@@ -1,5 +1,5 @@
-// Package routing holds the rules by which a client finds brokers, chooses one for a request, and leaves one that fails.
-// docs/reference/failover.md describes them for users.
+// Package routing holds the rules by which a client finds brokers, chooses one for a request, and leaves one that
+// fails. docs/reference/failover.md describes them for users.
 //
 // A [Table] is a state machine without IO, clock or lock. Its owner reports what has happened, calls [Table.Tick], and
 // carries out the returned [Work].

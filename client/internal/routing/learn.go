@@ -212,7 +212,8 @@ func (t *Table) LookedUp(seed *Route, addresses []netip.AddrPort, now time.Time)
 
 	// A host with an address of each family is one broker.
 	isV4 := addresses[0].Addr().Is4()
-	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a netip.AddrPort) bool { return a.Addr().Is4() != isV4 })
+	isOtherFamily := func(a netip.AddrPort) bool { return a.Addr().Is4() != isV4 }
+	addresses = slices.DeleteFunc(slices.Clone(addresses), isOtherFamily)
 	if len(addresses) == 1 {
 		addresses = nil
 	}

@@ -14,10 +14,12 @@ func TestTheOrderOfRoutes(t *testing.T) {
 		wish            Wish
 		want            []string
 	}{
-		"is the configured one":      {want: []string{urlA, urlB, urlC}},
-		"begins with the wish":       {wish: Wish{First: urlC}, want: []string{urlC, urlA, urlB}},
-		"puts down routes last":      {failing: []string{urlC}, wish: Wish{First: urlC}, want: []string{urlA, urlB, urlC}},
-		"puts silent ones very last": {silent: []string{urlA}, failing: []string{urlB}, want: []string{urlC, urlB, urlA}},
+		"is the configured one": {want: []string{urlA, urlB, urlC}},
+		"begins with the wish":  {wish: Wish{First: urlC}, want: []string{urlC, urlA, urlB}},
+		"puts down routes last": {failing: []string{urlC}, wish: Wish{First: urlC}, want: []string{urlA, urlB, urlC}},
+		"puts silent ones very last": {
+			silent: []string{urlA}, failing: []string{urlB}, want: []string{urlC, urlB, urlA},
+		},
 		"keeps the wish if all fail": {
 			failing: []string{urlA, urlB, urlC}, wish: Wish{First: urlB}, want: []string{urlB, urlA, urlC},
 		},
