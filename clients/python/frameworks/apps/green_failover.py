@@ -23,7 +23,7 @@ def broker(name):
         if name == "first" and frozen.is_set():
             time.sleep(600)
 
-        body = {"results": [{"op": "get", "key": "k", "found": False}]}
+        body = {"results": [{"rows": [], "missing": ["k"]}]}
         if request["PATH_INFO"] == "/api/v1/brokers":
             members = [
                 {"id": each, "url": f"http://127.0.0.1:{server.server_port}", "ready": True, "proof": each}
