@@ -49,7 +49,9 @@ func newAccess(q *sequence) *access {
 }
 
 func (a *access) connect(token string, through *http.Client, urls ...string) *client.Client {
-	c, err := client.New(client.Config{URLs: urls, Token: token, HTTP: through, Rounds: 1, Timeout: stepTimeout})
+	c, err := client.New(client.Config{
+		URLs: urls, Token: token, HTTP: through, Rounds: 1, Timeout: stepTimeout, Logger: silent,
+	})
 	require.NoError(a.site.t, err)
 	return c
 }
