@@ -162,6 +162,9 @@ func (c *Client) try(ctx context.Context, s *router.Link, k call) (*answer, erro
 
 	watch := c.router.Watch(s, req.Header, k.survivesLostResponse(), giveUp)
 	defer watch.End()
+	if k.wrote != nil && !watch.IsTrusted { // an attempt may have waited for a token or a check since its choice
+		return nil, router.ErrUnproven
+	}
 	sent := time.Now()
 	resp, err := s.HTTP.Do(req)
 	if err != nil {
@@ -283,8 +286,11 @@ func neverHappened(err error) bool {
 		}
 		return refused.Status == http.StatusInternalServerError && refused.Message == noDatabase && refused.Reason != fault.OutcomeUnknown
 	}
+	if errors.Is(err, router.ErrOtherBroker) || errors.Is(err, router.ErrUnproven) {
+		return true
+	}
 	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial" || errors.Is(err, router.ErrOtherBroker)
+	return errors.As(err, &op) && op.Op == "dial"
 }
 
 // isUnreadable reports whether a broker could not read tiered messages. It has applied nothing, and is healthy.

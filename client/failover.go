@@ -37,7 +37,7 @@ func (k *call) survivesLostResponse() bool { return !k.once || k.requestID != ""
 func (c *Client) failOver(ctx context.Context, k call) (*answer, error) {
 	k.wrote = &atomic.Int32{}
 	a := attempts{client: c, call: k}
-	wish := routing.Wish{Key: k.key, First: k.first}
+	wish := routing.Wish{Key: k.key, First: k.first, IsSticky: k.ifBroker != ""}
 	backoff := retry.Policy{Initial: firstPause, Max: maxPause}.Start()
 
 	for round := range c.config.Rounds {
@@ -149,6 +149,10 @@ func (a *attempts) note(link *router.Link, err error) {
 
 // noteFailure takes the link down, unless its broker is healthy and only cannot serve this request.
 func (c *Client) noteFailure(link *router.Link, err error) {
+	if errors.Is(err, router.ErrUnproven) {
+		return // nothing was sent
+	}
+
 	refused, responded := errors.AsType[*Error](err)
 	if !responded {
 		c.router.Failed(link, false, shorten(err).Error())

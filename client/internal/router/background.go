@@ -33,7 +33,10 @@ func (r *Router) probe(background context.Context, link *Link, probe routing.Pro
 	if probe.Challenge != "" {
 		header.Set(discoverywire.ChallengeHeader, probe.Challenge)
 	}
-	transport := cmp.Or(link.HTTP.Transport, http.DefaultTransport)
+	transport := link.transport()
+	if link.unlimited != nil {
+		transport = link.unlimited
+	}
 	response, _, err := r.get(ctx, transport.RoundTrip, link.Base+discoverywire.ProbePath, header)
 
 	var answer routing.Answer

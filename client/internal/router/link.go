@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -26,6 +27,8 @@ type Link struct {
 	Distance winddown.Distance
 
 	route *routing.Route
+	// unlimited makes the probes if HTTP limits its connections, which slow requests could all hold.
+	unlimited *http.Transport
 	// watches are the requests that wait for a response.
 	watches map[*Watch]struct{}
 	// checkWaiters receive whether the running check has found silence.
@@ -48,10 +51,16 @@ func (r *Router) linkOf(route *routing.Route) *Link {
 		own.Transport = r.transportFor(route)
 		link.HTTP = &own
 	}
+	if limited, ok := link.transport().(*http.Transport); ok && limited.MaxConnsPerHost > 0 {
+		link.unlimited = limited.Clone()
+		link.unlimited.MaxConnsPerHost = 0
+	}
 
 	r.links[route] = link
 	return link
 }
+
+func (l *Link) transport() http.RoundTripper { return cmp.Or(l.HTTP.Transport, http.DefaultTransport) }
 
 // transportOf returns nil for a transport whose requests could go anywhere, or that may add credentials.
 func transportOf(client *http.Client) *http.Transport {
@@ -98,6 +107,9 @@ func (r *Router) usesProxy(route *routing.Route) bool {
 // release needs the lock.
 func (l *Link) release() {
 	l.endCheck(false)
+	if l.unlimited != nil {
+		l.unlimited.CloseIdleConnections()
+	}
 	if l.route.Origin != routing.Configured {
 		l.HTTP.CloseIdleConnections()
 	}

@@ -244,3 +244,48 @@ func TestALearnedBrokerNeedsTheConfiguredNameInItsCertificate(t *testing.T) {
 	r := newSeed(newBroker(t, "peer", serving("localhost")))
 	require.NoError(t, request(t, r, awaitSecondLink(t, r)))
 }
+
+func TestAProbeDoesNotWaitForALimitedConnection(t *testing.T) {
+	t.Parallel()
+	began := make(chan struct{})
+	busy := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/work" {
+			close(began)
+			<-r.Context().Done()
+		}
+	}))
+	defer busy.Close()
+
+	var urls []*url.URL
+	for _, text := range []string{busy.URL, newBroker(t, "other", nil).URL} {
+		parsed, err := url.Parse(text)
+		require.NoError(t, err)
+		urls = append(urls, parsed)
+	}
+	client := &http.Client{Transport: &http.Transport{MaxConnsPerHost: 1}}
+	defer client.CloseIdleConnections()
+	r := New(Config{
+		URLs: urls, DownFor: time.Second, HTTP: client, Show: func(url string) string { return url },
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	defer r.Pause()
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	link := r.Choose(routing.Wish{}, nil)
+	go func() { _ = get(ctx, link) }() // it ends with ctx
+	<-began
+	require.NoError(t, r.Confirm(ctx, link))
+}
+
+func get(ctx context.Context, link *Link) error {
+	sent, err := http.NewRequestWithContext(ctx, http.MethodGet, link.Base+"/work", nil)
+	if err != nil {
+		return err
+	}
+	response, err := link.HTTP.Do(sent)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}

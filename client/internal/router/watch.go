@@ -17,12 +17,17 @@ var (
 	ErrSilent = errors.New("broker is not responding, even to liveness checks")
 	// ErrOtherBroker means that the broker at a learned address was another process, and has applied nothing.
 	ErrOtherBroker = errors.New("another broker process has taken this address")
+	// ErrUnproven means that a request was not sent, because its learned address must prove itself again.
+	ErrUnproven = errors.New("the broker has yet to prove itself again")
 
 	errForeign = errors.New("another program has taken this broker's address")
 )
 
 // Watch is one request on a link.
 type Watch struct {
+	// IsTrusted says that the link may still be sent private data.
+	IsTrusted bool
+
 	router *Router
 	link   *Link
 	// receiver is the ID of a learned link's broker.
@@ -47,6 +52,7 @@ func (r *Router) Watch(link *Link, header http.Header, isRepeatable bool, cancel
 	link.watches[w] = struct{}{}
 	r.table.Began(link.route, now)
 
+	w.IsTrusted = link.route.IsTrusted(now)
 	w.receiver = link.route.BrokerID()
 	nameReceiver(header, w.receiver)
 	return w

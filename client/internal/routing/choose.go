@@ -11,6 +11,9 @@ type Wish struct {
 	Key string
 	// First is the Name of a route that takes precedence over Key, unless it is down and another is up.
 	First string
+	// IsSticky keeps First ahead until a request fails there. A broker that spools is not ready, but only it can keep
+	// the order of the next messages.
+	IsSticky bool
 }
 
 // tier ranks routes before any wish does. Lower is better.
@@ -51,6 +54,9 @@ func (t *Table) Choose(wish Wish, tried []*Route, now time.Time) *Route {
 		if own.tier == tierUnusable || slices.Contains(tried, r) {
 			continue
 		}
+		if own.isFirst && wish.IsSticky && (r.health == up || r.isOnlyUnready) {
+			own.tier = tierUp
+		}
 		if wish.Key != "" {
 			own.weight = mix(r.hash ^ key)
 		}
@@ -67,7 +73,7 @@ func (t *Table) Choose(wish Wish, tried []*Route, now time.Time) *Route {
 
 func (t *Table) tierOf(r *Route, now time.Time) tier {
 	switch {
-	case !r.isTrusted(now):
+	case !r.IsTrusted(now):
 		return tierUnusable
 	case r.health == silent:
 		return tierSilent

@@ -120,10 +120,15 @@ func (t *Table) Listed(r *Route, list List, c Connection, now time.Time) {
 
 // identify notes which broker a configured or resolved route leads to, and reports whether it is direct.
 func (t *Table) identify(r *Route, list List, c Connection, now time.Time) bool {
+	wasDirect := r.isDirect
 	r.isDirect = r.URL.Path == "" && list.endsAtSelf(c)
 	if !r.isDirect {
 		r.setBroker(r.Name)
-		r.listing.notBefore = now.Add(indirectFor)
+		r.listing.version = "" // the next header has it asked again
+		// A broker has no list while it runs an earlier release, or has started without its database.
+		if !wasDirect {
+			r.listing.notBefore = now.Add(indirectFor)
+		}
 		return false
 	}
 
@@ -175,7 +180,7 @@ func (t *Table) takeHint(r *Route, list List, now time.Time) {
 
 // learn adds a route to the peer, unless there is one or it would change the scheme.
 func (t *Table) learn(seed *Route, peer member, challenge string, now time.Time) {
-	if peer.scheme != seed.URL.Scheme || t.any(func(r *Route) bool { return r.broker == peer.URL }) {
+	if peer.scheme != seed.URL.Scheme || t.any(func(r *Route) bool { return r.standsFor(peer) }) {
 		return
 	}
 
@@ -193,6 +198,13 @@ func (t *Table) learn(seed *Route, peer member, challenge string, now time.Time)
 	r.isDirect = true
 	r.listing.member, r.listing.challenge = peer, challenge
 	t.add(r, len(t.routes), now)
+}
+
+// standsFor reports whether the peer needs no other route. A name of the client's own can fail while the peer lives.
+func (r *Route) standsFor(peer member) bool {
+	host := r.URL.Hostname()
+	isOwnName := r.Origin == Configured && !isAddress(host) && host != peer.host
+	return r.broker == peer.URL && (!isOwnName || r.health != silent)
 }
 
 func (t *Table) dropForgotten(now time.Time) {

@@ -240,3 +240,48 @@ func TestRoutesAreBounded(t *testing.T) {
 	w.request("")
 	require.Len(t, w.Routes(), 1+maxFound)
 }
+
+func TestABrokerThatHadNoListIsAskedOnceItHasOne(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, urlA)
+	w.start(urlA)
+	w.request("")
+
+	w.start(urlA).isOld = true // or it has started without its database
+	w.pass(time.Minute)
+	require.Equal(t, 1, w.at(urlA).lists)
+
+	w.start(urlA, urlB)
+	w.request("")
+	require.Equal(t, []string{urlA, urlB}, w.used())
+}
+
+func TestAProxyIsAskedAgainAlthoughTheListIsTheSame(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, urlC)
+	w.start(urlA)
+	w.listen(urlC).isProxy = true
+
+	for range 6 {
+		w.request("")
+		w.pass(time.Minute)
+	}
+	require.Equal(t, 2, w.at(urlC).lists)
+}
+
+func TestABrokerIsLearnedWhenItsNameFails(t *testing.T) {
+	t.Parallel()
+	const named = "http://a:6632"
+	w := newWorld(t, named)
+	w.names["a"] = addresses(1)
+	w.start(urlA, urlB)
+	w.request("")
+
+	w.names["a"] = addresses(9)
+	w.pass(time.Minute)
+	require.Equal(t, []string{urlA, urlB}, w.used())
+
+	w.names["a"] = addresses(1)
+	w.pass(time.Minute)
+	require.Equal(t, []string{urlB, named}, w.used())
+}

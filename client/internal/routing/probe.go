@@ -191,6 +191,7 @@ func (t *Table) takeAnswer(probe Probe, unready string, now time.Time) {
 		// Behind a load balancer, the next request may reach a broker that is ready.
 		if unready != "" && r.isDirect {
 			t.Failed(r, now, true, "it is not ready: "+unready)
+			r.isOnlyUnready = true
 		}
 		return
 	}

@@ -125,3 +125,30 @@ func TestADrainBehindABalancerTakesNoRouteDown(t *testing.T) {
 	w.pass(time.Minute)
 	require.Equal(t, []string{urlA, urlB}, w.used())
 }
+
+func TestAStreamStaysAtTheBrokerThatSpools(t *testing.T) {
+	t.Parallel()
+	w := cluster(t)
+	spooled := Wish{First: urlB, IsSticky: true}
+	w.at(urlB).unready = "database"
+	w.Doubt(w.route(urlB), w.now)
+	w.pass(time.Minute)
+
+	require.Equal(t, []string{urlA, urlC, urlB}, w.order(Wish{First: urlB}))
+	require.Equal(t, []string{urlB, urlA, urlC}, w.order(spooled))
+
+	w.Failed(w.route(urlB), w.now, true, "500")
+	require.Equal(t, []string{urlA, urlC, urlB}, w.order(spooled), "a failed request ends that")
+}
+
+func TestAStreamStaysOnARouteThatHasBeenReplaced(t *testing.T) {
+	t.Parallel()
+	const named = "http://brokers:6632"
+	w := newWorld(t, named)
+	w.names["brokers"] = addresses(1, 2)
+	w.start(urlA, urlB)
+	w.request("")
+
+	require.NotEqual(t, named, w.order(Wish{First: named})[0])
+	require.Equal(t, named, w.order(Wish{First: named, IsSticky: true})[0])
+}

@@ -44,6 +44,8 @@ type Route struct {
 	Seed *Route
 
 	health health
+	// isOnlyUnready says that the route is down because of a probe's answer, and that nothing has failed there since.
+	isOnlyUnready bool
 	// wasReported says that the last log line called the route unavailable.
 	wasReported bool
 	heardAt     time.Time
@@ -82,8 +84,8 @@ func (r *Route) setBroker(name string) {
 // whatever guards the Table.
 func (r *Route) BrokerID() string { return r.probing.provenID }
 
-// isTrusted reports whether the route may be sent private data.
-func (r *Route) isTrusted(now time.Time) bool {
+// IsTrusted reports whether the route may be sent private data. The caller must hold whatever guards the Table.
+func (r *Route) IsTrusted(now time.Time) bool {
 	switch r.Origin {
 	case Learned:
 		return (r.health == up || r.health == failing) && now.Before(r.probing.trustedUntil)
@@ -94,7 +96,7 @@ func (r *Route) isTrusted(now time.Time) bool {
 	}
 }
 
-func (r *Route) isUp(now time.Time) bool { return r.health == up && r.isTrusted(now) }
+func (r *Route) isUp(now time.Time) bool { return r.health == up && r.IsTrusted(now) }
 
 func hashOf(text string) uint64 {
 	hash := fnv.New64a()

@@ -126,7 +126,7 @@ func (t *Table) Failed(r *Route, now time.Time, responded bool, reason string) {
 	}
 
 	wasUp := r.health == up
-	r.health = silent
+	r.health, r.isOnlyUnready = silent, false
 	if responded {
 		r.health = failing
 	}

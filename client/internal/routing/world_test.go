@@ -166,6 +166,10 @@ func (w *world) list(r *Route) {
 		}
 
 		p.lists++
+		if p.isOld {
+			w.Listed(r, List{}, Connection{}, w.now)
+			return
+		}
 		if p.isProxy {
 			p = w.brokers[0]
 		}
