@@ -24,7 +24,7 @@ const (
 )
 
 // clientFlags are the common flags of most commands. The page names them once, at its top.
-var clientFlags = []string{"--url", "--token", "--tenant", "--output", "--json"}
+var clientFlags = []string{"--url", "--token", "--tenant", "--no-discovery", "--output", "--json"}
 
 // commandReference formats the command line's own model as Markdown.
 type commandReference struct {

@@ -200,8 +200,8 @@ func (r *Router) log(change routing.Change) {
 		logger = logger.With("address", change.Route.Dial)
 	}
 	if change.Reason == "" {
-		logger.Warn("broker is available again")
+		logger.WarnContext(context.Background(), "broker is available again")
 		return
 	}
-	logger.Warn("broker is unavailable", "reason", change.Reason)
+	logger.WarnContext(context.Background(), "broker is unavailable", "reason", change.Reason)
 }
