@@ -85,7 +85,7 @@ func TestTheShopRunsWithWorkersInTwoLanguages(t *testing.T) {
 // start runs a program that uses the broker at url.
 func (s shop) start(url string, command ...string) *testkit.Process {
 	modules := testkit.Path(s, "clients/python/src") + ":" + testkit.Path(s, shopFolder)
-	environ := []string{"WAGGLE_URL=" + url, "PYTHONPATH=" + modules}
+	environ := []string{"WAGGLE_URL=" + url, "WAGGLE_NO_DISCOVERY=true", "PYTHONPATH=" + modules}
 	arguments := append([]string{"-c", `cd "$0" && exec "$@"`, s.Dir}, command...)
 
 	process := testkit.StartProgram(s.T, "sh", environ, nil, arguments...)
