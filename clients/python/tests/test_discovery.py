@@ -130,6 +130,40 @@ async def test_a_request_that_meets_a_restarted_broker_moves_on_and_the_route_pr
     assert caplog.text == ""
 
 
+async def test_a_program_that_takes_a_learned_address_sees_one_request_and_is_not_believed():
+    async with mock_cluster(2) as (first, second), AsyncClient(first.url) as client:
+        await learn(client, second)
+        second.is_foreign = True
+        for _ in range(3):
+            assert (await get(client, prefer=second.url)).url == first.url
+    assert len(second.served) == 1
+
+
+async def test_a_new_token_is_not_sent_on_a_route_that_has_lost_its_proof():
+    tokens = ["old", "new"]
+
+    async def next_token():
+        if tokens == ["new"]:
+            second.is_foreign = True
+            client._transport._monitor.misdirected(routes_of(client)[1])
+        return tokens.pop(0)
+
+    async with mock_cluster(2) as (first, second), AsyncClient(first.url, token=next_token) as client:
+        await learn(client, second)
+        second.serve = lambda request: second.succeed(request, 401)
+        assert (await get(client, prefer=second.url)).url == first.url
+    assert [request.headers["authorization"] for request in second.served] == ["Bearer old"]
+
+
+async def test_a_feature_that_is_switched_off_takes_no_route_down(caplog):
+    async with mock_cluster(2) as (first, second), AsyncClient(first.url) as client:
+        await learn(client, second)
+        first.serve = lambda request: first.succeed(request, 503, {"error": "kv_disabled"})
+        assert (await get(client, repeatable=False)).url == second.url
+        assert is_up(client, first.url)
+    assert caplog.text == ""
+
+
 async def test_the_list_uses_the_current_token_and_never_the_token_function(monkeypatch, caplog):
     monkeypatch.setattr(rules, "_LIST_INTERVAL", 0.01)
     calls = []
@@ -264,7 +298,8 @@ async def test_pushes_stay_with_a_learned_broker_that_has_spooled():
         queue = queues[0]
         for broker in brokers:
             broker.requests.clear()
-            broker.serve = lambda request, own=broker: request.accept("buffered", {"Waggle-Broker": own.id})
+            names = {"Waggle-Broker": broker.id, "Waggle-Peer-Receiver": broker.id}
+            broker.serve = lambda request, names=names: request.accept("buffered", names)
 
         client._transport.take_down(brokers[1].url, "planned")
         await client.queue(queue).send(1)

@@ -144,8 +144,8 @@ async def test_a_write_leaves_a_frozen_broker_at_the_verdict(monkeypatch):
         live.serve = None
         call = asyncio.create_task(client._transport.request("POST", "/x", repeatable=False, has_receipt=True))
 
-        (await live.next()).reply(*NOT_APPLIED)
-        (await live.next()).reply()
+        live.succeed(await live.next(), *NOT_APPLIED)
+        live.succeed(await live.next())
         assert not (await call).repeated
     assert [request.target for request in live.served] == ["/api/v1/outcome", "/x"]
 

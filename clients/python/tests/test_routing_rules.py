@@ -226,6 +226,24 @@ def test_requests_without_a_route_have_all_probed_every_200_ms():
     assert simulation.times(Probe, B, since=2) == [0, 0.2, 0.4]
 
 
+def test_a_route_with_a_server_error_rests_for_five_seconds():
+    simulation = without_discovery(A, B)
+    for name in (A, B):
+        simulation.fail(name, has_responded=True)
+    for _ in range(30):
+        simulation.order()
+        simulation.run(0.021)
+    assert simulation.times(Probe, since=2) == []
+
+    simulation.wait_at(A)
+    simulation.run(4)
+    assert simulation.times(Probe, A, since=2) != []
+    assert len(simulation.lines) == 2
+
+    simulation.run(0.5)
+    assert [route.state for route in simulation.routes.routes] == [State.UP, State.UP]
+
+
 @pytest.mark.parametrize("name", [A, B])
 def test_a_drain_is_followed_without_a_failed_request(name):
     simulation = learned()

@@ -36,7 +36,8 @@ def broker(name):
         elif request["PATH_INFO"] == "/api/v1/kv":
             report("served", name)
 
-        start_response("200 OK", [("Waggle-Brokers", "1"), ("Waggle-Proof", name), ("Waggle-Broker", name)])
+        names = [(header, name) for header in ("Waggle-Proof", "Waggle-Broker", "Waggle-Peer-Receiver")]
+        start_response("200 OK", [("Waggle-Brokers", "1"), *names])
         return [json.dumps(body).encode()]
 
     return WSGIServer(("127.0.0.1", 0), respond, log=None)

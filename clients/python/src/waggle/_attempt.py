@@ -45,6 +45,8 @@ class Attempts:
         outcome = await self._attempt(route, exchange, limit, message_route)
         if isinstance(outcome, Response) or outcome.status == 429 or is_unreadable_reason(outcome.reason):
             return outcome
+        if outcome.status == 503 and (outcome.code or "").endswith("_disabled"):  # The broker is healthy.
+            return outcome
         if outcome.status == 421:
             self._monitor.misdirected(route)
             return UnavailableError("another broker has this address now")
@@ -113,8 +115,19 @@ class Attempts:
         raise error
 
     async def _send(self, route: Route, template: Exchange, token: str, limit: float) -> Response | WaggleError:
+        # A learned route can lose its proof while a request waits for a token.
+        if route.kind is Kind.LEARNED and not self._monitor.is_usable(route):
+            return UnavailableError("the broker has yet to prove itself again", status=421)
+
+        receiver = route.receiver
         exchange = dataclasses.replace(template, headers=template.headers | route.private_headers(token))
-        return await self._watch(route, exchange, limit)
+        response = await self._watch(route, exchange, limit)
+        if not receiver or isinstance(response, WaggleError) or response.status == 421:
+            return response
+
+        if response.headers.get("waggle-peer-receiver") != receiver:
+            return UnavailableError("another program has taken this broker's address", outcome_unknown=True)
+        return response
 
     async def _watch(self, route: Route, exchange: Exchange, limit: float) -> Response | WaggleError:
         """Send an exchange, which the monitor ends if the route goes silent."""

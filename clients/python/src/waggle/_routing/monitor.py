@@ -98,6 +98,11 @@ class Monitor:
                 self._inherited = None
             return self._routes.choose(now, affinity, prefer, pinned, tried)
 
+    def is_usable(self, route: Route) -> bool:
+        """See Routes."""
+        with self._event() as now:
+            return self._routes.is_usable(route, now)
+
     def probe_first(self, route: Route) -> Probe | None:
         """See Routes."""
         with self._event() as now:

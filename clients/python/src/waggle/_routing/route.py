@@ -84,6 +84,8 @@ class Route:
     """Whether it responded last time, although it is down."""
     is_only_unready: bool = False
     """Whether it is down without a failed request."""
+    rests_until: float = LONG_AGO
+    """No probe brings it up before this time, because its failure was a response."""
     is_reported: bool = False
     """Whether the log says that it is unavailable."""
 

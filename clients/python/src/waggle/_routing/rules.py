@@ -102,6 +102,10 @@ class Routes:
         replaced = self._replaced()
         return min(candidates, key=lambda route: _rank(route, route in replaced, affinity, prefer), default=None)
 
+    def is_usable(self, route: Route, now: float) -> bool:
+        """Report whether a route that was chosen earlier may still see the token."""
+        return _is_usable(route, now)
+
     def probe_first(self, route: Route, now: float) -> Probe | None:
         """Return the probe that must precede a request that cannot be repeated. `probed_first` must follow."""
         if now - route.responded_at <= PATIENCE or not self._has_several():
@@ -346,6 +350,7 @@ class Routes:
         route.is_only_unready = False
         if not is_responding:
             route.proven_until = LONG_AGO
+            route.rests_until = LONG_AGO
         if route.state is not State.UP:
             return
 
@@ -353,6 +358,8 @@ class Routes:
         route.down_at = now
         route.reason = reason[:_MAX_REASON]
         route.probe_delay = _MAX_PROBE_DELAY if is_responding else _FIRST_PROBE_DELAY
+        if is_responding:
+            route.rests_until = now + route.probe_delay
         for twin in self._twins(route):
             if twin is route or twin.state is State.UNPROVEN:
                 twin.probe_at = now + route.probe_delay
@@ -370,7 +377,9 @@ class Routes:
 
         self._probed_all_at = now
         for route in self.routes:
-            route.probe_at = now
+            if not (route.is_responding and _is_usable(route, now)):  # Requests can use the others anyway.
+                route.probe_at = now
+                route.rests_until = LONG_AGO
         self._wake_by(now)
 
     def _due_probes(self, now: float) -> Iterator[Probe]:
@@ -401,7 +410,7 @@ class Routes:
             if route.state is State.UP and (route.is_direct or route.kind is Kind.LEARNED):
                 self._take_down(route, now, "it is not ready", is_responding=True)
                 route.is_only_unready = True
-        elif probe.began >= route.down_at:
+        elif probe.began >= route.down_at and now >= route.rests_until:
             route.state = State.UP
             route.probe_at = NEVER
             route.probe_delay = 0.0
@@ -544,6 +553,7 @@ class Routes:
         if is_news and member.is_ready and route.state is not State.UP:
             route.probe_at = now
             route.probe_delay = 0.0
+            route.rests_until = LONG_AGO
 
 
 def _is_usable(route: Route, now: float) -> bool:
