@@ -62,7 +62,12 @@ function isClientSide(error: WaggleError): boolean {
 
 /** Reports whether a failed attempt takes its route down. */
 export function isRouteFailure(error: unknown): error is UnavailableError {
-  return error instanceof UnavailableError && !isClientSide(error) && !isUnreadableReason(error.reason);
+  if (!(error instanceof UnavailableError)) {
+    return false;
+  }
+
+  const isSwitchedOff = error.status === 503 && error.code?.endsWith("_disabled") === true;
+  return !isClientSide(error) && !isUnreadableReason(error.reason) && !isSwitchedOff;
 }
 
 /** Reports whether a request has named another broker than the one at its address, which has applied nothing. */

@@ -108,6 +108,15 @@ test("a write for a broker that has restarted goes on to the next route", async 
   await until(async () => (await transport.request({ ...READ, preferUrl: b.url })).url === b.url);
 });
 
+test("a feature that is switched off takes no route down", async (t) => {
+  const [a, b] = await startCluster(t, 2);
+  const transport = await discover(connectTo(t, a.url), 2);
+  Object.assign(a, { status: 503, body: { error: "kv_disabled" } });
+
+  assert.equal((await transport.request(WRITE)).url, b.url);
+  assert.deepEqual(transport.logs, []);
+});
+
 test("a route that loses its proof while a request waits for a token does not get it", async (t) => {
   const [a, b] = await startCluster(t, 2);
   const [refreshing, released] = [gate(), gate()];

@@ -17,6 +17,8 @@ import { until } from "./worker-support.js";
 export const READ = { method: "GET", path: "/read", repeatable: true };
 export const WRITE = { method: "POST", path: "/write", body: "{}", repeatable: false };
 
+const SUCCESS = { success: true, leaseId: "lease" };
+
 /** Brokers that list each other. */
 export class MockCluster {
   brokers = [];
@@ -27,7 +29,8 @@ export class MockCluster {
 
   /**
    * Starts a broker. A test may set its `isFrozen`, `isForeign` (it has no keys and accepts everything), `isUnready`,
-   * `isOld` (it has no discovery), `id`, and for the application's requests `status`, and `handle`, which delays them.
+   * `isOld` (it has no discovery), `id`, and for the application's requests `status`, `body`, and `handle`, which
+   * delays them.
    */
   async start({ host = "127.0.0.1", port = 0, tls, ...fields } = {}) {
     const server = tls ? createSecureServer(tls) : createServer();
@@ -72,7 +75,7 @@ export class MockCluster {
       response.statusCode = broker.status ?? 200;
     }
 
-    const body = path === "/api/v1/brokers" ? this.#list(broker, socket) : { success: true, leaseId: "lease" };
+    const body = path === "/api/v1/brokers" ? this.#list(broker, socket) : (broker.body ?? SUCCESS);
     response.setHeaders(new Map(Object.entries(stamp).filter(([, value]) => value !== undefined)));
     response.end(JSON.stringify(body));
   }

@@ -490,6 +490,19 @@ describe("probes", () => {
     assert.deepEqual([s.probesOf(A), s.probesOf(B)], Array(2).fill([0, 200, 400]));
   });
 
+  test("spare a route with a server error for 5 s, and none revives it before", () => {
+    const s = withoutDiscovery([A, B]);
+    s.fail(A, true);
+    s.fail(B, true);
+    s.order();
+    assert.deepEqual(s.run(500).probes, []);
+
+    s.wait(A);
+    assert.deepEqual(s.run(4400).lines, [`down ${A}`, `down ${B}`]);
+    assert.ok(s.probesOf(A).length > 0);
+    assert.deepEqual(s.run(200).lines.slice(2), [`up ${A}`, `up ${B}`]);
+  });
+
   test("are not sent, and nothing is logged, with one route that knows no discovery", () => {
     const s = withoutDiscovery([A]);
     s.fail(A);

@@ -54,6 +54,8 @@ export class Route {
   #probeDelayMs = FIRST_PROBE_MS;
   #probedAt = LONG_AGO;
   #runningProbes = 0;
+  /** No probe brings it up before this time, because its failure was a response. */
+  #restsUntil = LONG_AGO;
 
   #member: Member | undefined;
   #unlistedAt = NEVER;
@@ -148,6 +150,7 @@ export class Route {
     this.#isResponding = isResponding;
     if (!isResponding) {
       this.#provenUntil = LONG_AGO;
+      this.#restsUntil = LONG_AGO;
     }
     if (this.#state !== "up") {
       return;
@@ -158,6 +161,7 @@ export class Route {
     this.#reason = reason;
     this.#probeDelayMs = isResponding ? MAX_PROBE_MS : FIRST_PROBE_MS;
     this.#probeAt = now + this.#probeDelayMs;
+    this.#restsUntil = isResponding ? this.#probeAt : LONG_AGO;
   }
 
   /** Makes a learned route start again, while another route stands for its broker. */
@@ -170,6 +174,7 @@ export class Route {
   /** Makes the probe of a route that is not up due. */
   hurry(): void {
     this.#probeAt = LONG_AGO;
+    this.#restsUntil = LONG_AGO;
   }
 
   /** Notes that a probe is sent. */
@@ -183,7 +188,7 @@ export class Route {
     this.#runningProbes--;
 
     // A probe from before the failure says nothing about the time after it.
-    if (this.#state === "up" || sentAt < this.#changedAt) {
+    if (this.#state === "up" || sentAt < this.#changedAt || now < this.#restsUntil) {
       return;
     }
     if (isReady) {

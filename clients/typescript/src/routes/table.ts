@@ -117,12 +117,12 @@ export class RouteTable {
     }
   }
 
-  /** Returns the routes that may get a request, best first. If none is up, all probes become due. */
+  /** Returns the routes that may get a request, best first. If none is up, those that do not respond are probed. */
   rank(preference: Preference, now: number): Route[] {
     if (this.#probes && !this.#routes.hasUp(now) && now >= this.#hurriedAt + HURRY_INTERVAL_MS) {
       this.#hurriedAt = now;
       this.#wakeAt = LONG_AGO;
-      for (const route of this.routes) {
+      for (const route of this.routes.filter((other) => !other.isResponding || !other.isTrusted(now))) {
         route.hurry();
       }
     }
