@@ -160,7 +160,7 @@ func (c *Client) try(ctx context.Context, s *router.Link, k call) (*answer, erro
 		req.Header.Set(discoverywire.RequestIDHeader, k.requestID)
 	}
 
-	watch := c.router.Watch(s, req.Header, k.survivesLostResponse(), giveUp)
+	watch := c.router.Watch(s, req.Header, k.repeat(), giveUp)
 	defer watch.End()
 	if k.wrote != nil && !watch.IsTrusted { // an attempt may have waited for a token or a check since its choice
 		return nil, router.ErrUnproven

@@ -30,8 +30,16 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 	return c.failOver(ctx, k)
 }
 
-// survivesLostResponse reports whether the call can still succeed after an attempt is given up.
-func (k *call) survivesLostResponse() bool { return !k.once || k.requestID != "" }
+func (k *call) repeat() router.Repeat {
+	switch {
+	case !k.once:
+		return router.Freely
+	case k.requestID != "":
+		return router.AfterOutcome
+	default:
+		return router.Never
+	}
+}
 
 // failOver tries the call at one broker after the other until one answers below 500.
 func (c *Client) failOver(ctx context.Context, k call) (*answer, error) {
@@ -78,7 +86,7 @@ func (a *attempts) next(ctx context.Context, link *router.Link) (*answer, error)
 	if k.pops && winddown.IsStopping(ctx) {
 		return nil, context.Canceled
 	}
-	if !k.survivesLostResponse() {
+	if k.repeat() == router.Never {
 		err := c.router.Confirm(ctx, link)
 		if errors.Is(err, router.ErrSilent) {
 			a.note(link, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/domain/discoverywire"
+	"waggle/internal/lib/retry"
 )
 
 const committed = `{"success":true,"results":[{"type":"kv","applied":true,"value":7}]}`
@@ -137,6 +138,30 @@ func TestAChangeThatCannotBeRepeatedOutlastsAPause(t *testing.T) {
 
 			resumed = time.Now().Add(pause)
 			require.ErrorIs(t, changeOnce(t.Context(), c), want)
+		})
+	}
+}
+
+func TestAWriteLeavesAPausedBrokerOnlyIfThatCanTellOutcomes(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[string]time.Duration{"": 4 * time.Second, "v": 1700 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			var pause time.Duration
+			began := time.Now()
+			transport := handlerTransport(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Host == "frozen" {
+					_ = retry.Sleep(r.Context(), time.Until(began.Add(pause)))
+				}
+				w.Header().Set(discoverywire.BrokersHeader, version)
+				respondWith(200, discoverywire.Applied, committed)(w, r)
+			})
+			c := newClient(t, Config{URLs: []string{frozenURL, healthyURL}, HTTP: &http.Client{Transport: transport}})
+
+			for _, pause = range []time.Duration{0, 4 * time.Second} {
+				_, err := c.Transact(t.Context(), Transaction{KV: []KVOp{KVIncr("n", "k", 1)}})
+				require.NoError(t, err)
+			}
+			require.Equal(t, want, time.Since(began))
 		})
 	}
 }

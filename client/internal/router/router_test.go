@@ -131,7 +131,7 @@ func newRouter(t *testing.T, seed string, transport http.RoundTripper, addresses
 func request(t *testing.T, r *Router, link *Link) error {
 	sent, err := http.NewRequestWithContext(t.Context(), http.MethodGet, link.Base+"/work", nil)
 	require.NoError(t, err)
-	watch := r.Watch(link, sent.Header, true, func(error) {})
+	watch := r.Watch(link, sent.Header, Freely, func(error) {})
 	defer watch.End()
 
 	response, err := link.HTTP.Do(sent)

@@ -23,6 +23,19 @@ var (
 	errForeign = errors.New("another program has taken this broker's address")
 )
 
+// Repeat says what becomes of a request that is given up.
+type Repeat uint8
+
+// The ways of repeating a request.
+const (
+	// Freely is for a request that is safe to repeat.
+	Freely Repeat = iota
+	// AfterOutcome is for one whose outcome a broker of 0.8.0 or later can tell.
+	AfterOutcome
+	// Never is for one that then fails.
+	Never
+)
+
 // Watch is one request on a link.
 type Watch struct {
 	// IsTrusted says that the link may still be sent private data.
@@ -39,15 +52,15 @@ type Watch struct {
 
 // Watch prepares a request's headers for the link. It calls cancel with ErrSilent if the broker goes silent
 // before End.
-func (r *Router) Watch(link *Link, header http.Header, isRepeatable bool, cancel context.CancelCauseFunc) *Watch {
+func (r *Router) Watch(link *Link, header http.Header, repeat Repeat, cancel context.CancelCauseFunc) *Watch {
 	now := time.Now()
 	w := &Watch{router: r, link: link, giveUpFrom: now, cancel: cancel}
-	if !isRepeatable {
-		w.giveUpFrom = now.Add(patience)
-	}
 
 	r.mu.Lock()
 	defer r.unlock()
+	if repeat == Never || repeat == AfterOutcome && link.route.MayBeOld() {
+		w.giveUpFrom = now.Add(patience)
+	}
 	r.resume()
 	link.watches[w] = struct{}{}
 	r.table.Began(link.route, now)

@@ -88,7 +88,7 @@ func (t *Table) tickList(r *Route, now time.Time) {
 // responded at all.
 func (t *Table) ListFailed(r *Route, responded bool, now time.Time) {
 	r.listing.isRunning = false
-	r.listing.isWanted = true
+	r.listing.isWanted = !r.isDirect // the direct routes take turns anyway
 	r.listing.notBefore = now.Add(refreshEvery)
 	t.wakeBy(now)
 

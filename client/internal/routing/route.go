@@ -49,6 +49,8 @@ type Route struct {
 	// wasReported says that the last log line called the route unavailable.
 	wasReported bool
 	heardAt     time.Time
+	// mayBeOld says that its last response lacked Waggle-Brokers.
+	mayBeOld bool
 	downSince   time.Time
 
 	// broker is the advertised URL of the route's broker, or Name while that is not known. hash is its hash.
@@ -83,6 +85,10 @@ func (r *Route) setBroker(name string) {
 // BrokerID returns the ID that the broker of a learned route has shown, and "" for other routes. The caller must hold
 // whatever guards the Table.
 func (r *Route) BrokerID() string { return r.probing.provenID }
+
+// MayBeOld reports whether the route's broker may be too old to tell outcomes. The caller must hold whatever guards the
+// Table.
+func (r *Route) MayBeOld() bool { return r.mayBeOld }
 
 // IsTrusted reports whether the route may be sent private data. The caller must hold whatever guards the Table.
 func (r *Route) IsTrusted(now time.Time) bool {

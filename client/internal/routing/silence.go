@@ -71,6 +71,7 @@ func (t *Table) Ended(r *Route) { r.watching.waiting-- }
 // Heard notes a response from the route's broker. version is its header Waggle-Brokers.
 func (t *Table) Heard(r *Route, version string, now time.Time) {
 	r.heardAt = now
+	r.mayBeOld = version == ""
 	r.watching.quietSince = now
 	if r.Origin == Learned {
 		r.probing.trustedUntil = now.Add(trustFor)

@@ -8,7 +8,7 @@ from routing_support import get, is_up, learn, mock_cluster
 from scripted import WAIT
 from worker_support import hold_loop_until, succeed, until
 
-from waggle import AsyncClient, AsyncWorker, Client, UnavailableError, _attempt, _broker
+from waggle import AsyncClient, AsyncWorker, Client, UnavailableError, _attempt, _broker, _transport
 from waggle._routing import rules
 
 
@@ -91,6 +91,20 @@ async def test_a_request_that_cannot_be_repeated_outlasts_the_verdict(brokers, c
             await asyncio.wait_for(call, WAIT)
         assert caught.value.outcome_unknown and time.monotonic() - began >= 1.5
     assert len(live.served) == responds
+
+
+async def test_a_write_outlasts_the_verdict_on_a_broker_that_may_not_tell_outcomes(brokers, client, monkeypatch):
+    monkeypatch.setattr(_transport, "PATIENCE", 600)
+    frozen, _ = brokers
+    frozen.serve = lambda request: request.reply()  # without Waggle-Brokers
+    await get(client)
+
+    frozen.is_frozen = True
+    call = asyncio.create_task(get(client, repeatable=False, has_receipt=True))
+    await until(lambda: not is_up(client, frozen.url))
+    await get(client)
+    frozen.served[-1].reply()
+    assert (await call).url == frozen.url
 
 
 async def test_such_a_request_probes_a_quiet_route_first(brokers, client, monkeypatch):

@@ -1,7 +1,7 @@
 // One attempt of a request on one route, with its time limit and its token.
 
 import { MAX_TIMER_MS } from "./check.js";
-import { UnavailableError, WaggleError } from "./errors.js";
+import { UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { errorOfAttempt } from "./failure.js";
 import { type HttpResponse, isSuccess } from "./http/exchange.js";
 import type { Network } from "./http/network.js";
@@ -171,7 +171,11 @@ export class Attempts {
       throw new UnavailableError("the broker has yet to prove itself again", { status: 421, code: "owner_moved" });
     }
 
+    const { brokerId } = route;
     const { status, headers, body } = await this.#exchange(route, request, token, attempt);
+    if (route.isLearned && status !== 421 && headers.get("waggle-peer-receiver") !== brokerId) {
+      throw withUnknownOutcome(new UnavailableError(`another program has taken the address ${endpoint.url}`));
+    }
     if (!isSuccess(status)) {
       throw errorOfResponse(status, body, {
         method: request.method,
@@ -226,7 +230,8 @@ export class Attempts {
     const timeoutMs = Math.min(request.timeoutMs ?? this.#config.timeoutMs, MAX_TIMER_MS);
     const expire = (): void => attempt.abort(new Error(`no response within ${timeoutMs} ms`));
     const timeout = new ResponseTimeout(expire, timeoutMs);
-    const stopWatchingRoute = routes.watch(route, attempt, isPatient(request));
+    const mayStayUnknown = isPatient(request) || (!request.repeatable && route.mayBeOld);
+    const stopWatchingRoute = routes.watch(route, attempt, mayStayUnknown);
 
     const stopListening = onAbort(request.signal, () => {
       attempt.abort(request.signal?.reason);

@@ -108,6 +108,14 @@ test("a write for a broker that has restarted goes on to the next route", async 
   await until(async () => (await transport.request({ ...READ, preferUrl: b.url })).url === b.url);
 });
 
+test("the response of another program at a learned address is not believed", async (t) => {
+  const [a, b] = await startCluster(t, 2);
+  const transport = await discover(connectTo(t, a.url), 2);
+  b.isForeign = true;
+
+  await assert.rejects(transport.request({ ...WRITE, preferUrl: b.url }), { outcomeUnknown: true });
+});
+
 test("a feature that is switched off takes no route down", async (t) => {
   const [a, b] = await startCluster(t, 2);
   const transport = await discover(connectTo(t, a.url), 2);

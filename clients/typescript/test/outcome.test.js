@@ -109,6 +109,20 @@ test("a write leaves a frozen broker through its outcome", { timeout: 60_000 }, 
   assert.deepEqual([response.url, response.repeated], [good.url, false]);
 });
 
+test("a write waits longer for a broker that may be too old to tell its outcome", { timeout: 60_000 }, async (t) => {
+  let isFrozen = false;
+  const old = await serve(t, () => (isFrozen ? undefined : written(1)), { seesProbes: true });
+  const good = await serve(t, () => written(1));
+  const transport = transportOf(new Client({ urls: [old.url, good.url], timeoutMs: 600_000, logger: QUIET }));
+  const write = () => transport.request({ method: "POST", path: "/api/v1/kv", hasOutcome: true });
+  await write();
+
+  isFrozen = true;
+  const began = performance.now();
+  await assert.rejects(write(), { outcomeUnknown: true });
+  assert.ok(performance.now() - began >= 5000);
+});
+
 describe("with real brokers", () => {
   /** Starts a proxy of the first broker. `intercept` may return "before" or "after" to reset the connection then. */
   async function startProxy(t, intercept, host = "127.0.0.1", port = 0) {

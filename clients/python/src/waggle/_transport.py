@@ -19,6 +19,7 @@ from ._outcome import OUTCOME_PATH, Receipt, reports_unknown_outcome
 from ._refusal import broker_too_old, error_of_response, is_retryable_reason
 from ._routing.monitor import Monitor
 from ._routing.route import Knowledge, Route
+from ._routing.rules import PATIENCE
 from ._token import TokenSource, header_text
 from ._urls import addresses_of, default_tls
 from .errors import ClosedError, InvalidRequestError, UnavailableError, WaggleError
@@ -285,7 +286,10 @@ class Transport:
             return await make(exchange, is_final=not route.repeatable)
 
         receipt = Receipt()
-        outcome = await make(receipt.mark(exchange), is_final=False)
+        marked = receipt.mark(exchange)
+        if broker.may_be_old:
+            marked = dataclasses.replace(marked, patience=PATIENCE)
+        outcome = await make(marked, is_final=False)
         is_unknown = reports_unknown_outcome(outcome) if isinstance(outcome, Response) else outcome.outcome_unknown
         if not is_unknown:
             return outcome

@@ -41,6 +41,8 @@ export class Route {
   lookUpAt = LONG_AGO;
   /** Set for a resolved route whose address the name no longer has. It stays until no request waits on it. */
   isRetired = false;
+  /** Set while its last response lacked Waggle-Brokers. Such a broker may be too old to tell outcomes. */
+  mayBeOld = false;
 
   #state: "unproven" | "up" | "down";
   #changedAt = LONG_AGO;

@@ -150,6 +150,7 @@ export class RouteTable {
   /** Notes a response of any status to anything but a probe. */
   noteResponse(route: Route, signals: Signals, now: number): void {
     route.noteResponse(now);
+    route.mayBeOld = signals.version === undefined;
     this.#noteVersion(route, signals.version);
     if (!route.isLearned) {
       return;

@@ -90,6 +90,8 @@ class Route:
     """Whether the log says that it is unavailable."""
 
     responded_at: float = LONG_AGO
+    may_be_old: bool = False
+    """Set while its last response lacked Waggle-Brokers. Such a broker may be too old to tell outcomes."""
     waiting: int = 0
     """The number of requests that wait for its response."""
     quiet_since: float = 0.0

@@ -142,6 +142,7 @@ class Routes:
         route.responded_at = now
         route.quiet_since = now
         route.is_responding = True
+        route.may_be_old = version is None
         if route.check is not None:
             route.check = None
             self._wake_by(now + _QUIET)
