@@ -50,8 +50,8 @@ type Route struct {
 	wasReported bool
 	heardAt     time.Time
 	// mayBeOld says that its last response lacked Waggle-Brokers.
-	mayBeOld bool
-	downSince   time.Time
+	mayBeOld  bool
+	downSince time.Time
 
 	// broker is the advertised URL of the route's broker, or Name while that is not known. hash is its hash.
 	broker string
