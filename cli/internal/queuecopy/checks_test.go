@@ -10,12 +10,14 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"waggle/cli/internal/queuecopy"
 	"waggle/client"
 	"waggle/engine"
+	"waggle/internal/domain/copyinfo"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )
@@ -39,6 +41,7 @@ func TestCopyChecks(t *testing.T) {
 		"deleted":     aDeletedCopyIsNotVerified,
 		"concurrent":  concurrentCopiesStoreEachMessageOnce,
 		"foreign":     aTargetWithProducersIsRefused,
+		"twin":        aForeignMessageWithTheSameIDIsRefused,
 		"same":        aQueueIsNotCopiedToItself,
 		"unencrypted": anUnencryptedTargetIsRefused,
 		"encrypted":   formerlyEncryptedMessagesStayEncrypted,
@@ -162,6 +165,23 @@ func aTargetWithProducersIsRefused(p pair) {
 	require.NoError(p, q.Pass(p.Context()))
 	p.push(p.target, "foreign")
 	p.push(p.source, "id-3")
+
+	require.ErrorContains(p, q.Pass(p.Context()), "1 messages that this copy did not write")
+}
+
+// Two clusters give the same ID to messages that they store at the same place in the same millisecond.
+func aForeignMessageWithTheSameIDIsRefused(p pair) {
+	q := p.newCopy()
+	require.NoError(p, q.Pass(p.Context()))
+	p.push(p.source, "id-3")
+	page, err := p.source.Client().Copier().Fetch(p.Context(), p.queue, "p", 3)
+	require.NoError(p, err)
+
+	work := &copyinfo.Import{Queue: p.queue, IDs: []uuid.UUID{uuid.MustParse(page.Records[0].ID)}}
+	foreign := []client.Item{{Queue: p.queue, Partition: "p", TransactionID: "foreign", Payload: []byte("1")}}
+	once := client.KVPut("twins", p.queue, nil).IfAbsent().OrRollback()
+	_, err = p.target.Client().Copier().Import(p.Context(), work, foreign, once)
+	require.NoError(p, err)
 
 	require.ErrorContains(p, q.Pass(p.Context()), "1 messages that this copy did not write")
 }

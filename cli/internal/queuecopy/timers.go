@@ -213,7 +213,9 @@ func (q *Queue) claimFired(ctx context.Context, partition string, c *checkpoint)
 
 	for ; claimed < min(len(source.Records), len(target.Records)); claimed++ {
 		original, fired := &source.Records[claimed], &target.Records[claimed]
-		if original.ID == "" || original.ID != fired.ID || fired.Offset != copied+int64(claimed) {
+		// Two clusters can give different messages the same ID, which consists of their time and place.
+		isSame := original.ID != "" && original.ID == fired.ID && original.TransactionID == fired.TransactionID
+		if !isSame || fired.Offset != copied+int64(claimed) {
 			break
 		}
 		c.addRecord(original, source.Start)
