@@ -240,7 +240,7 @@ func TestDeliveryFlagsAreCompleted(t *testing.T) {
 	for line, want := range map[string]string{
 		"waggle group c":                       "configure",
 		"waggle group configure g --delivery ": "key message partition",
-		"waggle group configure g --no":        "--no-fair --no-paused",
+		"waggle group configure g --no":        "--no-discovery --no-fair --no-paused",
 		"waggle pop q --delivery=m":            "--delivery=message",
 	} {
 		require.Equal(t, want, strings.Join(strings.Fields(run(t, "", "__complete", "--", line).stdout), " "), line)

@@ -42,6 +42,7 @@ func (c *WhyCmd) Run(ctx context.Context, s *Session) error {
 	if c.TransactionID != "" && c.Partition == "" {
 		return usageError("--transaction-id requires --partition: a transaction ID identifies a message only within a partition")
 	}
+	c.NoDiscovery = true // another broker would hide what is wrong with the given one
 	cl, err := c.connect()
 	if err != nil {
 		return err

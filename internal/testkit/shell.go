@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -16,6 +17,8 @@ import (
 type Shell struct {
 	*testing.T
 	URL, Dir string
+	// Discovers lets commands use the other brokers of the cluster.
+	Discovers bool
 }
 
 // NewShell marks the test as parallel and starts a broker on a new database.
@@ -56,5 +59,6 @@ func (s Shell) Stdout(arguments string) string {
 func (s Shell) command(stdin, arguments string) *exec.Cmd {
 	command := exec.CommandContext(s.Context(), Program(s), strings.Fields(arguments)...)
 	command.Dir, command.Env, command.Stdin = s.Dir, []string{"WAGGLE_URL=" + s.URL}, strings.NewReader(stdin)
+	command.Env = append(command.Env, "WAGGLE_NO_DISCOVERY="+strconv.FormatBool(!s.Discovers))
 	return command
 }

@@ -73,7 +73,7 @@ func TestAFrozenBrokerFailsNoCall(t *testing.T) {
 func TestCommandsGetPastAFrozenBroker(t *testing.T) {
 	scenario(t)
 	brokers := startBrokers(t, 3)
-	shell := testkit.Shell{T: t, URL: strings.Join(brokers.URLs(), ","), Dir: t.TempDir()}
+	shell := testkit.Shell{T: t, URL: strings.Join(brokers.URLs(), ","), Dir: t.TempDir(), Discovers: true}
 	run := func(exit int, stdin, arguments string) string {
 		began := time.Now()
 		output := shell.Run(exit, stdin, arguments)
