@@ -3,7 +3,7 @@
 import { MAX_TIMER_MS } from "./check.js";
 import { UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { errorOfAttempt } from "./failure.js";
-import { type HttpResponse, isSuccess } from "./http/exchange.js";
+import { type HttpResponse, isSuccess, type ResponseHeaders } from "./http/exchange.js";
 import type { Network } from "./http/network.js";
 import { watchLiveness } from "./liveness.js";
 import { LongPoll, PollLimit, type Send } from "./long-poll.js";
@@ -197,7 +197,7 @@ export class Attempts {
     const { network, routes, headersOf } = this.#config;
     const target = targetOf(request);
     const sentAt = performance.now();
-    const onHead = (status: number, headers: Headers): void => {
+    const onHead = (status: number, headers: ResponseHeaders): void => {
       const tookMs = performance.now() - sentAt;
       this.#roundTripsMs.set(route, Math.min(tookMs, this.#roundTripsMs.get(route) ?? tookMs));
       routes.noteResponse(route, headers);

@@ -3,8 +3,10 @@
 // A worker cannot just close the connection: messages may be on their way, and would stay leased. So it names each pop,
 // and asks for its end until it has returned. Any broker passes that request on. The pop's timeout parameter stays
 // short and the longer one is a header, which a broker ignores if it is too old or cannot reach its peers.
+
 import { randomUUID } from "node:crypto";
 import { WaggleError } from "./errors.js";
+import type { ResponseHeaders } from "./http/exchange.js";
 import type { WaitingPoll } from "./liveness.js";
 import type { TransportRequest, TransportResponse } from "./request.js";
 import { abortable, sleep } from "./wait.js";
@@ -114,7 +116,7 @@ export class LongPoll implements WaitingPoll {
   }
 
   /** Returns the earliest time at which the lease of the pop's response can have begun. */
-  leasedAt(headers: Headers): number {
+  leasedAt(headers: ResponseHeaders): number {
     const waited = headers.get("waggle-waited") ?? "";
     const waitedMs = /^\d{1,9}$/.test(waited) ? Number(waited) : 0;
     return Math.min(this.sentAt + waitedMs, performance.now());

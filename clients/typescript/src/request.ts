@@ -1,5 +1,7 @@
 // What a transport sends and returns.
 
+import type { ResponseHeaders } from "./http/exchange.js";
+
 /** One result of resolving a host name. */
 export interface IpAddress {
   address: string;
@@ -53,7 +55,7 @@ export function isPatient(request: TransportRequest): boolean {
 /** A 2xx response. */
 export interface TransportResponse {
   status: number;
-  headers: Headers;
+  headers: ResponseHeaders;
   body: Uint8Array;
   /** Names the route that responded, by its base URL without credentials. */
   url: string;

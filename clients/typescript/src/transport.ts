@@ -65,7 +65,7 @@ export interface TransportOptions {
   /** The time limit of one attempt at one broker, including reading the response. The default is 30,000. */
   timeoutMs?: number | undefined;
   /**
-   * Replaces the global fetch, for example to set a proxy or certificates. It must honour `signal` and `redirect`.
+   * Sends all requests, for example to set a proxy or certificates. It must honour `signal` and `redirect`.
    * Another thread cannot call it, so this client's workers renew their leases only from the event loop. It also turns
    * discovery off.
    */

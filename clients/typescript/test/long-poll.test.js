@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import http from "node:http";
 import { describe, test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { Client, ClosedError } from "waggle";
@@ -122,8 +123,8 @@ describe("a long poll", { concurrency: true, timeout: 20_000 }, () => {
 test("the standby thread ends a long poll while the event loop is held", async (t) => {
   const f = new Fixture(t);
   f.client = new Client({ urls: brokerUrls()[0] });
-  const { mock } = t.mock.method(globalThis, "fetch");
-  const polls = () => mock.calls.filter(({ arguments: [url] }) => url.includes("wait=true")).length;
+  const { mock } = t.mock.method(http, "request");
+  const polls = () => mock.calls.filter(({ arguments: [{ path }] }) => path.includes("wait=true")).length;
   f.start(assert.fail);
   await until(polls);
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { Client, InvalidRequestError, TooLargeError, UnauthorizedError, UnavailableError } from "waggle";
@@ -91,6 +92,43 @@ test("an endless response is cut off", async () => {
   const fetch = async () => new Response(new ReadableStream({ pull }));
 
   await assert.rejects(transport({ urls: "http://mock.invalid", fetch }).request(READ), TooLargeError);
+});
+
+test("without a proxy, requests use node:http, also while another listener reads their responses", async (t) => {
+  const server = await serve(t, () => ({ body: "text" }));
+  const observe = t.mock.fn(({ request }) => request.prependListener("response", (response) => response.resume()));
+  subscribe("http.client.request.start", observe);
+  t.after(() => unsubscribe("http.client.request.start", observe));
+
+  const { body } = await transport({ urls: server.url, timeoutMs: 5000 }).request({ ...READ, rounds: 1 });
+  assert.equal(Buffer.from(body).toString(), "text");
+  assert.equal(observe.mock.callCount(), 1);
+});
+
+test("an endless error is cut off, with its connection", async (t) => {
+  const closed = gate();
+  const server = await serve(t, (_, response) => {
+    response.on("close", closed.open);
+    response.writeHead(400).write(Buffer.alloc(5 << 20));
+  });
+
+  assert.equal((await failure(transport({ urls: server.url }).request(READ))).status, 400);
+  await closed.opened;
+});
+
+test("a body that stalls or is cut short is no response", async (t) => {
+  const stall = (_, response) => void response.socket.write("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{");
+  const cutShort = (_, response) => void response.socket.end("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{");
+
+  for (const [handler, timeoutMs, cause] of [
+    [stall, 100, /no response within/],
+    [cutShort, 30_000, /aborted/],
+  ]) {
+    const { url } = await serve(t, handler);
+    const error = await failure(transport({ urls: url, timeoutMs }).request(WRITE));
+    assert.match(error.message, cause);
+    assert.equal(error.outcomeUnknown, true);
+  }
 });
 
 test("redirects are not followed", async (t) => {

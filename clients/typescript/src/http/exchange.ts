@@ -1,6 +1,5 @@
 // One HTTP exchange with one route. Nothing outside this folder knows which library makes it.
 
-import type { Socket } from "node:net";
 import { TooLargeError } from "../errors.js";
 import type { Endpoint } from "../routes/endpoint.js";
 
@@ -25,18 +24,19 @@ export interface HttpRequest {
   readonly maxBytes: number;
   /** Set if the request must not keep the process alive. */
   readonly isBackground?: boolean;
-  /** Set if the request has nothing private, and its connection is of no interest. */
-  readonly isAnonymous?: boolean;
   /** Called with the connection that carries the request, if that can be seen. */
   readonly onConnection?: (connection: Connection) => void;
   /** Called when the response begins, before its body is read. */
-  readonly onHead?: (status: number, headers: Headers) => void;
+  readonly onHead?: (status: number, headers: ResponseHeaders) => void;
 }
+
+/** The headers of a response. Look them up by their names in lower case. */
+export type ResponseHeaders = Pick<Headers, "get" | "has">;
 
 /** A response of any status. */
 export interface HttpResponse {
   readonly status: number;
-  readonly headers: Headers;
+  readonly headers: ResponseHeaders;
   readonly body: Uint8Array;
 }
 
@@ -48,34 +48,34 @@ export function isSuccess(status: number): boolean {
   return status >= 200 && status < 300;
 }
 
-/** Reads a body. That of an error is cut off at the limit. */
-export async function readBody(
-  status: number,
-  stream: AsyncIterable<Uint8Array> | null,
-  maxBytes: number,
-): Promise<Uint8Array> {
-  const limit = isSuccess(status) ? maxBytes : Math.min(maxBytes, MAX_ERROR_BYTES);
-  const chunks: Uint8Array[] = [];
-  let size = 0;
+/** Collects the body of a response. That of an error is cut off at the limit. */
+export class BodyBuffer {
+  readonly #isSuccess: boolean;
+  readonly #limit: number;
+  readonly #chunks: Uint8Array[] = [];
+  #size = 0;
 
-  // Leaving the loop cancels the stream, which closes the connection.
-  for await (const chunk of stream ?? []) {
-    size += chunk.length;
-    if (size > limit && isSuccess(status)) {
-      throw new TooLargeError(`the response exceeds ${limit} bytes; check the URL and any proxy`);
-    }
-    if (size > limit) {
-      break;
-    }
-    chunks.push(chunk);
+  constructor(status: number, maxBytes: number) {
+    this.#isSuccess = isSuccess(status);
+    this.#limit = this.#isSuccess ? maxBytes : Math.min(maxBytes, MAX_ERROR_BYTES);
   }
-  return Buffer.concat(chunks);
-}
 
-/** Tells a request about its socket, unless that has no TCP connection. */
-export function reportConnection(request: HttpRequest, socket: Socket | null | undefined): void {
-  const { remoteAddress, remotePort, localPort } = socket ?? {};
-  if (remoteAddress !== undefined && remotePort !== undefined && localPort !== undefined) {
-    request.onConnection?.({ remoteAddress, remotePort, localPort });
+  /** Returns false if the chunk exceeds the limit. The caller must then close the connection. */
+  add(chunk: Uint8Array): boolean {
+    this.#size += chunk.length;
+    if (this.#size > this.#limit) {
+      return false;
+    }
+
+    this.#chunks.push(chunk);
+    return true;
+  }
+
+  /** Returns the body. Throws a TooLargeError if a 2xx response has exceeded the limit. */
+  bytes(): Uint8Array {
+    if (this.#isSuccess && this.#size > this.#limit) {
+      throw new TooLargeError(`the response exceeds ${this.#limit} bytes; check the URL and any proxy`);
+    }
+    return Buffer.concat(this.#chunks);
   }
 }

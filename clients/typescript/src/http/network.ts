@@ -40,10 +40,10 @@ export class Network {
     return this.ownFetch === undefined && (hasPlainDispatcher() || sharesProxy);
   }
 
-  /** Uses fetch for the client's URLs. Their probes avoid it if they can, because it cannot stop connecting. */
+  /** Prefers node:http, which takes less than half of the CPU time of fetch, and can connect to a chosen address. */
   readonly exchange: HttpExchange = (endpoint, request) => {
-    const needsNode = endpoint.kind !== "configured" || (request.isAnonymous === true && this.isPlain);
-    return needsNode ? nodeExchange(endpoint, request) : this.#throughFetch(endpoint, request);
+    const usesNode = endpoint.kind !== "configured" || this.isPlain;
+    return usesNode ? nodeExchange(endpoint, request) : this.#throughFetch(endpoint, request);
   };
 }
 

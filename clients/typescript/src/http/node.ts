@@ -1,14 +1,17 @@
 // The exchange through node:http, which can connect to a chosen address under a name. It knows no proxy.
 
-import type { Agent, ClientRequest, IncomingMessage } from "node:http";
+import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { RequestOptions } from "node:https";
+import type { Socket } from "node:net";
 import { type Endpoint, isName } from "../routes/endpoint.js";
-import { type HttpRequest, type HttpResponse, readBody, reportConnection } from "./exchange.js";
+import { BodyBuffer, type HttpRequest, type HttpResponse, type ResponseHeaders } from "./exchange.js";
 import { yieldToExit } from "./exit.js";
 
 /** How long an unused connection stays open, and how long a new one may take. Both are as in fetch. */
 const IDLE_MS = 4000;
 const CONNECT_TIMEOUT_MS = 10_000;
+
+type Outcome = PromiseWithResolvers<HttpResponse>;
 
 /** The connections of all clients, by scheme. Unused ones do not keep the process alive. */
 const agents = new Map<string, Agent>();
@@ -25,19 +28,13 @@ export async function nodeExchange(endpoint: Endpoint, request: HttpRequest): Pr
 
   const options = optionsOf(endpoint, request, agent);
   const outgoing = library.request(options);
-  const abort = (): void => void outgoing.destroy(new Error("aborted"));
+  const outcome = Promise.withResolvers<HttpResponse>();
+  const abort = (): void => outcome.reject(request.signal.reason);
   request.signal.addEventListener("abort", abort);
 
   try {
-    const incoming = await send(outgoing, request);
-    const status = incoming.statusCode ?? 0;
-    const headers = headersOf(incoming);
-    if (request.onConnection !== undefined) {
-      reportConnection(request, incoming.socket);
-    }
-
-    request.onHead?.(status, headers);
-    return { status, headers, body: await readBody(status, incoming, request.maxBytes) };
+    send(outgoing, request, outcome);
+    return await outcome.promise;
   } catch (error) {
     outgoing.destroy();
     if (outgoing.reusedSocket && !request.signal.aborted) {
@@ -50,7 +47,6 @@ export async function nodeExchange(endpoint: Endpoint, request: HttpRequest): Pr
 }
 
 function optionsOf(endpoint: Endpoint, request: HttpRequest, agent: Agent): RequestOptions {
-  const url = new URL(endpoint.base + request.target);
   const { host, port } = endpoint.server;
   return {
     agent,
@@ -59,13 +55,13 @@ function optionsOf(endpoint: Endpoint, request: HttpRequest, agent: Agent): Requ
     port,
     // The certificate is checked against this name, or else against the address.
     servername: isName(host) ? host : "",
-    path: url.pathname + url.search,
-    headers: { ...request.headers, host: url.host },
+    path: endpoint.path + request.target,
+    headers: { ...request.headers, host: endpoint.authority },
   };
 }
 
-function send(outgoing: ClientRequest, request: HttpRequest): Promise<IncomingMessage> {
-  outgoing.once("socket", (socket) => {
+function send(outgoing: ClientRequest, request: HttpRequest, outcome: Outcome): void {
+  outgoing.on("socket", (socket) => {
     if (request.isBackground) {
       socket.unref();
     }
@@ -75,11 +71,45 @@ function send(outgoing: ClientRequest, request: HttpRequest): Promise<IncomingMe
     }
   });
 
-  return new Promise((resolve, reject) => {
-    outgoing.on("response", resolve).on("error", reject);
-    outgoing.on("close", () => reject(new Error("the connection was closed")));
-    outgoing.end(request.body);
+  let hasResponded = false;
+  outgoing.on("response", (incoming) => {
+    hasResponded = true;
+    receive(incoming, request, outcome);
   });
+  outgoing.on("close", () => {
+    if (!hasResponded) {
+      outcome.reject(new Error("the connection was closed"));
+    }
+  });
+  outgoing.on("error", outcome.reject);
+  outgoing.end(request.body);
+}
+
+/** Must be called in the response's event, because a tracing library's listener may already have started its flow. */
+function receive(incoming: IncomingMessage, request: HttpRequest, outcome: Outcome): void {
+  const status = incoming.statusCode ?? 0;
+  const headers = new NodeHeaders(incoming.headers);
+  const buffer = new BodyBuffer(status, request.maxBytes);
+
+  const finish = (): void => {
+    try {
+      outcome.resolve({ status, headers, body: buffer.bytes() });
+    } catch (error) {
+      outcome.reject(error);
+    }
+  };
+  incoming.on("end", finish).on("error", outcome.reject);
+  incoming.on("data", (chunk) => {
+    if (!buffer.add(chunk)) {
+      finish();
+      incoming.destroy();
+    }
+  });
+
+  if (request.onConnection !== undefined) {
+    reportConnection(request, incoming.socket);
+  }
+  request.onHead?.(status, headers);
 }
 
 /** Limits the time for connecting, until the returned function is called. */
@@ -93,12 +123,29 @@ function watchConnect(outgoing: ClientRequest, request: HttpRequest): () => void
   return () => clearTimeout(timer);
 }
 
-function headersOf(incoming: IncomingMessage): Headers {
-  const headers = new Headers();
-  for (const [name, value] of Object.entries(incoming.headers)) {
-    headers.set(name, String(value));
+/** Tells a request about its socket, unless that has no TCP connection. */
+function reportConnection(request: HttpRequest, socket: Socket | null): void {
+  const { remoteAddress, remotePort, localPort } = socket ?? {};
+  if (remoteAddress !== undefined && remotePort !== undefined && localPort !== undefined) {
+    request.onConnection?.({ remoteAddress, remotePort, localPort });
   }
-  return headers;
+}
+
+/** Stands in for Headers, whose first use loads all of fetch. */
+class NodeHeaders implements ResponseHeaders {
+  readonly #values: IncomingHttpHeaders;
+
+  constructor(values: IncomingHttpHeaders) {
+    this.#values = values;
+  }
+
+  get(name: string): string | null {
+    return this.#values[name]?.toString() ?? null;
+  }
+
+  has(name: string): boolean {
+    return this.#values[name] !== undefined;
+  }
 }
 
 /** What has ended one connection while it was unused, such as a proxy's timeout, has probably ended the others. */

@@ -4,7 +4,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import dns from "node:dns";
 import { isUnreachable } from "../failure.js";
-import type { Connection, HttpRequest, HttpResponse } from "../http/exchange.js";
+import type { Connection, HttpRequest, HttpResponse, ResponseHeaders } from "../http/exchange.js";
 import type { Network } from "../http/network.js";
 import type { IpAddress } from "../request.js";
 import { ResponseTimeout } from "../timeout.js";
@@ -125,7 +125,7 @@ export class RouteDriver {
   }
 
   /** Notes the beginning of a response of any status. */
-  noteResponse(route: Route, headers: Headers): void {
+  noteResponse(route: Route, headers: ResponseHeaders): void {
     this.#table.noteResponse(route, signalsOf(headers), performance.now());
     this.#schedule();
   }
@@ -222,7 +222,7 @@ export class RouteDriver {
   async #probe(probe: Probe): Promise<boolean> {
     const { route, member } = probe;
     const headers = { ...this.#config.probeHeaders, ...(member && { "waggle-challenge": member.challenge }) };
-    const request = { target: PROBE_PATH, headers, isAnonymous: true };
+    const request = { target: PROBE_PATH, headers };
     const answer = await this.#send(route, request).then(answerOf, () => undefined);
 
     const hasAnswered = this.#table.endProbe(probe, answer, performance.now());
@@ -275,10 +275,7 @@ export class RouteDriver {
     this.#poll();
   }
 
-  async #send(
-    route: Route,
-    request: Pick<HttpRequest, "target" | "headers" | "isAnonymous" | "onConnection">,
-  ): Promise<HttpResponse> {
+  async #send(route: Route, request: Pick<HttpRequest, "target" | "headers" | "onConnection">): Promise<HttpResponse> {
     const attempt = new AbortController();
     const timeout = new ResponseTimeout(() => attempt.abort(), PROBE_TIMEOUT_MS).unref();
     const stopListening = onAbort(this.#config.closed, () => attempt.abort());
@@ -293,7 +290,7 @@ export class RouteDriver {
   }
 }
 
-function signalsOf(headers: Headers): Signals {
+function signalsOf(headers: ResponseHeaders): Signals {
   return {
     version: headers.get("waggle-brokers") ?? undefined,
     receiver: headers.get("waggle-peer-receiver") ?? undefined,

@@ -25,7 +25,10 @@ export interface Endpoint {
   readonly server: Server;
   /** The IP address to connect to. Without one, the host is resolved as usual. */
   readonly dial: string | undefined;
-  readonly hasPath: boolean;
+  /** The Host header of requests. */
+  readonly authority: string;
+  /** The path of `base`, or "". */
+  readonly path: string;
   /** Set if `base` may be the beginning of a password, which a comma has divided. */
   readonly isSecret: boolean;
   /** The URL's user name and password for basic authentication, or "". */
@@ -48,7 +51,8 @@ export function resolvedEndpoint(parent: Endpoint, address: string): Endpoint {
 /** Returns the endpoint of a broker's advertised URL, which `source` has listed with its own scheme. */
 export function learnedEndpoint(source: Endpoint, advertised: string): Endpoint {
   const { scheme, configuredHost } = source;
-  const server = serverOf(new URL(advertised));
+  const url = new URL(advertised);
+  const server = serverOf(url);
   const endpoint: Endpoint = {
     kind: "learned",
     url: advertised,
@@ -56,7 +60,8 @@ export function learnedEndpoint(source: Endpoint, advertised: string): Endpoint 
     scheme,
     server,
     dial: undefined,
-    hasPath: false,
+    authority: url.host,
+    path: "",
     isSecret: false,
     basicCredentials: "",
     configuredHost,
@@ -68,7 +73,8 @@ export function learnedEndpoint(source: Endpoint, advertised: string): Endpoint 
   }
 
   const base = `https://${configuredHost}:${server.port}`;
-  return { ...endpoint, base, server: { host: configuredHost, port: server.port }, dial: server.host };
+  const authority = new URL(base).host;
+  return { ...endpoint, base, authority, server: { host: configuredHost, port: server.port }, dial: server.host };
 }
 
 /** Returns the host, without brackets, and the port of a URL. */
@@ -99,7 +105,8 @@ function configured(text: string, alias: string | undefined): Endpoint {
     scheme: url.protocol === "https:" ? "https" : "http",
     server,
     dial: undefined,
-    hasPath: path !== "",
+    authority: url.host,
+    path,
     isSecret: alias !== undefined,
     basicCredentials: btoa(bytes),
     configuredHost: server.host,

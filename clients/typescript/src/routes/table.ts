@@ -381,7 +381,7 @@ export class RouteTable {
 
   /** Returns the routes that may be asked for the list. A broker that is down may still know the others. */
   #listSources(now: number): Route[] {
-    const mayBeDirect = ({ endpoint }: Route): boolean => this.#discovers && !endpoint.hasPath && !endpoint.isSecret;
+    const mayBeDirect = ({ endpoint }: Route): boolean => this.#discovers && !endpoint.path && !endpoint.isSecret;
     const sources = this.routes.filter((route) => mayBeDirect(route) && route.isTrusted(now) && route.isResponding);
 
     const isBest = (route: Route): boolean => route.isUp(now) && route.advertised !== undefined;

@@ -1,3 +1,4 @@
+import type { ResponseHeaders } from "../http/exchange.js";
 import { onAbort } from "../wait.js";
 
 const HEADER = "waggle-filter-version";
@@ -14,7 +15,7 @@ export class FilterHint {
   }
 
   /** Takes in the headers of a response to a pop. */
-  inspect(headers: Headers): void {
+  inspect(headers: ResponseHeaders): void {
     const version = headers.get(HEADER) ?? "";
     if (version !== this.version) {
       this.version = version;

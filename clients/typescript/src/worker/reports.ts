@@ -1,5 +1,7 @@
 // The results and progress that handlers report.
+
 import { TooLargeError } from "../errors.js";
+import type { ResponseHeaders } from "../http/exchange.js";
 import { RawJson, stringifyJson } from "../json.js";
 import { printable } from "../refusal.js";
 import type { Logger } from "./log.js";
@@ -33,7 +35,7 @@ export class DropLog {
   }
 
   /** Looks for a broker's warning in the headers of a response. */
-  inspect(headers: Headers): void {
+  inspect(headers: ResponseHeaders): void {
     const warning = headers.get("waggle-warning");
     for (const kind of this.#unlogged) {
       if (warning?.includes(`"${kind}"`)) {
