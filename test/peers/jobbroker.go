@@ -101,11 +101,11 @@ func (b *brokerProcess) awaitMesh(ctx context.Context, size int) error {
 
 // checkMesh returns an error unless the broker is ready and sees size live members, including itself.
 func checkMesh(ctx context.Context, c *client.Client, size int) error {
-	if err := c.Ready(ctx); err != nil {
+	if err := c.Admin().Ready(ctx); err != nil {
 		return err
 	}
 
-	_, members, err := c.MeshMembers(ctx)
+	_, members, err := c.Admin().MeshMembers(ctx)
 	if err != nil {
 		return err
 	}

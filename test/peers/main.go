@@ -26,6 +26,7 @@ type options struct {
 	ordinary  ordinaryOptions
 	snapshot  snapshotOptions
 	steps     stepOptions
+	tasks     taskOptions
 }
 
 func main() {
@@ -41,6 +42,7 @@ func main() {
 	o.ordinary.register(flag.CommandLine)
 	o.snapshot.register(flag.CommandLine)
 	o.steps.register(flag.CommandLine)
+	o.tasks.register(flag.CommandLine)
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -62,6 +64,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.steps.enabled {
 		return runSteps(ctx, o)
+	}
+	if o.tasks.scenarios != "" {
+		return runTasks(ctx, o)
 	}
 	if o.kafkaWake {
 		return runKafkaWake(ctx, o)

@@ -26,8 +26,7 @@ type ordinaryOptions struct {
 
 func (o *ordinaryOptions) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.scenarios, "ordinary", "",
-		"run ordinary load on waggle and river instead of the message workloads; "+ordinarySyntax+
-			"; -systems waggle-ts,bullmq compares the TypeScript SDK with BullMQ")
+		"run ordinary load on waggle and river instead of the message workloads; "+ordinarySyntax)
 	flags.DurationVar(&o.delay, "delay", time.Millisecond, "with -ordinary: delay to PostgreSQL in each direction")
 	flags.DurationVar(&o.duration, "duration", 10*time.Second, "with -ordinary or -snapshot: length of a measurement")
 	flags.DurationVar(&o.quiet, "quiet", 2*time.Minute, "with -ordinary: time without jobs before a burst")
@@ -114,10 +113,9 @@ func selectOrdinaryCases(o options) ([]*ordinaryCase, error) {
 	if o.only != "" {
 		systems = strings.Split(o.only, ",")
 	}
-	known := slices.Concat(ordinarySystems, nodeSystems)
 	for _, system := range systems {
-		if !slices.Contains(known, system) {
-			return nil, fmt.Errorf("unknown system %q; ordinary load runs on %v", system, known)
+		if !slices.Contains(ordinarySystems, system) {
+			return nil, fmt.Errorf("unknown system %q; ordinary load runs on %v", system, ordinarySystems)
 		}
 	}
 
@@ -197,9 +195,6 @@ func (c *ordinaryCase) measure(
 	run.jobs = jobRun{postgres: server}
 	run.jobs.options = jobOptions{handlers: c.scenario.workers * ordinaryHandlers, keys: ordinaryKeys}
 
-	if slices.Contains(nodeSystems, c.system) {
-		return run.measureOnNode(ctx, c.system, o.waggle, url)
-	}
 	if c.system == jobsOnRiver {
 		pool, err := pgxpool.New(ctx, fmt.Sprintf("%s&pool_max_conns=%d", url, ordinaryRiverConnections))
 		if err != nil {

@@ -30,8 +30,6 @@ type ordinaryResult struct {
 	RateToRiver     *ratio `json:"rateToRiver,omitempty"`
 	RateToOneBroker *ratio `json:"rateToOneBroker,omitempty"`
 	CPUToRiver      *ratio `json:"cpuToRiver,omitempty"`
-	// ToBullMQ is set only for waggle-ts.
-	ToBullMQ *bullMQRatios `json:"toBullMQ,omitempty"`
 }
 
 // ordinaryFigure reads one figure of a sample.
@@ -63,7 +61,6 @@ func summarizeOrdinary(cases []*ordinaryCase) []ordinaryResult {
 			Trips:       c.medianOf(func(s ordinarySample) float64 { return s.perJob(float64(s.wire.Trips)) }),
 			Statements:  c.medianOf(func(s ordinarySample) float64 { return s.perJob(float64(s.wire.Statements)) }),
 			CPUToRiver:  c.ratioTo(cases, jobsOnRiver, ordinarySample.cpuPerJob),
-			ToBullMQ:    c.ratiosToBullMQ(cases),
 		}
 
 		if c.scenario.rate > 0 {
@@ -113,5 +110,5 @@ func ordinaryTable(results []ordinaryResult) string {
 			r.CPU, r.CPUToRiver, r.ClientCPU, r.BrokerCPU, r.PostgresCPU, r.Trips, r.Statements)
 		fmt.Fprintf(&table, "| %.1f | %v |\n", r.FirstP99, r.FirstP99ToRiver)
 	}
-	return table.String() + bullMQTable(results)
+	return table.String()
 }

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -15,9 +12,8 @@ import (
 
 // redisStreams is a stream with a consumer group, each write flushed to the disk.
 type redisStreams struct {
-	command *exec.Cmd
-	client  *redis.Client
-	topics  atomic.Int64
+	*redisServer
+	topics atomic.Int64
 }
 
 func (r *redisStreams) name() string { return "redis-streams" }
@@ -25,41 +21,10 @@ func (r *redisStreams) settings() string {
 	return fmt.Sprintf("appendfsync always; XADD, and XACK with XDEL, in pipelines; XREADGROUP with count %d and no polling delay, since a delay does not lower its cost", fetch)
 }
 
-func (r *redisStreams) start(ctx context.Context, folder string) error {
-	program, err := find("redis-server")
-	if err != nil {
-		return err
-	}
-	port, err := freePort()
-	if err != nil {
-		return err
-	}
-	data := filepath.Join(folder, fmt.Sprintf("redis%d", port))
-	if err := os.Mkdir(data, 0o755); err != nil {
-		return err
-	}
-	r.command = exec.Command(program, "--port", fmt.Sprint(port), "--bind", "127.0.0.1", "--dir", data, "--appendonly", "yes",
-		"--appendfsync", "always", "--save", "")
-	if err := r.command.Start(); err != nil {
-		return err
-	}
-	r.client = redis.NewClient(&redis.Options{Addr: fmt.Sprintf("127.0.0.1:%d", port), PoolSize: 128, ReadTimeout: 10 * time.Second})
-	for range 100 {
-		if err = r.client.Ping(ctx).Err(); err == nil {
-			return nil
-		}
-		sleep(ctx, 50*time.Millisecond)
-	}
+func (r *redisStreams) start(ctx context.Context, folder string) (err error) {
+	r.redisServer, err = startRedis(ctx, folder)
 	return err
 }
-
-func (r *redisStreams) stop() {
-	_ = r.client.Close()
-	_ = r.command.Process.Kill()
-	_ = r.command.Wait()
-}
-
-func (r *redisStreams) pids() []int { return []int{r.command.Process.Pid} }
 
 func (r *redisStreams) consumers(w work) int {
 	switch {

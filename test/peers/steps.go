@@ -6,11 +6,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 )
 
-// stepsPerJob is the number of steps in the handlers of python/on_*.py.
+// stepsPerJob is the number of steps in the handlers of python/steps/on_*.py.
 const stepsPerJob = 3
 
 // stepOptions are the flags of the benchmark of steps.
@@ -28,7 +26,7 @@ func (o *stepOptions) register(flags *flag.FlagSet) {
 	flags.IntVar(&o.handlers, "step-handlers", 16, "with -steps: number of concurrent handlers in each process")
 }
 
-// stepSystem is a system that stores steps. Its sender and its worker are in python/on_NAME.py.
+// stepSystem is a system that stores steps. Its sender and its worker are in python/steps/on_NAME.py.
 type stepSystem struct {
 	name string
 	// completed and steps are queries that count the completed jobs and the stored steps.
@@ -37,10 +35,9 @@ type stepSystem struct {
 
 var stepSystems = []stepSystem{
 	{
-		name: jobsOnWaggle,
-		completed: `select (select coalesce(sum(committed + 1), 0) from waggle.cursor)
-			- (select count(*) from waggle.open_message) - (select count(*) from waggle.dead_letter)`,
-		steps: `select count(*) from waggle.job_step`,
+		name:      jobsOnWaggle,
+		completed: waggleCompleted,
+		steps:     `select count(*) from waggle.job_step`,
 	},
 	{
 		name:      "dbos",
@@ -84,31 +81,19 @@ func selectStepCases(o options) ([]*stepCase, error) {
 		return nil, errors.New("-rounds, -step-jobs, -step-workers and -step-handlers must be at least 1")
 	}
 
-	var names []string
-	for _, system := range stepSystems {
-		names = append(names, system.name)
-	}
-
-	selected := names
-	if o.only != "" {
-		selected = strings.Split(o.only, ",")
-	}
-	for _, name := range selected {
-		if !slices.Contains(names, name) {
-			return nil, fmt.Errorf("unknown system %q; -steps runs on %v", name, names)
-		}
+	systems, err := selectByName("system", o.only, stepSystems, func(s stepSystem) string { return s.name })
+	if err != nil {
+		return nil, err
 	}
 
 	var cases []*stepCase
-	for _, system := range stepSystems {
-		if slices.Contains(selected, system.name) {
-			cases = append(cases, &stepCase{system: system})
-		}
+	for _, system := range systems {
+		cases = append(cases, &stepCase{system: system})
 	}
 	return cases, nil
 }
 
-// measureStepCases lets the systems take turns on one PostgreSQL server. Each round begins with another system.
+// measureStepCases lets the systems take turns on one PostgreSQL server.
 func measureStepCases(ctx context.Context, o options, cases []*stepCase) error {
 	if err := installPythonPackages(ctx); err != nil {
 		return err
@@ -120,31 +105,21 @@ func measureStepCases(ctx context.Context, o options, cases []*stepCase) error {
 	}
 	defer server.stop()
 
-	for round := range o.rounds {
-		for turn := range cases {
-			c := cases[(round+turn)%len(cases)]
-			if err := c.measure(ctx, o, server); err != nil {
-				return fmt.Errorf("%s: %w", c.system.name, err)
-			}
-			fmt.Fprintf(os.Stderr, "round %d, %-6s cold %v; warm %v\n",
-				round+1, c.system.name, c.cold[round], c.warm[round])
+	for round, c := range turns(o.rounds, cases) {
+		if err := c.measure(ctx, o, server); err != nil {
+			return fmt.Errorf("%s: %w", c.system.name, err)
 		}
+		fmt.Fprintf(os.Stderr, "round %d, %-6s cold %v; warm %v\n",
+			round+1, c.system.name, c.cold[round], c.warm[round])
 	}
 	return nil
 }
 
 // measure adds a cold and a warm sample.
 func (c *stepCase) measure(ctx context.Context, o options, server *postgres) error {
-	pool, err := server.database(ctx, jobDatabase)
-	if err != nil {
-		return err
-	}
-	defer server.drop(jobDatabase)
-	defer pool.Close()
-
-	run := &stepRun{system: c.system, options: o.steps, postgres: server, pool: pool}
+	run := &stepRun{system: c.system, options: o.steps}
 	defer run.stop()
-	if err := run.start(ctx, o.waggle); err != nil {
+	if err := run.start(ctx, o.waggle, server); err != nil {
 		return fmt.Errorf("start: %w", err)
 	}
 

@@ -3,18 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
+	"os/exec"
+	"strconv"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-const (
-	// stepSettling lets workers that have just started find their queue.
-	stepSettling = 1500 * time.Millisecond
-	// completionPoll is the interval of the queries that wait for the last completions.
-	completionPoll = 5 * time.Millisecond
-)
+// stepSettling lets workers that have just started find their queue.
+const stepSettling = 1500 * time.Millisecond
 
 // stepSample is the outcome of one measurement.
 type stepSample struct {
@@ -37,61 +32,78 @@ func (s stepSample) String() string {
 
 // stepRun is one system in a new database, with a sender and workers.
 type stepRun struct {
-	system   stepSystem
-	options  stepOptions
-	postgres *postgres
-	pool     *pgxpool.Pool
+	system  stepSystem
+	options stepOptions
 
-	brokers []*brokerProcess
-	clients *pythonClients
+	backend *backend
+	// clients run python/steps/main.py. Each line of theirs reports a process that is ready, or a job.
+	clients *clientProcesses
 	// submitted counts the jobs of all measurements so far.
 	submitted int
 }
 
-func (r *stepRun) start(ctx context.Context, program string) (err error) {
-	// SQLAlchemy does not know the scheme postgres.
-	url := strings.Replace(r.postgres.url(jobDatabase), "postgres:", "postgresql:", 1)
+// start prepares the system's database, and returns when all processes are ready.
+func (r *stepRun) start(ctx context.Context, program string, server *postgres) (err error) {
+	kind := onPostgres
 	if r.system.name == jobsOnWaggle {
-		r.brokers, err = startBrokers(ctx, program, url, 1)
-		if err != nil {
-			return err
-		}
-		url = "http://" + r.brokers[0].address
+		kind = onBroker
 	}
-
-	r.clients, err = startPythonClients(ctx, r.system.name, url, r.options)
+	r.backend, err = startBackend(ctx, kind, program, server)
 	if err != nil {
 		return err
 	}
+
+	if err := r.command("prepare").Run(); err != nil {
+		return fmt.Errorf("prepare the database: %w", err)
+	}
+
+	var commands []*exec.Cmd
+	for range r.options.workers {
+		commands = append(commands, r.command("worker"))
+	}
+	r.clients, err = startClients(r.command("sender"), commands...)
+	if err != nil {
+		return err
+	}
+	if err := r.clients.skipLines(ctx, r.options.workers+1); err != nil {
+		return err
+	}
+
 	time.Sleep(stepSettling)
 	return nil
 }
 
+func (r *stepRun) command(role string) *exec.Cmd {
+	handlers := strconv.Itoa(r.options.handlers)
+	return clientCommand("python/steps", pythonProgram, "main.py", r.system.name, role, r.backend.url, handlers)
+}
+
 func (r *stepRun) stop() {
-	if r.clients != nil {
-		r.clients.stop()
-	}
-	stopBrokers(r.brokers)
+	r.clients.stop()
+	r.backend.stop()
 }
 
 // measure submits jobs to the running workers. It fails unless each is completed with all its steps stored.
 func (r *stepRun) measure(ctx context.Context) (stepSample, error) {
-	before := r.cpuTimes()
+	before := r.backend.cpuTimes(r.clients)
 	start := time.Now()
 
 	r.submitted += r.options.size
-	if err := r.clients.run(ctx, r.options.size); err != nil {
+	if err := r.clients.write(r.options.size); err != nil {
 		return stepSample{}, err
 	}
-	if err := r.awaitCompletions(ctx); err != nil {
+	if err := r.clients.skipLines(ctx, r.options.size); err != nil {
+		return stepSample{}, err
+	}
+	if err := awaitCount(ctx, "completed jobs", r.submitted, r.completed); err != nil {
 		return stepSample{}, err
 	}
 
 	sample := stepSample{jobs: r.options.size, elapsed: time.Since(start)}
-	sample.cpu = r.cpuTimes().minus(before)
+	sample.cpu = r.backend.cpuTimes(r.clients).minus(before)
 
-	var steps int
-	if err := r.pool.QueryRow(ctx, r.system.steps).Scan(&steps); err != nil {
+	steps, err := r.backend.count(ctx, r.system.steps)
+	if err != nil {
 		return stepSample{}, fmt.Errorf("count steps: %w", err)
 	}
 	if steps != stepsPerJob*r.submitted {
@@ -100,33 +112,6 @@ func (r *stepRun) measure(ctx context.Context) (stepSample, error) {
 	return sample, nil
 }
 
-// awaitCompletions runs only once all handlers have returned, so that its queries take no time from them.
-func (r *stepRun) awaitCompletions(ctx context.Context) error {
-	deadline := time.Now().Add(stallTimeout)
-	for {
-		var completed int
-		if err := r.pool.QueryRow(ctx, r.system.completed).Scan(&completed); err != nil {
-			return fmt.Errorf("count completed jobs: %w", err)
-		}
-		if completed == r.submitted {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("the database shows %d of %d jobs as completed", completed, r.submitted)
-		}
-		time.Sleep(completionPoll)
-	}
-}
-
-func (r *stepRun) cpuTimes() cpuTimes {
-	var brokers []int
-	for _, broker := range r.brokers {
-		brokers = append(brokers, broker.command.Process.Pid)
-	}
-
-	return cpuTimes{
-		client:   processesTime(r.clients.pids()),
-		brokers:  processesTime(brokers),
-		postgres: processesTime([]int{r.postgres.pid}),
-	}
+func (r *stepRun) completed(ctx context.Context) (int, error) {
+	return r.backend.count(ctx, r.system.completed)
 }

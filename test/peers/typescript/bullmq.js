@@ -1,68 +1,28 @@
-// BullMQ on PostgreSQL, set up as https://docs.bullmq.io/guide/postgresql describes. It has no ordering by key.
-//
-// Completed jobs are kept, as by default, because the audit counts them. No system deletes jobs during a measurement.
-import { createPostgresBackend, runMigrations, withBackend } from "bullmq";
-import pg from "pg";
+// An empty task on BullMQ with Redis.
+import { Queue, Worker } from "bullmq";
+import { Redis } from "ioredis";
+import { record } from "./starts.js";
 
-const { Queue, Worker } = withBackend(createPostgresBackend);
+const QUEUE = "bench";
+const TASK = "empty";
 
-/** As many as River gets. */
-const QUERY_CONNECTIONS = 24;
-
-/**
- * Returns a pool for all queues and workers, since a pool each would exceed max_connections. As with BullMQ's own
- * pools, LISTEN has separate connections. Otherwise starting workers would take away those that are warmed up.
- */
-function sharedPool(connectionString, listeners) {
-  const config = { connectionString, options: "-c search_path=bullmq", idleTimeoutMillis: 0, keepAlive: true };
-  const queries = new pg.Pool({ ...config, max: QUERY_CONNECTIONS });
-
-  const pool = new pg.Pool({ ...config, max: listeners + 1 });
-  pool.query = queries.query.bind(queries);
-  return pool.setMaxListeners(0);
+function open(url) {
+  return new Redis(url, { maxRetriesPerRequest: null });
 }
 
-/** Returns the system for main.js. */
-export async function connect({ urls, queues, workers }) {
-  const connection = sharedPool(urls[0], queues.length * workers);
-  const migrator = await connection.connect();
-  await runMigrations(migrator);
-  migrator.release();
-
-  const producers = new Map(queues.map((name) => [name, new Queue(name, { connection })]));
-  const started = [];
-  let isWarmingUp = true;
-
-  // This gives the planner the statistics that autovacuum would provide on a database that has run for longer.
-  const analyze = () => connection.query("vacuum analyze job, event, meta");
+/** Returns the sender for main.js. */
+export async function connect(url) {
+  const queue = new Queue(QUEUE, { connection: open(url), defaultJobOptions: { removeOnComplete: true } });
+  await queue.waitUntilReady();
 
   return {
-    send(_producer, name, items) {
-      const queue = producers.get(name);
-      if (items.length === 1) {
-        return queue.add("job", items[0].data);
-      }
-      return queue.addBulk(items.map(({ data }) => ({ name: "job", data })));
-    },
-
-    prepare: analyze,
-
-    work(concurrency, handle) {
-      for (const name of queues) {
-        for (let i = 0; i < workers; i++) {
-          started.push(new Worker(name, handle, { connection, concurrency }).on("error", console.error));
-        }
-      }
-    },
-
-    async stop() {
-      await Promise.all(started.splice(0).map((worker) => worker.close()));
-
-      // The planner would otherwise take the jobs of the warm-up for waiting ones.
-      if (isWarmingUp) {
-        isWarmingUp = false;
-        await analyze();
-      }
-    },
+    submit: (job) => queue.add(TASK, { job }),
+    submitMany: (jobs) => queue.addBulk(jobs.map((job) => ({ name: TASK, data: { job } }))),
   };
+}
+
+/** Runs jobs until the process is ended. */
+export function work(url, concurrency) {
+  const worker = new Worker(QUEUE, async ({ data }) => record(data.job), { connection: open(url), concurrency });
+  worker.on("error", console.error);
 }

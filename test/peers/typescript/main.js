@@ -1,49 +1,61 @@
-// Runs the producers and workers of one system for ../ordinarynode.go. Its argument is the setup as JSON.
+// One process of the benchmark of tasks: `main.js MODULE sender` or `main.js MODULE worker HANDLERS`.
 //
-// It reads commands from standard input and writes events to standard output, one JSON object a line. The harness plans
-// the sends and is the handler of every job. Any failure ends the process.
+// A sender writes an empty line once it is ready. It then reads orders, and writes a receipt for each; see
+// ../taskrun.go. A worker reports through starts.js. The variable BENCH_URL has the address of the server.
+//
+// A system's module has `work`, and `connect`, which returns the functions `submit` and `submitMany`.
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { now } from "./starts.js";
 
-const setup = JSON.parse(process.argv[2]);
-const { connect } = await import(`./${setup.system}.js`);
-const system = await connect(setup);
+/** The number of jobs in a call of submitMany. */
+const BATCH = 100;
 
-/** Ends each running handler, by the number of its call. */
-const running = new Map();
-let calls = 0;
-
-function emit(event) {
-  process.stdout.write(`${JSON.stringify(event)}\n`);
-}
-
-function handle({ data }) {
-  const id = ++calls;
-  emit({ id, job: data });
-  return new Promise((resolve) => running.set(id, resolve));
-}
-
-async function execute(command) {
-  switch (command.verb) {
-    case "finish":
-      running.get(command.id)();
-      running.delete(command.id);
-      return;
-    case "send":
-      await system.send(command.producer, command.queue, command.items);
-      break;
-    case "prepare":
-      await system.prepare();
-      break;
-    case "work":
-      await system.work(command.concurrency, handle);
-      break;
-    case "stop":
-      await system.stop();
-      break;
+/** Runs the order one batch at a time. */
+async function submitInBulk(sender, { first, count }) {
+  for (let done = 0; done < count; done += BATCH) {
+    const length = Math.min(BATCH, count - done);
+    await sender.submitMany(Array.from({ length }, (_, index) => first + done + index));
   }
-  emit({ id: command.id });
 }
 
-createInterface(process.stdin)
-  .on("line", (line) => void execute(JSON.parse(line)))
-  .on("close", () => process.exit());
+/** Runs the order in concurrent loops. If it has an interval, returns the time at which each submit began. */
+async function submitSingly(sender, { first, count, submitters, intervalNanos }) {
+  const start = now();
+  const submits = [];
+
+  async function submitShare(submitter) {
+    for (let index = submitter; index < count; index += submitters) {
+      if (intervalNanos > 0) {
+        await sleep(Math.max(start + index * intervalNanos - now(), 0) / 1e6);
+        submits.push(now());
+      }
+      await sender.submit(first + index);
+    }
+  }
+
+  await Promise.all(Array.from({ length: submitters }, (_, submitter) => submitShare(submitter)));
+  return submits;
+}
+
+/** Runs orders until the input ends. */
+async function send(sender) {
+  console.log();
+  for await (const line of createInterface(process.stdin)) {
+    const order = JSON.parse(line);
+    const submit = order.mode === "bulk" ? submitInBulk : submitSingly;
+
+    const start = now();
+    const submitNanos = await submit(sender, order);
+    console.log(JSON.stringify({ elapsedNanos: now() - start, submitNanos }));
+  }
+  process.exit();
+}
+
+const [module, role, handlers] = process.argv.slice(2);
+const system = await import(`./${module}.js`);
+if (role === "worker") {
+  await system.work(process.env.BENCH_URL, Number(handlers));
+} else {
+  await send(await system.connect(process.env.BENCH_URL));
+}

@@ -1,4 +1,4 @@
-"""One process of the benchmark of steps: `main.py SYSTEM ROLE URL HANDLERS`. See ../steps.go.
+"""One process of the benchmark of steps: `main.py SYSTEM ROLE URL HANDLERS`. See ../../steps.go.
 
 The role `prepare` creates the schema and the queue, and exits. The others write a line feed once they are ready.
 A `sender` then reads one number per line, and submits that many jobs. A `worker` writes a line feed for each job.
