@@ -5,6 +5,7 @@ WITH_BROKERS := $(CURDIR)/deploy/test/with-brokers.sh
 # The example in both languages, as a path from either client's folder.
 EXAMPLE      := ../../examples/polyglot
 CHECKOUT     := ../../examples/checkout
+BENCHMARK    := ../../test/featurebench/program
 
 .PHONY: client-tools check-clients fuzz-clients bench-clients
 
@@ -24,6 +25,9 @@ check-clients: client-tools ### Check the TypeScript client with tsc and Biome, 
 	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(CHECKOUT) && $(PYTHON_TOOLS)/ruff check $(CHECKOUT)
 	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(EXAMPLE) && $(PYTHON_TOOLS)/ruff check $(EXAMPLE) && \
 		MYPYPATH=src $(PYTHON_TOOLS)/mypy $(EXAMPLE)
+	cd clients/typescript && npx tsc --project $(BENCHMARK) && npx biome ci --error-on-warnings --config-path . $(BENCHMARK)/*.mts
+	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(BENCHMARK) && $(PYTHON_TOOLS)/ruff check $(BENCHMARK) && \
+		MYPYPATH=src $(PYTHON_TOOLS)/mypy $(BENCHMARK)
 
 FUZZSECONDS ?= 30
 
@@ -31,5 +35,8 @@ fuzz-clients: build postgres client-tools ### Fuzz each parser of these clients 
 	cd clients/typescript && WAGGLE_FUZZ_SECONDS=$(FUZZSECONDS) $(WITH_BROKERS) node --test --test-name-pattern fuzz test/*.test.js
 	cd clients/python && WAGGLE_FUZZ_SECONDS=$(FUZZSECONDS) $(WITH_BROKERS) $(PYTHON_TOOLS)/pytest -q -k fuzz
 
-bench-clients: postgres client-tools ### Benchmark the workers and producers of all three languages.
-	WAGGLE_TEST_CLIENTS=1 $(GO) test -C test -run xxx -bench . -benchtime 1x -timeout 30m ./clienttest
+bench-clients: build postgres client-tools ### Time each feature through Go, Python, TypeScript and the CLI. ONLY=kv selects rows.
+	@cd clients/typescript && npx tsc --project $(BENCHMARK)
+	@$(GO) build -C test -buildvcs=false -o ../bin/featurebench ./featurebench
+	@$(GO) build -C test -buildvcs=false -o ../bin/featurebench-program ./featurebench/program
+	@BROKER_COUNT=1 $(WITH_BROKERS) bin/featurebench -only '$(ONLY)' $(ARGS)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# with-brokers.sh COMMAND...: runs a command beside two temporary brokers from bin/waggle.
+# with-brokers.sh COMMAND...: runs a command beside two temporary brokers from bin/waggle, or as many as BROKER_COUNT says.
 #
 # The command gets their URLs in WAGGLE_TEST_BROKERS, separated by a comma, the URL of their database in
 # WAGGLE_TEST_BROKER_DATABASE, and the binary in WAGGLE_TEST_PROGRAM.
@@ -13,7 +13,7 @@ fi
 work=$(mktemp -d)
 chmod 755 "$work" # under root, PostgreSQL runs as another user
 mkfifo "$work/output"
-"$program" dev --brokers 2 --port 0 --data "$work/data" >"$work/output" &
+"$program" dev --brokers "${BROKER_COUNT:-2}" --port 0 --data "$work/data" >"$work/output" &
 dev=$!
 trap 'kill "$dev" && wait "$dev" || true; rm -rf "$work"' EXIT
 

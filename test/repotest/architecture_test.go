@@ -84,6 +84,8 @@ var mayImport = map[string][]string{
 	explorer: {"client", "internal/testkit", sqsFixture, "pg"},
 	// Its Go program uses only the SDK, as an application does.
 	"test/clienttest": {"client"},
+	// The benchmark uses only the SDK too.
+	"test/featurebench": {"client"},
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
 	"deploy/test/kafka":      nil,
