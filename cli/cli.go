@@ -123,8 +123,9 @@ func parse(s *Session) (command *kong.Context, code int) {
 		}
 	}()
 	environment := newEnvironment(s.Environ)
+	args := expandVersionFlag(s.Args)
 	parser, err := kong.New(
-		&CLI{},
+		commandTree(args),
 		kong.Name("waggle"),
 		kong.Description("A message broker on PostgreSQL. "+
 			"Every setting except --api-keys is available as a flag and as an environment variable. "+
@@ -139,7 +140,7 @@ func parse(s *Session) (command *kong.Context, code int) {
 	if err != nil {
 		return nil, report(s.Stderr, fmt.Errorf("build command line: %w", err))
 	}
-	command, errs := parseAll(parser, environment, expandVersionFlag(s.Args))
+	command, errs := parseAll(parser, environment, args)
 	if len(errs) > 0 && command != nil {
 		if serve, ok := command.Selected().Target.Addr().Interface().(*ServeCmd); ok {
 			errs = append(errs, serve.errorsBesides(environment.unread, s)...)
