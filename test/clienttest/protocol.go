@@ -25,9 +25,6 @@ type Options struct {
 	// RelayTo replaces plans: the handler reports Received, and sends the decoded payload to this queue with the job's
 	// transaction ID.
 	RelayTo string `json:"relayTo,omitempty"`
-	// Measure, if positive, turns off the events of single jobs and sends. A worker reports First, and Last after this
-	// many jobs.
-	Measure int `json:"measure,omitempty"`
 }
 
 // Worker holds the worker's options, under their TypeScript names.
@@ -215,7 +212,7 @@ const (
 // Kind says what an event reports.
 type Kind string
 
-// The kinds of events, with the fields that they have besides Kind, At and CPUMs.
+// The kinds of events, with the fields that they have besides Kind and At.
 const (
 	Started   Kind = "started"   // a handler began: ID, Key, Attempt
 	Cancelled Kind = "cancelled" // it noticed a cancellation: ID, and Error for a lost lease or a cancelled job
@@ -226,11 +223,9 @@ const (
 	Failed    Kind = "failed"    // a send or transaction failed: ID or Key, Error
 	Loaded    Kind = "loaded"    // all senders of a load have ended
 	TokenRead Kind = "tokenRead" // the client asked for a token
-	First     Kind = "first"     // a measured worker started its first job, or a load began
-	Last      Kind = "last"      // a measured worker finished its last job
 	Used      Kind = "used"      // the steps of a feature succeeded
 	Decided   Kind = "decided"   // a tested handler ended: the ack's status as ID, and the delay it chose as N, in ms
-	Stopped   Kind = "stopped"   // the worker ended: N handler calls if measured, and Error if it was refused
+	Stopped   Kind = "stopped"   // the worker ended: Error if it was refused
 
 	Answered   Kind = "answered"   // a call on a handle returned: Handle, State, Result, Progress, Outcomes
 	Progressed Kind = "progressed" // a wait saw new progress: Handle, Progress
@@ -242,8 +237,6 @@ type Event struct {
 	Kind Kind `json:"kind"`
 	// At is the time in Unix milliseconds.
 	At float64 `json:"at"`
-	// CPUMs is the processor time that the process has used.
-	CPUMs float64 `json:"cpuMs"`
 	// ID is the transaction ID.
 	ID string `json:"id,omitempty"`
 	// Key is the message key.

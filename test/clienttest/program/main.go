@@ -28,8 +28,6 @@ type program struct {
 	// released is closed by the first release command.
 	released  chan struct{}
 	loadEnded atomic.Bool
-	// started and ended count the handler calls of a measured worker.
-	started, ended atomic.Int64
 
 	mu   sync.Mutex // guards runs
 	runs map[string]int
@@ -73,7 +71,7 @@ func run() error {
 		return nil
 	}
 	err = p.work(ctx)
-	report(clienttest.Event{Kind: clienttest.Stopped, N: int(p.started.Load()), Error: errorName(err)})
+	report(clienttest.Event{Kind: clienttest.Stopped, Error: errorName(err)})
 	return err
 }
 
@@ -115,11 +113,6 @@ func (p *program) readToken(context.Context) (string, error) {
 }
 
 func report(event clienttest.Event) {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		log.Fatal(err)
-	}
-	event.CPUMs = float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e6
 	event.At = float64(time.Now().UnixMicro()) / 1e3
 
 	// The encoder makes one write, and a file serializes its writes.

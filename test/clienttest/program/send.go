@@ -45,8 +45,6 @@ func (p *program) send(ctx context.Context, m clienttest.Message) {
 }
 
 func (p *program) load(ctx context.Context, load clienttest.Load) {
-	report(clienttest.Event{Kind: clienttest.First})
-
 	var senders sync.WaitGroup
 	for i := range load.Senders {
 		senders.Go(func() { p.sendNumbers(ctx, "k"+strconv.Itoa(i), load) })
@@ -69,9 +67,7 @@ func (p *program) sendNumbers(ctx context.Context, key string, load clienttest.L
 			report(clienttest.Event{Kind: clienttest.Failed, Key: key, Error: errorName(err)})
 			return
 		}
-		if p.Measure == 0 {
-			report(clienttest.Event{Kind: clienttest.Sent, Key: key, N: n, TookMs: time.Since(began).Seconds() * 1e3})
-		}
+		report(clienttest.Event{Kind: clienttest.Sent, Key: key, N: n, TookMs: time.Since(began).Seconds() * 1e3})
 		time.Sleep(milliseconds(load.IntervalMs))
 	}
 }

@@ -52,11 +52,8 @@ func (p *program) work(ctx context.Context) error {
 	}
 
 	handler := worker.Handle(p.follow)
-	switch {
-	case p.RelayTo != "":
+	if p.RelayTo != "" {
 		handler = worker.HandleWithCodec(client.BytesCodec{}, p.relay)
-	case p.Measure > 0:
-		handler = worker.Handle(p.measure)
 	}
 	return worker.Run(ctx, p.client, configOf(p.Queue, p.Worker), handler.OtherVersions())
 }
@@ -162,17 +159,4 @@ func (p *program) relay(ctx context.Context, j worker.Message[[]byte]) error {
 
 	// Go has no type for any JSON value that keeps large integers, except the text itself.
 	return client.NewStream[json.RawMessage](p.client, p.RelayTo).Send(ctx, j.Value, id)
-}
-
-func (p *program) measure(_ context.Context, j job) error {
-	if p.started.Add(1) == 1 {
-		report(clienttest.Event{Kind: clienttest.First})
-	}
-	if len(j.Value.Runs) > 0 {
-		time.Sleep(milliseconds(j.Value.Runs[0].SleepMs))
-	}
-	if p.ended.Add(1) == int64(p.Measure) {
-		report(clienttest.Event{Kind: clienttest.Last})
-	}
-	return nil
 }
