@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api/frontend"
+	"waggle/internal/lib/rawsocket"
 )
 
 // wireProtocol is what differs between the listeners of Kafka and SQS.
@@ -118,7 +119,7 @@ func (l *frontendListener) listen() (net.Listener, error) {
 	if err != nil {
 		return nil, &AddressError{Flag: l.name + "-listen", Address: l.address, Cause: err}
 	}
-	return listener, nil
+	return rawsocket.Listener(listener), nil
 }
 
 func (l *frontendListener) open(ctx context.Context) error {

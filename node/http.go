@@ -19,6 +19,7 @@ import (
 	"waggle/feature/groupstats"
 	"waggle/feature/receipt"
 	"waggle/feature/workerfilter"
+	"waggle/internal/lib/rawsocket"
 )
 
 // refusalPatience is for the refusals that clients get when a start fails: a connection cut without an answer is an error to them.
@@ -38,6 +39,7 @@ func (n *Node) listen() error {
 		}
 		return &AddressError{Flag: "listen", Address: n.config.Listen, Cause: err}
 	}
+	listener = rawsocket.Listener(listener)
 	n.listener = listener
 	if n.config.TLSCert != "" {
 		if n.certificate, err = openCertificate(n.config.TLSCert, n.config.TLSKey, n.logger); err != nil {

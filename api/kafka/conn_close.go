@@ -96,11 +96,17 @@ func (c *conn) setReadDeadline(deadline time.Time) {
 	}
 }
 
+// halfCloser is a TCP connection.
+type halfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
+
 // linger discards input until the client closes. Closing a socket with unread input resets the connection, and a reset
 // destroys responses that the client has not received yet.
 func (c *conn) linger() {
 	deadline := c.lastResponse().Add(lingerTimeout)
-	tcp, ok := c.socket.(*net.TCPConn)
+	tcp, ok := c.socket.(halfCloser)
 	if !ok || time.Now().After(deadline) {
 		return
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/lib/rawsocket"
 )
 
 // ErrSilent means that the server has stopped responding, although it has closed and refused no connection.
@@ -68,7 +70,7 @@ func (w *watchdog) watch(dial pgconn.DialFunc) pgconn.DialFunc {
 		if err != nil {
 			return nil, err
 		}
-		return w.register(to, conn)
+		return w.register(to, rawsocket.Conn(conn))
 	}
 }
 
