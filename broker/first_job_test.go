@@ -41,6 +41,33 @@ func TestTheFirstJobOfAPartitionTakesThreeTrips(t *testing.T) {
 	require.Equal(t, append(wiretap.Trips{createTrip}, attachedTrips...), j.pathTrips())
 }
 
+func TestABrokerMakesItsFirstPartitionWithoutCountingTheTenant(t *testing.T) {
+	j := newTapped(t, PerKey, 1)
+	j.addAt(j.tap.URL(), quiet)
+	j.pathTrips()
+
+	result := j.brokers[1].Push(t.Context(), DefaultTenant, "", []PushItem{item("jobs", "new", 1)})[0]
+	require.Equal(t, Queued, result.Status, result.Cause)
+	require.Equal(t, wiretap.Trips{createTrip}, j.pathTrips().With("find_partitions", "count_tenant"))
+}
+
+func TestABrokerThatHasNotCountedKeepsALimitOfManyPartitions(t *testing.T) {
+	t.Parallel()
+	const limit = 4100
+	tb := newBundle(t, 2, quiet, func(c *Config) { c.Limits = Limits{Partitions: limit} })
+	var items []PushItem
+	for i := range limit {
+		items = append(items, item("q", fmt.Sprint(i), i))
+	}
+	for _, result := range tb.brokers[0].Push(t.Context(), DefaultTenant, "", items) {
+		require.Equal(t, Queued, result.Status, result.Cause)
+	}
+
+	result := tb.brokers[1].Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "one more", 1)})[0]
+	require.ErrorContains(t, result.Cause, "WG0404")
+	tb.push(tb.brokers[1], "q", "0", 1, 2)
+}
+
 func TestTheFirstJobOfAQueueTakesFourTrips(t *testing.T) {
 	t.Parallel()
 	j := &tapped{jobs: &jobs{testBundle: newBundleIn(t, pgtest.New(t, pgtest.Finalized()), 0), mode: PerKey}}

@@ -40,7 +40,15 @@ type Extent struct {
 
 // EnsurePartitions makes the partitions that are missing and returns all whose queue still exists, in no order. It also
 // makes their cursors for registered groups, all in one round trip.
-func (d *DB) EnsurePartitions(ctx context.Context, partitions []PartitionName) (found []Partition, err error) {
+func (d *DB) EnsurePartitions(ctx context.Context, partitions []PartitionName) ([]Partition, error) {
+	return d.EnsurePartitionsBelow(ctx, partitions, 0)
+}
+
+// EnsurePartitionsBelow is EnsurePartitions that makes nothing unless the installation is sure to have fewer partitions
+// than the bound. It tells from their IDs, without counting. A bound of 0 means none.
+func (d *DB) EnsurePartitionsBelow(
+	ctx context.Context, partitions []PartitionName, bound int64,
+) (found []Partition, err error) {
 	slices.SortFunc(partitions, func(a, b PartitionName) int {
 		return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Name, b.Name))
 	})
@@ -48,7 +56,7 @@ func (d *DB) EnsurePartitions(ctx context.Context, partitions []PartitionName) (
 
 	var made []int64
 	err = d.WriteIdempotent(ctx, func(batch *pgx.Batch) {
-		create := batch.Queue(statement("ensure_partitions"), queues, names, maxSeededGroups)
+		create := batch.Queue(statement("ensure_partitions"), queues, names, maxSeededGroups, bound)
 		create.Query(collectInto(&made, pgx.RowTo[int64]))
 		batch.Queue(statement("find_partitions"), queues, names).Query(collectInto(&found, scanWithExtent))
 	})

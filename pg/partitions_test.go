@@ -73,6 +73,22 @@ func TestAPartitionThatExistsIsFoundWhileItsQueueIsLocked(t *testing.T) {
 	require.EqualValues(t, 2, found[0].Extent.End)
 }
 
+func TestNoPartitionIsMadeAtTheBound(t *testing.T) {
+	t.Parallel()
+	b := newFlushBundle(t)
+	last := b.partition("p")
+	names := []pg.PartitionName{{Queue: b.queue.ID, Name: "p"}, {Queue: b.queue.ID, Name: "new"}}
+
+	found, err := b.db.EnsurePartitionsBelow(t.Context(), names, last)
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	require.Equal(t, last, found[0].ID)
+
+	found, err = b.db.EnsurePartitionsBelow(t.Context(), names, last+1)
+	require.NoError(t, err)
+	require.Len(t, found, 2)
+}
+
 func TestNoPartitionIsMadeInAQueueThatIsBeingDeleted(t *testing.T) {
 	t.Parallel()
 	b := newFlushBundle(t)

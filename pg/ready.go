@@ -27,7 +27,8 @@ var pushStatements = []statementName{
 // for neither. It does not wait. Call it once the schema is installed.
 func (d *DB) KeepReady() {
 	d.flushes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: planner()})
-	d.probes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: planner(statement("hydrate"))})
+	lookups := planner(statement("find_partitions"), statement("hydrate"))
+	d.probes.KeepReady(pgconnect.Readiness{Connections: 1, Warm: lookups})
 	d.keepsReady.Store(true)
 }
 

@@ -28,8 +28,8 @@ func (c *Catalog) EnsurePartitions(
 		return out, err
 	}
 
-	rows, isDone, err := c.findOrMake(ctx, tenant, missing)
-	if !isDone {
+	rows, hasTried, err := c.findOrMake(ctx, tenant, missing)
+	if !hasTried {
 		rows, err = c.db.FindPartitions(ctx, missing)
 	}
 	if err != nil {
@@ -40,7 +40,7 @@ func (c *Catalog) EnsurePartitions(
 	missing = slices.DeleteFunc(missing, func(p pg.PartitionName) bool {
 		return out[PartitionKey{p.Queue, p.Name}] != nil
 	})
-	if isDone || len(missing) == 0 {
+	if len(missing) == 0 {
 		return out, nil
 	}
 	if err := c.limits.Admit(ctx, tenant, pg.TenantCounts{Partitions: int64(len(missing))}); err != nil {
@@ -55,24 +55,34 @@ func (c *Catalog) EnsurePartitions(
 	return out, nil
 }
 
-// findOrMake takes one round trip, whether or not the partitions exist. It does nothing if the tenant's limit may
-// matter, or if it would have to wait for a slot, which a partition that exists does not need.
+// findOrMake takes one round trip, whether or not the partitions exist. It makes none if the tenant's limit may matter.
+// It does nothing if it would have to wait for a slot, which a partition that exists does not need.
 func (c *Catalog) findOrMake(
 	ctx context.Context, tenant uuid.UUID, names []pg.PartitionName,
-) (rows []pg.Partition, isDone bool, err error) {
+) (rows []pg.Partition, hasTried bool, err error) {
 	queue := names[0].Queue
 	isElsewhere := func(name pg.PartitionName) bool { return name.Queue != queue }
-	if len(names) > fewPartitions || slices.ContainsFunc(names, isElsewhere) || !c.limits.HasRoom(tenant) {
+	if len(names) > fewPartitions || slices.ContainsFunc(names, isElsewhere) {
 		return nil, false, nil
 	}
 
-	isDone = c.slots.TryForQueue(c.activities.Of(queue), func() { rows, err = c.db.EnsurePartitions(ctx, names) })
+	var bound int64
+	if !c.limits.HasRoom(tenant) {
+		bound = c.limits.SafeTotal()
+		if bound <= 0 {
+			return nil, false, nil
+		}
+	}
+
+	hasTried = c.slots.TryForQueue(c.activities.Of(queue), func() {
+		rows, err = c.db.EnsurePartitionsBelow(ctx, names, bound)
+	})
 	for _, row := range rows {
 		if row.Made {
 			c.limits.Created(tenant, 1)
 		}
 	}
-	return rows, isDone, err
+	return rows, hasTried, err
 }
 
 // makePartitions waits for its slots.

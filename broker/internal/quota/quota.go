@@ -85,7 +85,11 @@ func (l *Limiter) HasRoom(tenant uuid.UUID) bool {
 	return known != nil && known.has.Partitions+ampleRoom <= l.max.Partitions
 }
 
-// Created counts partitions that were made after HasRoom. It renews an old count in the background.
+// SafeTotal returns a number of partitions, of all tenants together, below which each has room as with HasRoom. It is
+// not positive if the limit is low.
+func (l *Limiter) SafeTotal() int64 { return l.max.Partitions - ampleRoom }
+
+// Created counts partitions that were made without Admit. It renews an old count in the background.
 func (l *Limiter) Created(tenant uuid.UUID, partitions int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

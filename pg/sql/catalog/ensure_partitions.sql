@@ -2,10 +2,11 @@
 -- first locks their queues against deletion, in ID order. If all exist, it locks nothing.
 -- One that is made after a group was registered says so, even if the clock was set back meanwhile: seed_cursors.sql relies on it.
 -- Up to $3 registered groups of each queue get a cursor, unless they start later or are being changed. The others get theirs from
--- seed_cursors.sql.
+-- seed_cursors.sql. Unless $4 is 0, it makes nothing once any partition has an ID of $4 or more.
 with missing as materialized (
   select i.queue_id, i.name from unnest($1::bigint[], $2::text[]) as i (queue_id, name)
   where (select true from waggle.partition p where p.queue_id = i.queue_id and p.name = i.name limit 1) is null
+    and ($4::bigint = 0 or coalesce((select p.id from waggle.partition p order by p.id desc limit 1), 0) < $4::bigint)
 ), held as materialized (
   select q.id, (select max(g.registered_at) from waggle.consumer_group g where g.queue_id = q.id) as registered_at
   from (select distinct m.queue_id from missing m order by 1) m
