@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/time/rate"
 
 	"waggle/feature"
 	"waggle/feature/flow/store"
@@ -25,8 +26,10 @@ const (
 	maxRunning = 1_000_000
 	// maxHints bounds the settled jobs that wait to be examined. The leader's poll finds the others.
 	maxHints = 100_000
-	// hintPause follows each batch of hints, so that those of a busy group share their statements.
+	// hintPause is the average time between batches of hints, so that those of a busy group share their statements.
 	hintPause = 10 * time.Millisecond
+	// hintBurst batches may follow each other at once, so that the stages of a lone flow do not wait.
+	hintBurst = 8
 )
 
 // ErrNotFound refuses a request for a flow that the tenant does not have.
@@ -48,6 +51,7 @@ type Service struct {
 	childLoop *feature.Loop
 
 	hintLoop *feature.Loop
+	hintPace *rate.Limiter
 	mu       sync.Mutex // guards hints
 	hints    []jobinfo.Place
 }
@@ -61,6 +65,7 @@ func New(env feature.Env, jobs *job.Service, timers *timer.Service) *Service {
 	s.gate.MostRows = store.MostFlows
 	s.hintLoop = feature.NewLoop("flow outcomes", time.Hour, env.Logger)
 	s.hintLoop.Slack = hintPause
+	s.hintPace = rate.NewLimiter(rate.Every(hintPause), hintBurst)
 	s.childLoop = feature.NewLoop("children of cancelled jobs", time.Hour, env.Logger)
 
 	s.events = promauto.With(env.Registerer).NewCounterVec(prometheus.CounterOpts{
@@ -106,7 +111,7 @@ func (s *Service) followHints(ctx context.Context) (time.Duration, error) {
 		return time.Hour, nil
 	}
 	_, err := s.examine(pg.OneHistory(ctx), hints)
-	return hintPause, err
+	return s.hintPace.Reserve().Delay(), err
 }
 
 // Expire is a batch of the leader job that deletes flows a week after their end.
