@@ -119,6 +119,12 @@ func (b *Broker) InspectJobs(ctx context.Context, jobs []jobinfo.Place) ([]jobin
 	return b.manage.InspectJobs(ctx, jobs)
 }
 
+// WatchJob signals the channel, which needs a buffer, when this broker settles a job whose group has a history. That is
+// only a hint to call InspectJob. The caller must call stop.
+func (b *Broker) WatchJob(job jobinfo.Place, settled chan struct{}) (stop func()) {
+	return b.manage.WatchJob(job, settled)
+}
+
 // WatchJobs sets the function that is told which jobs this broker has settled, in groups that have jobs of flows. It
 // must not block.
 func (b *Broker) WatchJobs(settled func([]jobinfo.Place)) {

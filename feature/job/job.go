@@ -58,11 +58,12 @@ type Service struct {
 	timers   *timer.Service
 	searches *semaphore.Weighted
 	waits    atomic.Int64
+	polls    pollTiming
 }
 
 // New returns a service that cancels delayed jobs among the timers.
 func New(env feature.Env, timers *timer.Service) *Service {
-	s := &Service{env: env, timers: timers, searches: semaphore.NewWeighted(maxSearches)}
+	s := &Service{env: env, timers: timers, searches: semaphore.NewWeighted(maxSearches), polls: defaultPolls}
 	promauto.With(env.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "waggle_status_waits", Help: "Requests that wait for a job to be settled.",
 	}, func() float64 { return float64(s.waits.Load()) })

@@ -13,7 +13,6 @@ import (
 	"waggle/feature/job/store"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/stepinfo"
-	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 
@@ -22,13 +21,6 @@ const (
 	MaxWait = 5 * time.Minute
 	// maxWaits bounds the requests that wait on one broker.
 	maxWaits = 10_000
-
-	// A wait polls at intervals that double from firstPoll to lastPoll. It does so at multiples of the interval, so
-	// that the waits of one group share their rounds.
-	firstPoll = 16 * time.Millisecond
-	lastPoll  = 256 * time.Millisecond
-	// timerPoll is the interval for a delayed job that is not due, whose polls are not shared.
-	timerPoll = 2 * time.Second
 )
 
 // Status is all that is known of a job, in the form of the HTTP API.
@@ -190,52 +182,6 @@ func (s *Service) addLetter(ctx context.Context, job jobinfo.Place, status *Stat
 	status.DeadLetterID = strconv.FormatInt(letter.ID, 10)
 	status.LastError = s.env.Keys.ShowErrorStart(job.Queue, letter.Stored)
 	return nil
-}
-
-// poll finds the job, unless it has a partition already.
-func (s *Service) poll(
-	ctx context.Context, name Name, job located, wait Wait,
-) (_ located, standing jobinfo.Standing, err error) {
-	end := time.Now().Add(wait.For)
-	var fetchedAt time.Time
-	for interval := firstPoll; ; interval = min(2*interval, lastPoll) {
-		if job.Partition == 0 {
-			if job, err = s.find(ctx, name); err != nil {
-				return job, standing, err
-			}
-		}
-
-		wasUnfinished := standing.State != ""
-		standing, err = s.inspect(ctx, job)
-		if wasUnfinished && s.wasDeleted(ctx, job, err) {
-			return job, jobinfo.Standing{State: jobinfo.Dropped, Reason: jobinfo.ReasonQueueDeleted}, nil
-		}
-		if job.compacted && standing.State == jobinfo.Unread && time.Since(fetchedAt) >= compactionPoll {
-			standing = s.inspectCompacted(ctx, name, job)
-			fetchedAt = time.Now()
-		}
-
-		over := !time.Now().Before(end) || wait.Unless != nil && wait.Unless()
-		if err != nil || standing.State.Final() || over {
-			return job, standing, err
-		}
-
-		pause := time.Until(time.Now().Truncate(interval).Add(interval))
-		if standing.State == jobinfo.Delayed {
-			pause = max(pause, min(time.Until(standing.Due).Abs(), timerPoll))
-		}
-		if err := retry.Sleep(ctx, min(pause, time.Until(end))); err != nil {
-			return job, standing, err
-		}
-	}
-}
-
-func (s *Service) inspect(ctx context.Context, job located) (jobinfo.Standing, error) {
-	if job.timer != nil {
-		return *job.timer, nil
-	}
-	standing, err := s.env.Broker.InspectJob(ctx, job.Place)
-	return standing, refusal(standing.State, err)
 }
 
 func (s *Service) addHistory(ctx context.Context, job jobinfo.Place, status *Status) error {

@@ -179,6 +179,38 @@ func TestAWaitFollowsADelayedJobToItsResult(t *testing.T) {
 	require.Equal(t, "7", string((<-ended).Result))
 }
 
+func TestAnAckEndsTheWaitsOnItsBrokerWithoutAPoll(t *testing.T) {
+	f := newFixture(t, withHistory)
+	f.polls = pollTiming{first: time.Hour, last: time.Hour}
+	f.push("a", "b", "c")
+	jobs := f.pop("a", "b", "c")
+
+	for job, settle := range map[string]func(){
+		"a": func() { f.ack(with(jobs["a"], "7")) },
+		"b": func() { f.reject(jobs["b"], broker.AckDLQ, "no", 0) },
+	} {
+		inspected, ended := make(chan struct{}, 10), make(chan *Status, 2)
+		wait := Wait{For: MaxWait, Unless: func() bool { inspected <- struct{}{}; return false }}
+		for range cap(ended) {
+			go func() {
+				status, _ := f.Status(t.Context(), f.name(job), wait)
+				ended <- status
+			}()
+			<-inspected
+		}
+
+		settle()
+		for range cap(ended) {
+			select {
+			case status := <-ended:
+				require.True(t, status.State.Final(), job)
+			case <-time.After(testkit.Timeout):
+				require.FailNow(t, "the wait has not ended", job)
+			}
+		}
+	}
+}
+
 func TestWaitsAreBounded(t *testing.T) {
 	f := newFixture(t, withHistory)
 	f.push("a")

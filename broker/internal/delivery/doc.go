@@ -80,6 +80,7 @@
 //	attached_claim.go             claims within a push
 //	shared_acks.go                acks of several groups in one commit
 //	poll.go                       what other brokers have changed
+//	settle_watch.go               requests that wait for one message to be settled
 //	event.go                      what the broker learns from a transaction
 //	store/                        SQL
 //

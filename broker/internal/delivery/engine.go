@@ -74,6 +74,7 @@ type Engine struct {
 	config Config
 	// servesTasks says that a group with the name of an app's has been loaded.
 	servesTasks atomic.Bool
+	watches     settleWatches
 
 	mu     sync.Mutex // guards the rest
 	groups map[groupKey]*Group

@@ -83,7 +83,7 @@ func (s *sim) customersOf(messages []Delivered) (customers []string) {
 func (s *sim) eventOf(work func(*rules)) (event *Event) {
 	s.round(0, func(r *rules) bool {
 		work(r)
-		g := &Group{}
+		g := &Group{engine: &Engine{}}
 		g.view.Store(uncachedView(false))
 		event = (&Tx{group: g, rules: r}).event([]int64{1})
 		return true

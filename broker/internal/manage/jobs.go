@@ -18,6 +18,11 @@ func (svc *Service) InspectJob(ctx context.Context, job jobinfo.Place) (jobinfo.
 	return standing, contract.MarkUnreachable(err)
 }
 
+// WatchJob signals when this broker settles the job; see [delivery.Engine.WatchSettling].
+func (svc *Service) WatchJob(job jobinfo.Place, settled chan struct{}) (stop func()) {
+	return svc.delivery.WatchSettling(job.Group, store.Place{Partition: job.Partition, Offset: job.Offset}, settled)
+}
+
 // InspectJobs is InspectJob for several jobs of one group.
 func (svc *Service) InspectJobs(ctx context.Context, jobs []jobinfo.Place) ([]jobinfo.Standing, error) {
 	if len(jobs) == 0 {
