@@ -38,10 +38,10 @@ type row struct {
 	starts   int
 }
 
-// Memory is first, while the workers have run only one job.
+// Memory is measured while the workers have run only one job.
 var rows = []row{
-	{name: memoryRow, title: "An idle worker's memory, MB"},
 	{name: startRow, title: "A process's start, with the import", calls: maxProcessCalls},
+	{name: memoryRow, title: "An idle worker's memory, MB"},
 	{name: "result", title: "A job, from submit to result", calls: 31, commands: pushAndWait(0), starts: 2},
 	{name: "unique", title: "A unique job", calls: 21},
 	{name: "delayed", title: "A job with a delay of 50 ms", calls: 7, commands: pushAndWait(delay), starts: 2},
@@ -85,7 +85,9 @@ func (r row) measure(ctx context.Context, s *subject) (cell, error) {
 }
 
 // withInputs measures new inputs, between the row's preparation and its verification.
-func (r row) withInputs(ctx context.Context, s *subject, calls int, measure func([]string) (cell, error)) (cell, error) {
+func (r row) withInputs(
+	ctx context.Context, s *subject, calls int, measure func(inputs []string) (cell, error),
+) (cell, error) {
 	inputs := newInputs(calls)
 	if r.prepare != nil {
 		if err := r.prepare(ctx, s, inputs); err != nil {
