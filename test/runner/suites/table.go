@@ -46,6 +46,7 @@ func All(o Options) []Suite {
 			{Command: "cd clients/typescript && ../../deploy/test/with-brokers.sh npm test --silent"},
 			{Command: "cd clients/python && ../../deploy/test/with-brokers.sh ../../bin/clients/current/bin/pytest -q"},
 			{Command: withBrokers + "deploy/test/install-clients.sh"},
+			{Command: "make bench-clients ARGS=-quick"},
 			{
 				Packages:  []string{"./test/clienttest"},
 				Variables: []string{"WAGGLE_TEST_CLIENTS=1"},
