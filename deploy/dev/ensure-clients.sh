@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 
-libraries="httpx sniffio psycopg psycopg-binary psycopg-pool pytest pytest-asyncio"
+libraries="certifi httptools httpx psycopg psycopg-binary psycopg-pool pytest pytest-asyncio"
 tools="mypy ruff==0.17.8 griffelib==2.5.0 hatchling"
 # What waggle.tasks uses if it is installed.
 optional="django pydantic opentelemetry-sdk"

@@ -121,4 +121,4 @@ def test_a_call_from_the_clients_own_loop_fails_instead_of_hanging(urls, name):
         client.kv(name).get("k")
 
     with Client(urls) as client, pytest.raises(waggle.InvalidRequestError, match="own event loop"):
-        client._loop.call(nested)
+        asyncio.run(client._submit(lambda _: nested()).supervise(client.close))

@@ -9,7 +9,6 @@ import sys
 import threading
 from types import SimpleNamespace
 
-import httpcore
 import pytest
 from scripted import WAIT, pop
 from test_worker_blocking import run_python
@@ -100,20 +99,19 @@ async def test_each_address_of_a_name_is_tried(rig, monkeypatch):
 
 
 async def test_a_silent_address_does_not_hold_up_the_next(rig, monkeypatch):
-    connect = httpcore.AnyIOBackend.connect_tcp
+    connect = _network._open_socket
 
     async def resolve(*_):
         return [(socket.AF_INET6, ("::1", 0)), (socket.AF_INET, ("127.0.0.1", 0))]
 
-    async def drop_ipv6(backend, address, port, limit, **options):
+    async def drop_ipv6(address, port):
         if address == "::1":
-            await asyncio.sleep(limit)
-            raise httpcore.ConnectTimeout
-        return await connect(backend, address, port, limit, **options)
+            await asyncio.Event().wait()
+        return await connect(address, port)
 
     monkeypatch.setattr(_broker, "_CONNECT_TIMEOUT", 60)
     monkeypatch.setattr(_network.Resolver, "getaddrinfo", resolve)
-    monkeypatch.setattr(httpcore.AnyIOBackend, "connect_tcp", drop_ipv6)
+    monkeypatch.setattr(_network, "_open_socket", drop_ipv6)
     tasks = asyncio.all_tasks()
 
     async with AsyncClient(by_name(rig.url)) as client:

@@ -4,7 +4,6 @@ import itertools
 import re
 import traceback
 
-import httpx
 import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict
@@ -30,10 +29,10 @@ def shown(error):
 
 
 async def test_no_part_of_a_brokers_password_is_shown(monkeypatch):
-    async def unreachable(_, request):
-        raise httpx.ConnectError(f"cannot reach {request.url}")
+    async def unreachable(network, limit):
+        raise OSError(f"cannot reach {network._address.url}")
 
-    monkeypatch.setattr(httpx.AsyncHTTPTransport, "handle_async_request", unreachable)
+    monkeypatch.setattr("waggle._network.Network.connect", unreachable)
     for password in PASSWORDS:
         with pytest.raises(WaggleError) as caught:
             async with AsyncClient(f"http://app:{password}@broker.test") as client:

@@ -194,7 +194,7 @@ async def test_the_end_request_is_repeated_with_the_token_of_the_pop(server, no_
 
 async def test_the_limit_of_an_end_request_covers_connecting(server, monkeypatch):
     broker = broker_at(server.url)
-    monkeypatch.setattr(broker._network, "open_streams", lambda url, tls: asyncio.Event().wait())
+    monkeypatch.setattr(broker._network, "connect", lambda limit: asyncio.Event().wait())
     await asyncio.wait_for(broker.notify("/end", {}, 0.01), WAIT)
     await broker.close()
 

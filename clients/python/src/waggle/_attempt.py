@@ -120,7 +120,7 @@ class Attempts:
             return UnavailableError("the broker has yet to prove itself again", status=421)
 
         receiver = route.receiver
-        exchange = dataclasses.replace(template, headers=template.headers | route.private_headers(token))
+        exchange = template.with_headers(route.private_headers(token))
         response = await self._watch(route, exchange, limit)
         if not receiver or isinstance(response, WaggleError) or response.status == 421:
             return response

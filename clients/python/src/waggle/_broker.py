@@ -1,9 +1,4 @@
-"""The connections of one route on one event loop, and one HTTP exchange over them.
-
-This uses httpx's transports instead of its client, which logs every request at INFO, keeps cookies and decompresses
-without a limit. Each transport holds one connection, because the time that httpx's pool takes per request grows with
-the square of its size.
-"""
+"""The connections of one route on one event loop, and one HTTP exchange over them."""
 
 import asyncio
 import contextlib
@@ -13,15 +8,13 @@ from collections import deque
 from collections.abc import Coroutine
 from typing import Any
 
-import httpx
-
+from ._connection import Connection, encode_request
 from ._exchange import Exchange, Response
 from ._network import Network
 from ._refusal import printable
-from ._routing.listing import Endpoints
 from ._routing.route import Address, Route
 from ._urls import ESCAPING
-from .errors import ClosedError, InvalidRequestError, UnavailableError
+from .errors import ClosedError, UnavailableError, WaggleError
 
 MAX_RESPONSE_BYTES = 256 << 20
 MAX_LIMITED_REQUESTS = 64
@@ -30,8 +23,7 @@ MAX_LIMITED_REQUESTS = 64
 _MAX_IDLE_CONNECTIONS = 128
 _CONNECT_TIMEOUT = 3.0
 _CONNECT_SAMPLES = 4
-# Counted from when the connection was begun, so that one that hangs does not delay the exit of a worker.
-_CONNECT_WAIT_AT_CLOSE = 0.8
+_CLOSE_TIMEOUT = 1.0
 
 
 class Broker:
@@ -39,62 +31,49 @@ class Broker:
 
     def __init__(self, address: Address, tls: ssl.SSLContext) -> None:
         self.address = address
-        self._tls = tls
         self._loop = asyncio.get_running_loop()
         self._connect_times: deque[float] = deque(maxlen=_CONNECT_SAMPLES)
         self._closed = False
-        self._idle: list[httpx.AsyncHTTPTransport] = []
-        self._network = Network(address.ip)
+        self._idle: list[Connection] = []
+        self._network = Network(address, tls)
         self._slots = asyncio.Semaphore(MAX_LIMITED_REQUESTS)
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._exchanges: dict[asyncio.Task[Response], Exchange] = {}
+        self._exchanges: set[Exchange] = set()
+        self._drained = asyncio.Event()  # Set when the last exchange of a closed Broker ends.
 
     @property
     def is_unused(self) -> bool:
-        """Whether it has no task and no connection."""
-        return not self._tasks and not self._idle
+        """Whether it has no work and no connection."""
+        return not self._tasks and not self._exchanges and not self._idle
 
     def connect_time(self) -> float:
         """Return the seconds that a new connection takes: the least of the latest, as a busy process inflates some."""
         return min(min(self._connect_times, default=0.0), _CONNECT_TIMEOUT)
 
-    async def send(self, exchange: Exchange, limit: float, frozen: asyncio.Task[None] | None = None) -> Response:
-        """Return any complete response within `limit` seconds, unless `leave_soon` ends the exchange.
-
-        It is also given up if the task `frozen` ends before the response begins.
-        """
+    async def send(self, exchange: Exchange, limit: float) -> Response:
+        """Return any complete response within `limit` seconds, unless the exchange is ended, as by `leave_soon`."""
         if self._closed:
             raise ClosedError("the client is closed")
-
-        exchange.on_connected = self._connect_times.append
         if exchange.progress is not None:
             exchange.progress.connect_time = self.connect_time
 
         exchange.began = time.monotonic()
-        exchange.left = self._loop.create_future()
-        task = self.start(self._exchange(exchange))
-        self._exchanges[task] = exchange
+        exchange.limit = limit
+        timeout = asyncio.timeout(None)
         try:
-            while not task.done() and not exchange.has_left:
-                remaining = exchange.began + limit - time.monotonic()
-                if remaining <= 0:
-                    raise UnavailableError(f"no response within {limit:g} s", outcome_unknown=exchange.sent)
-
-                endings: list[asyncio.Future[Any]] = [task, exchange.left]
-                if frozen is not None and not exchange.responding:
-                    if frozen.done():
-                        raise UnavailableError("no response, even to liveness checks", outcome_unknown=exchange.sent)
-                    endings.append(frozen)
-                await asyncio.wait(endings, timeout=remaining, return_when=asyncio.FIRST_COMPLETED)
+            async with timeout:
+                exchange.timeout = timeout
+                self._exchanges.add(exchange)
+                return await self._use_slot(exchange)
+        except OSError as cause:
+            failure = exchange.failure or self._failure_of(cause, limit if timeout.expired() else None)
+            failure.outcome_unknown = exchange.sent
+            raise failure from None
         finally:
-            if not exchange.abandoned:  # A second cancellation would interrupt the closing of its connection.
-                exchange.abandon(task)
-
-        if exchange.has_left:
-            raise UnavailableError("no response, even to probes", outcome_unknown=exchange.sent)
-        if task.cancelled():
-            raise ClosedError("the client is closed", outcome_unknown=exchange.sent)
-        return task.result()
+            exchange.timeout = None
+            self._exchanges.discard(exchange)
+            if self._closed and not self._exchanges:
+                self._drained.set()
 
     def leave_soon(self) -> None:
         """End the exchanges, including those that wait for a slot, because the route is silent. Any thread may call."""
@@ -108,118 +87,97 @@ class Broker:
             self.close_idle()
 
     def close_idle(self) -> None:
-        """Start to close the connections that no exchange uses."""
-        if self._idle:
-            self.start(_close_all(self._idle))
-            self._idle = []
+        """Close the connections that no exchange uses."""
+        while self._idle:
+            self._idle.pop().close()
 
     async def notify(self, path: str, headers: dict[str, str], limit: float) -> None:
-        """Post no body on a new connection, and ignore the outcome. `limit` includes the time to connect.
-
-        This bypasses httpx, which takes too much CPU time when hundreds of workers stop at once. The path and the
-        headers must be printable ASCII.
-        """
-        url = httpx.URL(self.address.url)
-        prefix = url.raw_path.decode().rstrip("/")
-        fields = {"host": url.netloc.decode(), **headers, "content-length": "0", "connection": "close"}
-        lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
-
-        task = self.start(self._send_raw(url, f"POST {prefix}{path} HTTP/1.1\r\n{lines}\r\n".encode()))
-        try:
-            await asyncio.wait([task], timeout=limit)
-        finally:
-            task.cancel()
+        """Post no body on a new connection, and ignore the outcome. `limit` includes the time to connect."""
+        with contextlib.suppress(WaggleError):
+            await self.send(Exchange("POST", path, headers | {"connection": "close"}, is_background=True), limit)
 
     async def close(self) -> None:
         """End all exchanges and close the connections."""
         self._closed = True
-        for task, exchange in self._exchanges.items():
-            exchange.abandon(task)
+        for task in self._tasks:
+            task.cancel()
+        for exchange in self._exchanges:
+            exchange.end(ClosedError("the client is closed"))
+        self.close_idle()
+
         if self._exchanges:
-            latest = max((each.began for each in self._exchanges.values() if not each.is_background), default=0.0)
-            await asyncio.wait(self._exchanges, timeout=max(latest + _CONNECT_WAIT_AT_CLOSE - time.monotonic(), 0.05))
-
-        while self._tasks:
-            for task in self._tasks:
-                task.cancel()
-            await asyncio.wait(self._tasks, timeout=0.1)  # A cancellation can get lost while anyio connects.
-
-        await _close_all(self._idle)
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._drained.wait(), _CLOSE_TIMEOUT)
+        await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def start[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run a task that `close` cancels."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
-        task.add_done_callback(self._forget)
+        task.add_done_callback(self._tasks.discard)
         return task
-
-    def _forget(self, task: asyncio.Task[Any]) -> None:
-        self._tasks.discard(task)
-        self._exchanges.pop(task, None)
-        if not task.cancelled():
-            task.exception()  # asyncio would log the failure of an abandoned exchange.
 
     def _leave(self) -> None:
         now = time.monotonic()
-        for task, exchange in self._exchanges.items():
+        for exchange in self._exchanges:
             is_patient = exchange.sent and now < exchange.began + exchange.patience
-            if task.done() or exchange.abandoned or exchange.is_background or is_patient:
-                continue
+            if not exchange.is_background and not is_patient:
+                exchange.end(UnavailableError("no response, even to probes"))
 
-            exchange.abandon(task)
-            if exchange.left is not None:
-                exchange.left.set_result(None)
+    def _failure_of(self, cause: OSError, expired_limit: float | None) -> UnavailableError:
+        if expired_limit is not None:
+            return UnavailableError(f"no response within {expired_limit:g} s")
 
-    async def _exchange(self, exchange: Exchange) -> Response:
-        try:
-            async with self._slots if exchange.limited else contextlib.nullcontext():
-                return await self._use_connection(exchange)
-        except httpx.InvalidURL:
-            raise InvalidRequestError("the request's URL is too long; use shorter names") from None
-        except (httpx.TransportError, OSError) as failure:
-            # The text of a protocol error quotes the bytes on the wire.
-            detail = "" if isinstance(failure, httpx.ProtocolError) else printable(str(failure))
-            if self.address.is_secret:
-                detail = f"at an address that may be part of a password; {ESCAPING}"
-            message = f"{type(failure).__name__} {detail}".strip()
-            raise UnavailableError(message, outcome_unknown=exchange.sent) from None
+        detail = printable(str(cause))
+        if self.address.is_secret:
+            detail = f"at an address that may be part of a password; {ESCAPING}"
+        return UnavailableError(f"{type(cause).__name__} {detail}".strip())
 
-    async def _send_raw(self, url: httpx.URL, request: bytes) -> None:
-        with contextlib.suppress(OSError):
-            reader, writer = await self._network.open_streams(url, self._tls)
-            try:
-                writer.write(request)
-                await reader.read(1)
-            finally:
-                writer.transport.abort()
+    async def _use_slot(self, exchange: Exchange) -> Response:
+        if not exchange.limited:
+            return await self._use_connection(exchange)
+
+        if self._slots.locked():
+            exchange.start_timer()
+        async with self._slots:
+            return await self._use_connection(exchange)
 
     async def _use_connection(self, exchange: Exchange) -> Response:
-        request = httpx.Request(
-            exchange.method,
-            self.address.url + exchange.target,
-            headers=exchange.headers,
-            content=exchange.body,
-            extensions={"trace": exchange.trace, "timeout": {"connect": _CONNECT_TIMEOUT}},
-        )
-        connection = self._idle.pop() if self._idle else self._network.connection(self._tls)
+        request = encode_request(self.address, exchange)
+        is_shared = "connection" not in exchange.headers
+        connection = (self._take_idle() if is_shared else None) or await self._connect(exchange)
 
         try:
-            response = await connection.handle_async_request(request)
-            exchange.responding = True
-            if exchange.progress is not None and response.status_code == 200:
-                exchange.progress.has_content = True
-            if exchange.is_background:
-                exchange.endpoints = _endpoints(response)
-            body = await _read(response, exchange.max_response_bytes or MAX_RESPONSE_BYTES)
+            if exchange.failure is not None:  # Its timeout has yet to interrupt it.
+                raise TimeoutError
+            max_bytes = exchange.max_response_bytes or MAX_RESPONSE_BYTES
+            response = await connection.exchange(request, exchange, self.address.name, max_bytes)
         except BaseException:
-            await connection.aclose()
+            connection.close()
             raise
 
-        if len(self._idle) < _MAX_IDLE_CONNECTIONS:
+        if exchange.is_background:
+            exchange.endpoints = connection.endpoints
+        if is_shared and not self._closed and len(self._idle) < _MAX_IDLE_CONNECTIONS:
             self._idle.append(connection)
         else:
-            await connection.aclose()
-        return Response(response.status_code, response.headers, body, self.address.name)
+            connection.close()
+        return response
+
+    def _take_idle(self) -> Connection | None:
+        while self._idle:
+            connection = self._idle.pop()
+            if connection.is_reusable():
+                return connection
+            connection.close()
+        return None
+
+    async def _connect(self, exchange: Exchange) -> Connection:
+        exchange.start_timer()
+        began = time.monotonic()
+        connection = await self._network.connect(_CONNECT_TIMEOUT)
+        self._connect_times.append(time.monotonic() - began)
+        return connection
 
 
 class Brokers:
@@ -252,27 +210,3 @@ class Brokers:
             broker.close_idle()
             if broker.is_unused:
                 del self._of_route[route]
-
-
-async def _close_all(connections: list[httpx.AsyncHTTPTransport]) -> None:
-    while connections:
-        await connections.pop().aclose()
-
-
-def _endpoints(response: httpx.Response) -> Endpoints | None:
-    stream = response.extensions["network_stream"]
-    remote = stream.get_extra_info("server_addr")
-    local = stream.get_extra_info("client_addr")
-    return Endpoints(remote[0], remote[1], local[1]) if remote and local else None
-
-
-async def _read(response: httpx.Response, limit: int) -> bytes:
-    chunks = []
-    size = 0
-    async for chunk in response.aiter_raw():
-        size += len(chunk)
-        if size > limit:
-            message = f"the response exceeds {limit} bytes; check the URL and any proxy"
-            raise UnavailableError(message, outcome_unknown=True)
-        chunks.append(chunk)
-    return b"".join(chunks)

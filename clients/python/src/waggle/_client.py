@@ -34,7 +34,8 @@ class AsyncClient:
             request and after a 401. A plain one runs in a thread. The default is no token.
         tenant: The tenant's ID, for brokers that run with tenancy. The default is none.
         timeout: The limit for one attempt of a request, including its response. The default is 30 s.
-        tls: The certificates and settings for https URLs. The default is that of httpx.
+        tls: The certificates and settings for https URLs. The default trusts SSL_CERT_FILE, or else
+            SSL_CERT_DIR, or else the certificates of certifi.
         send_timeout: The limit for a whole send or submit, which then raises UnavailableError with the code
             "send_timeout". By default it is retried for a minute, and its last attempt may take longer.
         discovery: Whether to learn the cluster's other brokers, and to count each address of a name as a broker. The
@@ -188,10 +189,10 @@ class Client:
         return self._loop.client
 
     def _submit[T](self, function: Callable[[AsyncClient], Awaitable[T]]) -> RemoteTask[T]:
-        return self._loop.submit(lambda: function(self._async))
+        return self._loop.submit(functools.partial(function, self._async))
 
     def _call[T](self, function: Callable[[AsyncClient], Awaitable[T]]) -> T:
-        return self._loop.call(lambda: function(self._async))
+        return self._loop.call(functools.partial(function, self._async))
 
 
 class _Successors:

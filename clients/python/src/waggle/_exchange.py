@@ -2,26 +2,27 @@
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-import httpx
-
 from ._json import loads
 from ._routing.listing import Endpoints
-from .errors import UnavailableError
+from .errors import UnavailableError, WaggleError
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)
 class Response:
     """A complete response."""
 
     status: int
-    headers: httpx.Headers
+    headers: Mapping[str, str]
+    """The names are in lower case."""
     body: bytes
     url: str
     """The name of the route: the broker's base URL, without credentials."""
+    warnings: Sequence[str] = ()
+    """The values of Waggle-Warning, which is the only header that repeats."""
     repeated: bool = False
     """Whether an earlier attempt may have been applied."""
 
@@ -69,7 +70,7 @@ class Progress:
         return 4 * self.connect_time()
 
 
-@dataclass
+@dataclass(eq=False, slots=True)
 class Exchange:
     """One attempt of a request."""
 
@@ -80,48 +81,49 @@ class Exchange:
     limited: bool = False
     progress: Progress | None = None
     is_background: bool = False
-    """Whether no caller waits for it. A close does not wait for its connection, and it stays on a silent route."""
+    """Whether no caller waits for it. It stays on a silent route."""
     max_response_bytes: int | None = None
     """Replaces MAX_RESPONSE_BYTES."""
     patience: float = 0.0
     """The seconds for which it stays on a silent route once it is sent."""
-    left: asyncio.Future[None] | None = None
-    """Done when it has left a silent route."""
+
+    # What follows is the state of the attempt.
     endpoints: Endpoints | None = None
-    """The connection of a background exchange, once its response has begun."""
+    """The connection of a background exchange, once it has a response."""
     began: float = 0.0
+    limit: float = 0.0
+    """The seconds that it may take."""
+    timeout: asyncio.Timeout | None = None
+    """Interrupts it while it runs."""
+    failure: WaggleError | None = None
+    """Why it was ended from outside."""
     sent: bool = False
     """Whether any byte of the request may have left."""
     responding: bool = False
     """Whether the response has begun."""
-    connecting: bool = False
-    abandoned: bool = False
-    connect_began: float | None = None
-    """When it began to open a connection, unless it has reused one."""
-    on_connected: Callable[[float], None] = lambda seconds: None
-    """Receives how long a new connection took, including its TLS handshake."""
 
-    @property
-    def has_left(self) -> bool:
-        """Whether it has left a silent route."""
-        return self.left is not None and self.left.done()
+    def with_headers(self, headers: Mapping[str, str]) -> Exchange:
+        """Return a new attempt of the same request, with further headers."""
+        return Exchange(
+            self.method,
+            self.target,
+            {**self.headers, **headers},
+            self.body,
+            self.limited,
+            self.progress,
+            self.is_background,
+            self.max_response_bytes,
+            self.patience,
+        )
 
-    def abandon(self, task: asyncio.Task[Response]) -> None:
-        """End the exchange's task. While it connects, `trace` does so later, because anyio could lose the socket."""
-        self.abandoned = True
-        if not self.connecting:
-            task.cancel()
+    def start_timer(self) -> None:
+        """Enforce the limit. Call this before suspending: an exchange that never suspends needs no timer."""
+        if self.timeout is not None and self.timeout.when() is None:
+            remaining = self.began + self.limit - time.monotonic()
+            self.timeout.reschedule(asyncio.get_running_loop().time() + remaining)
 
-    async def trace(self, event: str, _: object) -> None:
-        """Receive httpcore's events."""
-        self.connecting = event in ("connection.connect_tcp.started", "connection.start_tls.started")
-        if event == "connection.connect_tcp.started":
-            self.connect_began = time.monotonic()
-        if event != "http11.send_request_headers.started":
-            return
-
-        if self.connect_began is not None:
-            self.on_connected(time.monotonic() - self.connect_began)
-        if self.abandoned:  # The caller has been told that nothing was sent.
-            raise asyncio.CancelledError
-        self.sent = True
+    def end(self, failure: WaggleError) -> None:
+        """Have the exchange fail, if it still runs."""
+        if self.timeout is not None and self.failure is None and not self.timeout.expired():
+            self.failure = failure
+            self.timeout.reschedule(0)

@@ -86,11 +86,11 @@ class LongPolls:
         should_end = asyncio.Event()
         ending = asyncio.create_task(self._end_after(broker, should_end, exchange, progress))
         stopping = asyncio.create_task(_relay(progress.stop, should_end))
-        frozen = asyncio.create_task(until_frozen(broker, should_end.set, lambda: self._limit.shorten(0)))
+        frozen = asyncio.create_task(self._end_if_frozen(broker, should_end, exchange))
         try:
-            response = await broker.send(exchange, limit + wait, frozen)
+            response = await broker.send(exchange, limit + wait)
         except UnavailableError:
-            if exchange.sent and not frozen.done() and not exchange.has_left:
+            if exchange.sent and not frozen.done() and exchange.failure is None:
                 self._limit.suspect_cut_off(began)
             raise
         finally:
@@ -101,6 +101,11 @@ class LongPolls:
             self._limit.suspect_cut_off(began)
         progress.leased_at = _leased_at(began, response.headers.get("waggle-waited", ""))
         return response
+
+    async def _end_if_frozen(self, broker: Broker, should_end: asyncio.Event, pop: Exchange) -> None:
+        await until_frozen(broker, should_end.set, lambda: self._limit.shorten(0))
+        if not pop.responding:
+            pop.end(UnavailableError("no response, even to liveness checks"))
 
     async def _end_after(self, broker: Broker, should_end: asyncio.Event, pop: Exchange, progress: Progress) -> None:
         """Repeat the end request until the pop's response shows success.

@@ -1,14 +1,18 @@
 """The client's own event loop, on which a blocking Client and every worker make their requests."""
 
 import asyncio
+import contextvars
 import os
 import threading
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, Protocol
 
+from ._mailbox import Mailbox
 from ._network import resolver
 from ._promise import Promise
 from ._remote import RemoteTask
+from ._shared_loop import SharedLoop, is_borrowing
 from ._threads import start_thread, unpatched
 from .errors import ClosedError, InvalidRequestError
 
@@ -23,11 +27,15 @@ _running: set[object] = set()
 
 
 class Loop[C: _Closable]:
-    """Gives each process its own client and LoopThread."""
+    """Gives each process its own client and LoopThread.
+
+    A signal handler may interrupt a call that has borrowed the loop, and could then wait for that call forever. So
+    such a handler gets a second client.
+    """
 
     def __init__(self, create: Callable[[], C]) -> None:
         self._create = create
-        self._of_process: dict[int, tuple[C, LoopThread]] = {}
+        self._of_process: dict[tuple[int, bool], tuple[C, LoopThread]] = {}
         self._closed = False
         self._current()
 
@@ -47,8 +55,9 @@ class Loop[C: _Closable]:
     def close(self, wait: bool = True) -> None:
         """Close the client and end the thread."""
         self._closed = True
-        if os.getpid() in self._of_process:
-            self._current()[1].close(wait)
+        for (pid, _), (_, thread) in list(self._of_process.items()):
+            if pid == os.getpid():
+                thread.close(wait and not is_borrowing())
 
     async def aclose(self) -> None:
         """Do the same without blocking the caller's event loop."""
@@ -62,11 +71,11 @@ class Loop[C: _Closable]:
 
     def _current(self) -> tuple[C, LoopThread]:
         # No lock: another thread could hold it at a fork. setdefault is atomic.
-        pid = os.getpid()
-        if pid not in self._of_process:
+        key = (os.getpid(), is_borrowing())
+        if key not in self._of_process:
             client = self._create()
-            self._of_process.setdefault(pid, (client, LoopThread(client)))
-        return self._of_process[pid]
+            self._of_process.setdefault(key, (client, LoopThread(client)))
+        return self._of_process[key]
 
 
 class LoopThread:
@@ -83,7 +92,8 @@ class LoopThread:
 
         # The lock guards what follows. It is reentrant because a signal handler may use the client.
         self._lock = unpatched("_thread", "RLock")()
-        self._loop: asyncio.AbstractEventLoop | None = None
+        self._loop: SharedLoop | None = None
+        self._mailbox: Mailbox
         self._thread: threading.Thread | None = None
         self._has_thread = False
         self._stopping = False
@@ -96,10 +106,10 @@ class LoopThread:
                     "Python refuses the thread that a worker needs; run the worker before the interpreter exits, "
                     "or raise the system's limit on threads"
                 )
-            return RemoteTask(self._event_loop(), function)
+            return RemoteTask(self._mailbox, function)
 
     def call[T](self, function: Callable[[], Awaitable[T]]) -> T:
-        """Run a coroutine function on the loop and wait for it. KeyboardInterrupt cancels it."""
+        """Run a coroutine function on the loop, if possible on this thread. KeyboardInterrupt cancels it."""
         if self._is_current():
             raise InvalidRequestError(
                 "a blocking Client cannot be called from its own event loop; use a plain function"
@@ -107,12 +117,16 @@ class LoopThread:
 
         with self._lock:
             has_thread = self._start()
-            task = RemoteTask(self._event_loop(), function)
+            loop = self._event_loop()
+            task = RemoteTask(self._mailbox, function, start=not has_thread)
             if not has_thread:
-                task.loop.run_until_complete(task.wait())
+                loop.run_until_complete(task.wait())
 
         try:
-            task.block()
+            if has_thread and not loop.borrow(partial(self._begin, task)):
+                self._post(task)
+            if not task.done:
+                task.block()
         finally:
             task.cancel()
         return task.client_result()
@@ -123,7 +137,7 @@ class LoopThread:
             is_first = not self._stopping
             self._stopping = True
             if self._loop is not None and is_first:
-                self._loop.call_soon_threadsafe(self._stop.set)
+                self._mailbox.post(self._stop.set)
                 if not self._has_thread:
                     self._run()
 
@@ -139,11 +153,18 @@ class LoopThread:
             await self._ended.wait()
         self.close()
 
+    def _begin(self, task: RemoteTask[Any]) -> None:
+        if self._stopping:
+            raise ClosedError("the client is closed")
+        task.begin()
+
+    def _post(self, task: RemoteTask[Any]) -> None:
+        with self._lock:
+            self._start()  # The loop must not have been told to stop.
+            self._mailbox.post(task.begin)
+
     def _is_current(self) -> bool:
-        try:
-            return asyncio.get_running_loop() is self._loop
-        except RuntimeError:
-            return False
+        return self._loop is not None and asyncio._get_running_loop() is self._loop
 
     def _start(self) -> bool:
         """Report whether the loop has a thread."""
@@ -173,9 +194,10 @@ class LoopThread:
         created.result()
         return True
 
-    def _event_loop(self) -> asyncio.AbstractEventLoop:
+    def _event_loop(self) -> SharedLoop:
         if self._loop is None:
             self._loop = _EventLoop()
+            self._mailbox = contextvars.Context().run(Mailbox, self._loop)
             _running.add(self)
         return self._loop
 
@@ -201,7 +223,7 @@ class LoopThread:
                 task.cancel()
 
 
-class _EventLoop(asyncio.SelectorEventLoop):
+class _EventLoop(SharedLoop):
     """A loop on which psycopg and token functions resolve names without an executor."""
 
     async def getaddrinfo(

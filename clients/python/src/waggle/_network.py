@@ -9,18 +9,15 @@ import ipaddress
 import os
 import socket
 import ssl
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable
 from functools import partial
 from typing import Any
 
-import httpcore
-import httpx
-
+from ._connection import Connection, TlsConnection
 from ._promise import Promise, in_thread
+from ._routing.route import Address
 from ._threads import unpatched
 
-# Servers commonly close idle connections after 5 s. A request that meets such a close has an unknown outcome.
-_KEEP_ALIVE = 4.0
 # How long an address may stay silent before the next one is tried too.
 _HEAD_START = 0.25
 
@@ -60,55 +57,45 @@ resolver = Resolver()
 """The resolver of all clients, in any thread."""
 
 
-class Network(httpcore.AsyncNetworkBackend):
-    """Opens the connections to one host."""
+class Network:
+    """Opens the connections of one route."""
 
-    def __init__(self, ip: str = "") -> None:
-        """With `ip`, all connections go to that address, whatever the host's name is."""
-        self._ip = ip
-        self._sockets: Any = httpcore.AnyIOBackend()
-        # The address that is tried first.
-        self.last_working = ip
+    def __init__(self, address: Address, tls: ssl.SSLContext) -> None:
+        self._address = address
+        self._tls = tls
+        # The IP address that is tried first.
+        self.last_working = address.ip
 
-    def connection(self, tls: ssl.SSLContext) -> httpx.AsyncHTTPTransport:
-        """Return a transport with one connection, which it opens on demand."""
-        transport = httpx.AsyncHTTPTransport(verify=tls)
-        # httpx has no option for the backend.
-        transport._pool = httpcore.AsyncConnectionPool(
-            ssl_context=tls, max_connections=1, keepalive_expiry=_KEEP_ALIVE, network_backend=self
-        )
-        return transport
+    async def connect(self, limit: float) -> Connection:
+        """Return a new connection. The lookup, TCP and TLS each have `limit` seconds. Raises OSError."""
+        lookup = resolver.addresses(self._address.ip or self._address.host)
+        addresses = await _within(limit, lookup, "the host name was not resolved in time")
+        addresses.sort(key=lambda address: address != self.last_working)
 
-    async def open_streams(
-        self, url: httpx.URL, tls: ssl.SSLContext
-    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Connect without httpx, to the address that worked last. Call this on the client's own loop."""
-        host = url.raw_host.decode()
-        address = self.last_working or host
-        if url.scheme == "https":
-            return await asyncio.open_connection(address, url.port or 443, ssl=tls, server_hostname=host)
-        return await asyncio.open_connection(address, url.port or 80)
+        connected = await _within(limit, self._race(addresses), "the connection was not accepted in time")
+        try:
+            if self._address.scheme == "http":
+                return Connection(connected)
 
-    async def connect_tcp(self, host: str, port: int, timeout: float | None = None, *_: Any, **options: Any) -> Any:
-        """Return a stream to one of the host's addresses."""
-        addresses = await self._addresses(self._ip or host, timeout)
+            connection = TlsConnection(connected, self._tls, self._address.host)
+            await _within(limit, connection.shake_hands(), "the TLS handshake did not end in time")
+            return connection
+        except BaseException:
+            connected.close()
+            raise
 
-        async def connect(address: str) -> Any:
-            return await self._sockets.connect_tcp(address, port, timeout, **options)
+    async def _race(self, untried: list[str]) -> socket.socket:
+        """Start the attempts one after another, and return the first socket or raise the last failure."""
+        if len(untried) == 1:
+            self.last_working = untried[0]
+            return await _open_socket(untried[0], self._address.port)
 
-        if len(addresses) == 1:
-            self.last_working = addresses[0]
-            return await connect(addresses[0])
-        return await self._race(addresses, connect)
-
-    async def _race(self, untried: list[str], connect: Callable[[str], Coroutine[Any, Any, Any]]) -> Any:
-        """Start the attempts one after another, and return the first stream or raise the last failure."""
-        attempts: dict[asyncio.Task[Any], str] = {}
+        attempts: dict[asyncio.Task[socket.socket], str] = {}
         try:
             while True:
                 if untried:
                     address = untried.pop(0)
-                    attempts[asyncio.create_task(connect(address))] = address
+                    attempts[asyncio.create_task(_open_socket(address, self._address.port))] = address
 
                 done, _ = await asyncio.wait(attempts, timeout=_HEAD_START, return_when=asyncio.FIRST_COMPLETED)
                 for attempt in done:
@@ -122,16 +109,28 @@ class Network(httpcore.AsyncNetworkBackend):
         finally:
             for attempt in attempts:
                 attempt.cancel()
-            for result in await asyncio.gather(*attempts, return_exceptions=True):
-                if not isinstance(result, BaseException):
-                    await result.aclose()
+                attempt.add_done_callback(_close_unused)
 
-    async def _addresses(self, host: str, limit: float | None) -> list[str]:
-        try:
-            addresses = await asyncio.wait_for(resolver.addresses(host), limit)
-        except TimeoutError:
-            raise httpcore.ConnectTimeout("the host name was not resolved in time") from None
-        except OSError as failure:
-            raise httpcore.ConnectError(str(failure)) from None
 
-        return sorted(addresses, key=lambda address: address != self.last_working)
+async def _open_socket(ip: str, port: int) -> socket.socket:
+    opened = socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET)
+    try:
+        opened.setblocking(False)
+        opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        await asyncio.get_running_loop().sock_connect(opened, (ip, port))
+    except BaseException:
+        opened.close()
+        raise
+    return opened
+
+
+def _close_unused(attempt: asyncio.Task[socket.socket]) -> None:
+    if not attempt.cancelled() and attempt.exception() is None:
+        attempt.result().close()
+
+
+async def _within[T](limit: float, step: Awaitable[T], problem: str) -> T:
+    try:
+        return await asyncio.wait_for(step, limit)
+    except TimeoutError:
+        raise TimeoutError(problem) from None

@@ -1,7 +1,6 @@
 """Finds out whether a key-value write or a transaction was applied, although its response was lost."""
 
 import contextlib
-import dataclasses
 import secrets
 import time
 
@@ -25,7 +24,7 @@ class Receipt:
 
     def mark(self, exchange: Exchange) -> Exchange:
         """Return a copy of an exchange with the ID."""
-        return dataclasses.replace(exchange, headers=exchange.headers | self._headers)
+        return exchange.with_headers(self._headers)
 
     def is_applied(self, response: Response) -> bool | None:
         """Read the response of OUTCOME_PATH. None means that the outcome stays unknown."""

@@ -12,11 +12,13 @@ import random
 import sys
 import time
 from collections import OrderedDict
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from ._deadline import Deadline
 from ._message import SPREAD_PARTITIONS, Item, SendResult
 from ._push import BATCH_BYTES, Outcome, Pusher, first_batch, size_of
+from ._shared_loop import is_borrowing
 from ._transport import Transport
 from .errors import ClosedError, UnavailableError, WaggleError
 
@@ -102,28 +104,23 @@ class Producer:
 
     async def stop(self) -> None:
         """Fail the sends that are left with ClosedError."""
-        tasks = [lane.task for lane in self._lanes.values()]
+        tasks = [lane.task for lane in self._lanes.values() if lane.task is not None]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
     def _lane(self, queue: str, delayed: bool) -> _Lane:
         key = (queue, delayed)
-        lane = self._lanes.get(key)
-        if lane is None or lane.task.done():
-            lane = self._lanes[key] = _Lane(self._pusher, queue)
-            lane.task.add_done_callback(functools.partial(self._remove, key))
-        return lane
-
-    def _remove(self, key: tuple[str, bool], task: asyncio.Task[None]) -> None:
-        if key in self._lanes and self._lanes[key].task is task:
-            del self._lanes[key]
+        if key not in self._lanes:
+            self._lanes[key] = _Lane(self._pusher, queue, functools.partial(self._lanes.pop, key))
+        return self._lanes[key]
 
 
 class _Lane:
     """The unfinished sends of one queue, and the task that delivers them."""
 
-    def __init__(self, pusher: Pusher, queue: str) -> None:
+    def __init__(self, pusher: Pusher, queue: str, on_end: Callable[[], object]) -> None:
+        self._on_end = on_end
         self._pusher = pusher
         self._queue = queue
         self._waiting: OrderedDict[_Send, None] = OrderedDict()  # Includes the sends in flight.
@@ -131,8 +128,8 @@ class _Lane:
         self._in_burst = False
         self._in_flight: _Batch = {}
         self._last_failure: WaggleError | None = None
-        self.task = asyncio.create_task(self._run())
-        self.task.add_done_callback(self._fail_rest)
+        self._has_ended = False
+        self.task: asyncio.Task[None] | None = None
 
     async def send(self, items: list[Item], deadline: Deadline) -> dict[Item, SendResult]:
         size = sum(map(size_of, items))
@@ -143,24 +140,45 @@ class _Lane:
             )
 
         # Sends that are started together, as by gather, count as one: the caller has no chance to slow down.
-        if not self._in_burst:
-            self._in_burst = True
-            asyncio.get_running_loop().call_soon(self._end_burst)
-
         loop = asyncio.get_running_loop()
+        is_blocking = is_borrowing()
+        if not self._in_burst and not is_blocking:
+            self._in_burst = True
+            loop.call_soon(self._end_burst)
+
         send = _Send(items, size, deadline, loop.create_future())
         send.renew_retries()
-        self._waiting[send] = None
-        self._waiting_bytes += size
-
-        timer = loop.call_later(deadline.remaining(), self._time_out, send) if deadline.is_set else None
+        timer = None
         try:
+            self._waiting[send] = None
+            self._waiting_bytes += size
+            if self.task is None:
+                self._start(send, at_once=is_blocking)
+            if deadline.is_set and not send.done.done():
+                timer = loop.call_later(deadline.remaining(), self._time_out, send)
             await send.done
         finally:
             if timer is not None:
                 timer.cancel()
             self._finish(send, None)
         return send.results
+
+    def _start(self, first: _Send, *, at_once: bool) -> None:
+        """Start the task. A blocking caller has no other sends to wait for, and makes the request on its own thread."""
+        try:
+            self.task = asyncio.Task(self._run(), loop=asyncio.get_running_loop(), eager_start=at_once)
+            if self.task.done():
+                self.task.result()
+            else:
+                self.task.add_done_callback(self._fail_rest)
+        except BaseException:  # A signal handler has interrupted the caller. The sends of other threads go on.
+            interrupted, self.task = self.task, None
+            if interrupted is not None and not interrupted.cancel():
+                interrupted.exception()  # asyncio would log it.
+            self._finish(first, None)
+            if not self._has_ended:
+                self._start(first, at_once=False)
+            raise
 
     def _time_out(self, send: _Send) -> None:
         """Fail a send at its deadline. Its request goes on, because other sends may share it or must follow it."""
@@ -172,6 +190,7 @@ class _Lane:
         self._in_burst = False
 
     async def _run(self) -> None:
+        self.task = asyncio.current_task()
         pause = _FIRST_PAUSE
         while self._waiting:
             self._in_flight = self._take()
@@ -181,13 +200,20 @@ class _Lane:
 
             if failure is None:
                 pause = _FIRST_PAUSE
-                await asyncio.sleep(0)  # Lets the senders of the last request join the next.
+                if self._waiting or not is_borrowing():
+                    await asyncio.sleep(0)  # Lets the senders of the last request join the next.
                 continue
 
             self._expire(failure)
             if self._waiting:
                 await asyncio.sleep(max(pause * random.uniform(0.7, 1.3), failure.retry_after or 0))
                 pause = min(pause * 2, _MAX_PAUSE)
+        self._end()
+
+    def _end(self) -> None:
+        if not self._has_ended:
+            self._has_ended = True
+            self._on_end()
 
     def _take(self) -> _Batch:
         """Select the next request's items. Only the first send can be split."""
@@ -254,6 +280,10 @@ class _Lane:
         send.done.set_exception(error)
 
     def _fail_rest(self, task: asyncio.Task[None]) -> None:
+        if task is not self.task:
+            return
+
+        self._end()
         failure: WaggleError = ClosedError("the client is closed")
         if not task.cancelled() and task.exception() is not None:
             failure = WaggleError("the producer failed unexpectedly")

@@ -5,10 +5,10 @@ locks.
 """
 
 import asyncio
-import contextlib
 from collections.abc import Callable
 from functools import partial
 
+from ._mailbox import mailbox_of
 from ._threads import Action, start_thread, wakeup
 
 
@@ -29,9 +29,7 @@ class Promise[T]:
             self._value = function()
         except BaseException as error:
             self.error = error
-
-        self.done = True
-        self._notify()
+        self._end()
 
     def result(self) -> T:
         """Return the value or raise the error. The promise must be done."""
@@ -55,20 +53,21 @@ class Promise[T]:
     async def wait(self, limit: float | None = None) -> None:
         """Wait until the promise is done, or for `limit` seconds."""
         loop = asyncio.get_running_loop()
-        woken = asyncio.Event()
-        timer = None if limit is None else loop.call_later(limit, woken.set)
-
-        def wake() -> None:
-            with contextlib.suppress(RuntimeError):  # the loop is closed
-                loop.call_soon_threadsafe(woken.set)
+        woken = loop.create_future()
+        timer = None if limit is None else loop.call_later(limit, _resolve, woken)
+        wake = partial(mailbox_of(loop).post, _resolve, woken)
 
         self.listen(wake)
         try:
-            await woken.wait()
+            await woken
         finally:
             self._listeners.discard(wake)
             if timer is not None:
                 timer.cancel()
+
+    def _end(self) -> None:
+        self.done = True
+        self._notify()
 
     def _notify(self) -> None:
         while self._listeners:
@@ -77,6 +76,11 @@ class Promise[T]:
             except KeyError:
                 return
             listener()
+
+
+def _resolve(future: asyncio.Future[None]) -> None:
+    if not future.done():
+        future.set_result(None)
 
 
 def in_thread[T](

@@ -1,12 +1,12 @@
-"""Tasks and callbacks on the event loop of another thread."""
+"""Tasks on the event loop of another thread."""
 
 import asyncio
-import contextlib
 import contextvars
-from collections import deque
 from collections.abc import Awaitable, Callable
 
+from ._mailbox import Mailbox
 from ._promise import Promise
+from ._shared_loop import is_borrowing
 from ._threads import SIGNAL_CHECK_INTERVAL, Action
 from .errors import ClosedError
 
@@ -14,19 +14,25 @@ from .errors import ClosedError
 class RemoteTask[T](Promise[T]):
     """Runs a coroutine function on a loop, with the caller's context variables."""
 
-    _task: asyncio.Task[T]
-
-    def __init__(self, loop: asyncio.AbstractEventLoop, function: Callable[[], Awaitable[T]]) -> None:
+    def __init__(self, mailbox: Mailbox, function: Callable[[], Awaitable[T]], *, start: bool = True) -> None:
+        """Without `start`, the caller must have the loop call `begin`."""
         super().__init__()
-        self.loop = loop
+        self.loop = mailbox.loop
+        self._mailbox = mailbox
         self._function = function
-        loop.call_soon_threadsafe(self._start)
+        self._context = contextvars.copy_context()
+        self._task: asyncio.Task[None] | None = None
+        if start:
+            mailbox.post(self.begin)
+
+    def begin(self) -> None:
+        """Run the coroutine until it first suspends. Call this on the loop."""
+        asyncio.Task(self._run(), loop=self.loop, context=self._context, eager_start=True)
 
     def cancel(self) -> None:
         """Cancel the task unless it is done."""
         if not self.done:
-            with contextlib.suppress(RuntimeError):  # the loop is closed
-                self.loop.call_soon_threadsafe(lambda: self._task.cancel())
+            self._mailbox.post(lambda: self._task and self._task.cancel())
 
     def client_result(self) -> T:
         """Return the result of a task on the client's loop, which cancels its tasks when the client is closed."""
@@ -59,40 +65,17 @@ class RemoteTask[T](Promise[T]):
             raise
         self.client_result()
 
-    def _start(self) -> None:
-        self._task = self.loop.create_task(self._run())
-        self._task.add_done_callback(lambda task: self.fulfill(task.result))
-
-    async def _run(self) -> T:
-        return await self._function()
-
-
-class Mailbox:
-    """Passes calls in order to the loop that creates it. Calls that arrive together wake the loop once."""
-
-    def __init__(self) -> None:
-        self._loop = asyncio.get_running_loop()
-        self._context = contextvars.copy_context()
-        self._calls: deque[tuple[Callable[..., object], tuple[object, ...]]] = deque()
-        self._is_awake = False
-
-    def post(self, function: Callable[..., object], *arguments: object) -> None:
-        """Have the loop call a function, unless it is closed. This is safe in any thread and in a signal handler."""
-        self._calls.append((function, arguments))
-        self._wake()
-
-    def _wake(self) -> None:
-        if not self._is_awake:
-            self._is_awake = True
-            with contextlib.suppress(RuntimeError):
-                self._loop.call_soon_threadsafe(self._deliver, context=self._context)
-
-    def _deliver(self) -> None:
+    async def _run(self) -> None:
+        task = self._task = asyncio.current_task()
         try:
-            for _ in range(len(self._calls)):  # Later calls wait for the next turn, so that timers run too.
-                function, arguments = self._calls.popleft()
-                function(*arguments)
-        finally:
-            self._is_awake = False
-            if self._calls:
-                self._wake()
+            self._value = await self._function()
+        except GeneratorExit:  # The loop has ended without it.
+            raise
+        except BaseException as error:
+            self.error = error
+        self._end()
+
+        # As in any task, these end the loop. A borrower raises them itself.
+        if isinstance(self.error, KeyboardInterrupt | SystemExit) and task is not None and not is_borrowing():
+            task.add_done_callback(asyncio.Task.exception)  # asyncio would log it.
+            raise self.error

@@ -8,6 +8,7 @@ import time
 from collections.abc import Awaitable, Callable
 from functools import partial
 
+from ._mailbox import Mailbox
 from ._promise import in_thread
 from ._remote import RemoteTask
 from ._threads import Application
@@ -49,7 +50,7 @@ class TokenSource:
 
         with self._refresh_lock:
             if self.refresh is None or self.refresh.done or self.refresh.loop.is_closed():
-                self.refresh = RemoteTask(asyncio.get_running_loop(), partial(self._fetch, self.function))
+                self.refresh = RemoteTask(Mailbox(), partial(self._fetch, self.function))
             refresh = self.refresh
 
         await refresh.wait(REFRESH_INTERVAL + self._timeout)
@@ -86,7 +87,7 @@ class TokenSource:
         return call.result()
 
     async def _await_at_home(self, token: Awaitable[str]) -> str:
-        task = RemoteTask(self.home or asyncio.get_running_loop(), lambda: asyncio.wait_for(token, self._timeout))
+        task = RemoteTask(Mailbox(self.home), lambda: asyncio.wait_for(token, self._timeout))
         try:
             await task.wait()
         finally:

@@ -35,7 +35,7 @@ _MAX_PAUSE = 2.0
 
 
 def path_segment(name: str) -> str:
-    """Escape a name for a URL path. Dots are escaped too, because httpx removes the segments "." and ".."."""
+    """Escape a name for a URL path. Dots are escaped too, because proxies remove the segments "." and ".."."""
     encoded = utf8(name, "a name")
     if not encoded:
         raise InvalidRequestError("a name must not be empty")

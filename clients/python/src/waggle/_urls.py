@@ -1,16 +1,21 @@
 """The URLs that an application gives its client."""
 
 import base64
+import ipaddress
+import os
 import re
 import ssl
 from collections.abc import Sequence
+from urllib.parse import quote, unquote, urlsplit
 
-import httpx
+lazy import certifi
 
 from ._routing.route import Address
 from .errors import InvalidRequestError
 
 ESCAPING = "percent-encode special characters in a password: @ as %40, / as %2F, ? as %3F, # as %23, a comma as %2C"
+
+_DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
 def addresses_of(urls: Sequence[str]) -> list[Address]:
@@ -20,45 +25,58 @@ def addresses_of(urls: Sequence[str]) -> list[Address]:
 
 
 def default_tls(addresses: Sequence[Address]) -> ssl.SSLContext:
-    """Return a context for all connections. Without one, httpx loads the certificates for each, even a plain one."""
-    if any(address.scheme == "https" for address in addresses):
-        return httpx.create_ssl_context()
-    return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    """Return a context for all connections. Loading the certificates is slow, so only an https URL causes it."""
+    if not any(address.scheme == "https" for address in addresses):
+        return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+    file = os.environ.get("SSL_CERT_FILE")
+    directory = os.environ.get("SSL_CERT_DIR")
+    if directory and not file:
+        return ssl.create_default_context(capath=directory)
+    return ssl.create_default_context(cafile=file or certifi.where())
 
 
 def _address_of(text: str, alias: str | None) -> Address:
     """`alias` replaces the URL in responses and errors, if that may be the beginning of a password."""
-    parsed = _parse_url(text)
-    url = str(parsed.copy_with(userinfo=b"")).rstrip("/")
-    credentials = f"{parsed.username}:{parsed.password}" if parsed.userinfo else ""
+    try:
+        return _parse_url(text, alias)
+    except ValueError:  # Its text may quote a password.
+        raise InvalidRequestError(
+            "a broker URL must look like http://host:6632 or https://host/prefix, without a query or fragment; "
+            f"{ESCAPING}"
+        ) from None
+
+
+def _parse_url(text: str, alias: str | None) -> Address:
+    if not isinstance(text, str) or not text.strip().isprintable() or "?" in text or "#" in text:
+        raise ValueError
+
+    text = text.strip()
+    parts = urlsplit(text if "://" in text else f"http://{text}")
+    # An "@" in the path is the rest of a password that has a slash.
+    if parts.scheme not in _DEFAULT_PORTS or not parts.hostname or parts.port == 0 or "@" in parts.path:
+        raise ValueError
+
+    host = parts.hostname.encode("idna").decode()
+    if re.fullmatch(r"(\d+\.){3}\d+", host):
+        ipaddress.IPv4Address(host)
+
+    authority = f"[{host}]" if ":" in host else host
+    port = parts.port or _DEFAULT_PORTS[parts.scheme]
+    if port != _DEFAULT_PORTS[parts.scheme]:
+        authority += f":{port}"
+
+    path = quote(parts.path.rstrip("/"), safe="/%:!$&'()*+,;=")
+    url = f"{parts.scheme}://{authority}{path}"
+    has_credentials = parts.username or parts.password
+    credentials = unquote(f"{parts.username}:{parts.password or ''}") if has_credentials else ""
     return Address(
         url=url,
         name=alias or url,
-        scheme=parsed.scheme,
-        host=parsed.raw_host.decode(),
-        port=parsed.port or (443 if parsed.scheme == "https" else 80),
-        has_path=bool(parsed.raw_path.strip(b"/")),
+        scheme=parts.scheme,
+        host=host,
+        port=port,
+        has_path=bool(path),
         basic_credentials=base64.b64encode(credentials.encode()).decode(),
         is_secret=alias is not None,
     )
-
-
-def _parse_url(text: str) -> httpx.URL:
-    """Parse a base URL. The error does not quote it, because it may have a password."""
-    problem = InvalidRequestError(
-        f"a broker URL must look like http://host:6632 or https://host/prefix, without a query or fragment; {ESCAPING}"
-    )
-    if not isinstance(text, str):
-        raise problem
-
-    text = text.strip()
-    try:
-        url = httpx.URL(text if "://" in text else f"http://{text}")
-        has_address = bool(url.host) and 0 < (80 if url.port is None else url.port) < 65536
-    except httpx.InvalidURL, ValueError:
-        raise problem from None
-
-    # An "@" in the path is the rest of a password that has a slash.
-    if url.scheme not in ("http", "https") or not has_address or "?" in text or "#" in text or b"@" in url.raw_path:
-        raise problem
-    return url

@@ -13,6 +13,7 @@ from typing import Any
 
 import psycopg
 
+from .._mailbox import Mailbox
 from .._promise import Promise, in_thread
 from .._remote import RemoteTask
 from .._threads import Application
@@ -41,7 +42,7 @@ class AsyncDriver:
 
     async def call_application(self, function: Callable[[], Any], undo: Callable[[Any], Any] | None = None) -> Any:
         """Do the same for a function of the application. A first cancellation waits for it to end."""
-        task: RemoteTask[Any] = RemoteTask(self._loop, function)
+        task: RemoteTask[Any] = RemoteTask(Mailbox(self._loop), function)
         try:
             await task.wait()
         except asyncio.CancelledError:

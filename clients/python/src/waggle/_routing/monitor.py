@@ -9,8 +9,8 @@ import ssl
 import time
 import weakref
 from collections import Counter
-from collections.abc import Collection, Coroutine, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
+from typing import Any, Concatenate
 
 from .._broker import Broker, Brokers
 from .._exchange import Response
@@ -30,6 +30,19 @@ _logger = logging.getLogger("waggle")
 
 # A forked child must never finalize the tasks and connections of its parent; see `_loop`.
 _of_parents: list[Monitor] = []
+
+
+def _event[**P, T](method: Callable[Concatenate[Monitor, float, P], T]) -> Callable[Concatenate[Monitor, P], T]:
+    """Call a method with the time, under the lock. Then wake the background work if the rules need it sooner."""
+
+    def locked(monitor: Monitor, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        with monitor._lock:
+            result = method(monitor, time.monotonic(), *args, **kwargs)
+            if monitor._routes.wake_at < monitor._sleeps_until and not monitor._is_stopped:
+                monitor._wake_sooner()
+            return result
+
+    return locked
 
 
 class Monitor:
@@ -90,68 +103,70 @@ class Monitor:
         self._inherited = self.known
         self._reset()
 
-    def choose(self, affinity: str | None, prefer: str | None, pinned: bool, tried: Collection[Route]) -> Route | None:
+    @_event
+    def choose(
+        self, now: float, affinity: str | None, prefer: str | None, pinned: bool, tried: Collection[Route]
+    ) -> Route | None:
         """See Routes."""
-        with self._event() as now:
-            if self._inherited is not None:
-                self._routes.inherit(self._inherited, now)
-                self._inherited = None
-            return self._routes.choose(now, affinity, prefer, pinned, tried)
+        if self._inherited is not None:
+            self._routes.inherit(self._inherited, now)
+            self._inherited = None
+        return self._routes.choose(now, affinity, prefer, pinned, tried)
 
-    def is_usable(self, route: Route) -> bool:
+    @_event
+    def is_usable(self, now: float, route: Route) -> bool:
         """See Routes."""
-        with self._event() as now:
-            return self._routes.is_usable(route, now)
+        return self._routes.is_usable(route, now)
 
-    def probe_first(self, route: Route) -> Probe | None:
+    @_event
+    def probe_first(self, now: float, route: Route) -> Probe | None:
         """See Routes."""
-        with self._event() as now:
-            return self._routes.probe_first(route, now)
+        return self._routes.probe_first(route, now)
 
-    def probed_first(self, probe: Probe, answer: Answer | None) -> bool:
+    @_event
+    def probed_first(self, now: float, probe: Probe, answer: Answer | None) -> bool:
         """See Routes."""
-        with self._event() as now:
-            return self._routes.probed_first(probe, answer, now)
+        return self._routes.probed_first(probe, answer, now)
 
-    def began_waiting(self, route: Route, broker: Broker) -> None:
+    @_event
+    def began_waiting(self, now: float, route: Route, broker: Broker) -> None:
         """Have `broker` leave its exchanges if the route goes silent, until `ended_waiting`."""
-        with self._event() as now:
-            self._waiting[route, broker] += 1
-            self._routes.began_waiting(route, now)
+        self._waiting[route, broker] += 1
+        self._routes.began_waiting(route, now)
 
-    def ended_waiting(self, route: Route, broker: Broker, response: Response | None) -> None:
+    @_event
+    def ended_waiting(self, now: float, route: Route, broker: Broker, response: Response | None) -> None:
         """Note the end of an attempt, and its response if it has one."""
-        with self._event() as now:
-            self._waiting[route, broker] -= 1
-            if self._waiting[route, broker] == 0:
-                del self._waiting[route, broker]
+        self._waiting[route, broker] -= 1
+        if self._waiting[route, broker] == 0:
+            del self._waiting[route, broker]
 
-            self._routes.ended_waiting(route)
-            if response is not None:
-                receiver = response.headers.get("waggle-peer-receiver") if route.receiver else None
-                self._routes.responded(route, now, response.headers.get("waggle-brokers"), receiver)
+        self._routes.ended_waiting(route)
+        if response is not None:
+            receiver = response.headers.get("waggle-peer-receiver") if route.receiver else None
+            self._routes.responded(route, now, response.headers.get("waggle-brokers"), receiver)
 
-    def failed(self, route: Route, reason: str, *, has_responded: bool) -> None:
+    @_event
+    def failed(self, now: float, route: Route, reason: str, *, has_responded: bool) -> None:
         """See Routes."""
-        with self._event() as now:
-            self._routes.failed(route, now, reason, has_responded=has_responded)
+        self._routes.failed(route, now, reason, has_responded=has_responded)
 
-    def failed_by_name(self, name: str, reason: str) -> None:
+    @_event
+    def failed_by_name(self, now: float, name: str, reason: str) -> None:
         """Take down the route of a response whose body shows a failure."""
-        with self._event() as now:
-            for route in self._routes.routes:
-                if route.address.name == name:
-                    self._routes.failed(route, now, reason, has_responded=True)
+        for route in self._routes.routes:
+            if route.address.name == name:
+                self._routes.failed(route, now, reason, has_responded=True)
 
-    def misdirected(self, route: Route) -> None:
+    @_event
+    def misdirected(self, now: float, route: Route) -> None:
         """See Routes."""
-        with self._event() as now:
-            self._routes.misdirected(route, now)
+        self._routes.misdirected(route, now)
 
-    def suspect(self, route: Route) -> None:
+    @_event
+    def suspect(self, now: float, route: Route) -> None:
         """See Routes."""
-        with self._event() as now:
-            self._routes.suspect(route, now)
+        self._routes.suspect(route, now)
 
     def stop(self) -> None:
         """End the background work without waiting. This takes no lock, so it is safe in a finalizer."""
@@ -170,21 +185,14 @@ class Monitor:
         if ending is not None:
             await ending.aclose()
 
-    @contextlib.contextmanager
-    def _event(self) -> Iterator[float]:
-        """Yield the time under the lock. Afterwards, wake the background work if the rules need it sooner."""
-        with self._lock:
-            yield time.monotonic()
-            if self._routes.wake_at >= self._sleeps_until or self._is_stopped:
+    def _wake_sooner(self) -> None:
+        if self._background is None:
+            try:
+                self._background = shared_thread().start(self._run)
+            except InvalidRequestError:  # Python refuses threads. Requests still try the configured routes.
                 return
-
-            if self._background is None:
-                try:
-                    self._background = shared_thread().start(self._run)
-                except InvalidRequestError:  # Python refuses threads. Requests still try the configured routes.
-                    return
-            self._sleeps_until = self._routes.wake_at
-            self._wake()
+        self._sleeps_until = self._routes.wake_at
+        self._wake()
 
     def _wake(self) -> None:
         if self._background is not None:

@@ -28,6 +28,16 @@ class Address:
     is_secret: bool = False
     """Whether `url` may be the beginning of a password."""
 
+    @property
+    def authority(self) -> str:
+        """The value of the header Host."""
+        return self.url.split("/", 3)[2]
+
+    @property
+    def prefix(self) -> str:
+        """The path of the base URL."""
+        return self.url[len(self.scheme) + len("://") + len(self.authority) :] if self.has_path else ""
+
 
 class Kind(enum.IntEnum):
     """Where a route comes from."""

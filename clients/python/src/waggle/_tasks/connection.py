@@ -40,7 +40,7 @@ class Connection:
         # There are no locks, because another thread could hold one at a fork. The first client in the list counts.
         self._clients = [] if client is None else [client]
         self._inherited: Knowledge | None = None
-        self._declarations: dict[tuple[int, str], Declaration] = {}
+        self._declarations: dict[tuple[AsyncClient, str], Declaration] = {}
 
     @property
     def client(self) -> Client:
@@ -58,7 +58,7 @@ class Connection:
             client._async._transport.inherit(known)
 
     def call[T](self, function: Callable[[AsyncClient], Awaitable[T]]) -> T:
-        """Run a coroutine function on the client's thread, and block until it ends."""
+        """Run a coroutine function on the client's loop, and block until it ends."""
         return self.client._call(function)
 
     async def call_async[T](self, function: Callable[[AsyncClient], Awaitable[T]]) -> T:
@@ -71,8 +71,8 @@ class Connection:
         return task.client_result()
 
     def declaration(self, client: AsyncClient, app: str) -> Declaration:
-        """Return this process's declaration of an app. Use it on the client's thread."""
-        key = (os.getpid(), app)
+        """Return a client's declaration of an app. Use it on the client's loop."""
+        key = (client, app)
         if key not in self._declarations:
             self._declarations[key] = Declaration(client._transport, app)
         return self._declarations[key]

@@ -6,6 +6,7 @@ from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from typing import Any
 
+from .._mailbox import Mailbox
 from .._remote import RemoteTask
 from .._worker.job import Job
 from .django_orm import fresh_connections_async
@@ -35,7 +36,7 @@ class HandlerLoop:
 
     def complete(self, job: Job[Any], work: Work) -> Any:
         """Run a coroutine with the caller's context variables. Raises CancelledError if the job's cancellation does."""
-        task = RemoteTask(self._loop, lambda: self._run(job, work))
+        task = RemoteTask(Mailbox(self._loop), lambda: self._run(job, work))
         if self._is_driven:
             task.block()
         else:

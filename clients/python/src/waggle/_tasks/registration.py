@@ -7,8 +7,8 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from functools import partial
 
 from .._json import dumps
+from .._mailbox import Mailbox
 from .._refusal import printable
-from .._remote import Mailbox
 from .._transport import Transport
 from ..errors import NotFoundError, UnsupportedError, WaggleError
 from . import api

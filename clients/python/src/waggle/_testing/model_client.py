@@ -3,8 +3,6 @@
 import threading
 from typing import Any
 
-import httpx
-
 from .._client import AsyncClient, Client
 from .._deadline import Deadline
 from .._duration import format_time
@@ -78,7 +76,7 @@ class _Transport(Transport):
         fields = loads(options["body"]) if options.get("body") else options.get("query") or {}
         with self._lock:
             body = dumps(self._respond(method, path, fields))
-        return Response(200, httpx.Headers(), body.encode(), "the test harness")
+        return Response(200, {}, body.encode(), "the test harness")
 
     def _respond(self, method: str, path: str, fields: Any) -> Row:
         model = self._model

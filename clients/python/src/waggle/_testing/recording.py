@@ -4,8 +4,6 @@ import uuid
 from collections.abc import Awaitable, Callable
 from typing import Any, NoReturn, cast
 
-import httpx
-
 from .._client import AsyncClient, Client
 from .._deadline import Deadline
 from .._exchange import Response
@@ -46,7 +44,7 @@ class _Recorder(Transport):
         push, *acks = transaction["operations"]
         results = [_transaction_entry(result) for result in self.record(push["items"])]
         body = dumps({"success": True, "results": results + acks})
-        return Response(200, httpx.Headers(), body.encode(), "the recording client")
+        return Response(200, {}, body.encode(), "the recording client")
 
     async def require_binary_support(self) -> None:
         self.check_usable()

@@ -172,7 +172,7 @@ class Api:
 
     def log_warnings(self, response: Response) -> None:
         """Log that a broker has dropped a result or progress."""
-        for warning in response.headers.get_list("waggle-warning"):
+        for warning in response.warnings:
             for name in ("result", "progress"):
                 if f'field "{name}"' in warning:
                     self.warn_once(name, printable(warning))

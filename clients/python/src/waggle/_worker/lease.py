@@ -9,7 +9,7 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 
 from .._exchange import Response
-from .._remote import Mailbox
+from .._mailbox import Mailbox
 from .._reports import Reports
 from ..errors import WaggleError
 from .api import Ack, Api, Renewal, describe
@@ -121,7 +121,7 @@ class Lease:
 
     async def _renew(self) -> None:
         sent, renewed = await self._extend()
-        if not self._trusted_until:  # closed, and the HTTP library has swallowed the cancellation
+        if not self._trusted_until:  # closed while the response was being read
             return
         if not renewed:
             self._lose()

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from .._remote import Mailbox
+from .._mailbox import Mailbox
 from .._waits import Awaited
 from .handlers import Runner
 from .options import Options
