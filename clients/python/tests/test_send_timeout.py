@@ -8,6 +8,7 @@ import pytest
 from scripted import WAIT, Server, refusing_url
 
 from waggle import AsyncClient, Client, InvalidRequestError, Message, UnavailableError
+from waggle._deadline import Deadline
 from waggle.tasks import App
 
 LIMIT = 0.05
@@ -57,7 +58,9 @@ async def test_a_submit_without_a_response_may_be_stored(kind):
     async with Server(declare_only) as server:
         with Client(server.url) as client:
             app = App("shop", client, send_timeout=LIMIT)
-            await app._connection.call_async(lambda client: app._connection.declaration(client, "shop").attempt())
+            await app._connection.call_async(
+                lambda client: app._connection.declaration(client, "shop").attempt(Deadline(None))
+            )
             error = await timeout_of(SUBMITS[kind](app, app.task(idle)))
     assert error.outcome_unknown
 

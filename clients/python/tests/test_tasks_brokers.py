@@ -13,6 +13,7 @@ from scripted import Server
 from tasks_support import WAIT, python, until, working
 
 from waggle import Client, ForbiddenError, InvalidRequestError, RetryAfter, UnsupportedError
+from waggle._deadline import Deadline
 from waggle._tasks import connection
 from waggle.tasks import App, JobFailedError, Outcomes, current_job
 
@@ -212,7 +213,7 @@ async def test_no_submit_overtakes_those_that_wait_for_the_declaration(monkeypat
         declared.append(app)
 
     async def submit(number):
-        await declaration.attempt()
+        await declaration.attempt(Deadline(None))
         passed.append(number)
 
     monkeypatch.setattr("waggle._tasks.api.declare", declare)

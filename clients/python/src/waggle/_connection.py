@@ -103,8 +103,10 @@ class Connection:
             await self._loop.sock_sendall(self._socket, memoryview(data)[written:])
 
     async def _read(self) -> bytes:
-        if not wait_on_own_thread(self._socket):
-            self._before_suspending()
+        if wait_on_own_thread(self._socket):
+            return self._socket.recv(_READ_SIZE)
+
+        self._before_suspending()
         return await self._loop.sock_recv(self._socket, _READ_SIZE)
 
 

@@ -113,7 +113,7 @@ class Declaration:
         self._turn = asyncio.Lock()
         self._waiting = 0
 
-    async def attempt(self) -> None:
+    async def attempt(self, deadline: Deadline) -> None:
         """Declare the app, but go on in an outage, in which a push can still be spooled. Raises a refusal."""
         if self._is_done and not self._waiting:
             return
@@ -121,10 +121,11 @@ class Declaration:
         request = self._shared_request()
         self._waiting += 1
         try:
-            async with self._turn:
-                remaining = self._wait_until - time.monotonic()
-                if remaining > 0 and not request.done():
-                    await asyncio.wait([request], timeout=remaining)
+            with deadline.enforced(may_store=False):
+                async with self._turn:
+                    remaining = self._wait_until - time.monotonic()
+                    if remaining > 0 and not request.done():
+                        await asyncio.wait([request], timeout=remaining)
         finally:
             self._waiting -= 1
 

@@ -26,6 +26,9 @@ _FAMILIES = (list, tuple, _SETS, abc.Mapping)
 
 def check(hint: Any, sent: Any, received: Any, path: str, *, only_declared: bool = False) -> None:
     """Raise InvalidRequestError for the first change. `only_declared` allows any form where no type is."""
+    if sent is received and type(sent) in _SCALARS:
+        return
+
     try:
         change = next(_Comparison(only_declared).changes(hint, sent, received, path), None)
     except Exception as error:

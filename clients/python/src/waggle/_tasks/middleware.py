@@ -27,18 +27,29 @@ type SendMiddleware = Callable[[Send], contextlib.AbstractContextManager[object]
 type HandlerMiddleware = Callable[[Job[Any]], contextlib.AbstractContextManager[object]]
 
 
-@contextlib.contextmanager
-def sending(middleware: Sequence[SendMiddleware], send: Send) -> Iterator[None]:
+def sending(middleware: Sequence[SendMiddleware], send: Send) -> contextlib.AbstractContextManager[None]:
     """Wrap a send, and complete its headers. Middleware can replace its error, but cannot suppress it."""
+    if middleware:
+        return _wrapped(middleware, send)
+
+    _complete_headers(send)
+    return contextlib.nullcontext()
+
+
+def _complete_headers(send: Send) -> None:
+    send.headers.pop(FLOW_HEADER, None)  # The headers may be a copy of another job's.
+    send.headers[TASK_HEADER] = send.task
+
+
+@contextlib.contextmanager
+def _wrapped(middleware: Sequence[SendMiddleware], send: Send) -> Iterator[None]:
     failure = None
     with contextlib.ExitStack() as stack:
         try:
             for wrap in middleware:
                 stack.enter_context(wrap(send))
 
-            # The headers may be a copy of another job's.
-            send.headers.pop(FLOW_HEADER, None)
-            send.headers[TASK_HEADER] = send.task
+            _complete_headers(send)
             yield
         except BaseException as error:
             failure = error

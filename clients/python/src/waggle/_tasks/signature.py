@@ -65,6 +65,7 @@ class Signature:
         self._extra_type: Any = None
         self._extra_path = ""
         self._is_external = is_external
+        self._last_form: tuple[object, ...] = ()
         self._ignores_unknown = ignores_unknown
 
         for parameter in signature.parameters.values():
@@ -75,10 +76,14 @@ class Signature:
 
     def encode(self, args: Sequence[object], kwargs: Mapping[str, object]) -> dict[str, Any]:
         """Return the payload for a call. Raises InvalidRequestError if a worker would refuse or change it."""
-        try:
-            self._sent.bind(*args, **kwargs)
-        except TypeError as problem:
-            raise InvalidRequestError(str(problem)) from None
+        # Binding is slow, and depends only on the form of the call.
+        form = (len(args), *kwargs)
+        if form != self._last_form:
+            try:
+                self._sent.bind(*args, **kwargs)
+            except TypeError as problem:
+                raise InvalidRequestError(str(problem)) from None
+            self._last_form = form
 
         given = dict(zip(self._types, args, strict=False), **kwargs)
         payload = {name: codec.encode(value, self._path(name)) for name, value in given.items()}

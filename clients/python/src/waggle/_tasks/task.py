@@ -208,8 +208,8 @@ class Submission:
     def _new_send(self) -> Send:
         """Call this in the sender's context, where a handler's job passes its tags on."""
         attempt = current_attempt.get()
-        inherited = {} if attempt is None else attempt.job.tags
-        tags = with_inherited(self._tags, inherited | tags_of(self.headers))
+        inherited = tags_of(self.headers) if attempt is None else attempt.job.tags | tags_of(self.headers)
+        tags = with_inherited(self._tags, inherited) if inherited else self._tags
 
         headers = dict(self.headers)
         if tags:
@@ -227,8 +227,7 @@ class Submission:
         return self.partition or task_partition(self.task.name, value_number(self.task.limit, send.arguments))
 
     async def _try_to_declare(self, client: AsyncClient, deadline: Deadline) -> None:
-        with deadline.enforced(may_store=False):
-            await self._connection.declaration(client, self.task.app.name).attempt()
+        await self._connection.declaration(client, self.task.app.name).attempt(deadline)
 
     async def _declare_for_outbox(self, client: AsyncClient) -> None:
         with contextlib.suppress(UnavailableError):  # The job itself needs no broker.
