@@ -21,7 +21,6 @@ import sys
 import threading
 from functools import partial
 from multiprocessing.connection import Connection
-from pathlib import Path
 from typing import Any
 
 from .._json import loads
@@ -34,6 +33,7 @@ from .._worker.outcome import HandBack, LoggedFailure
 from ..errors import WaggleError
 from . import hosted
 from .app import App
+from .channel import Channel
 from .command import configure_logging
 from .handler_loop import HandlerLoop
 from .stack import describe
@@ -61,7 +61,7 @@ def main() -> None:
         raise
 
     configure_logging()
-    _Server(channel, apps_by_queue(apps)).serve()
+    _Server(Channel(channel), apps_by_queue(apps)).serve()
 
 
 def _end_with_parent(lifeline: int) -> None:
@@ -93,12 +93,18 @@ def _leave_signals_to_parent() -> None:
     os.register_at_fork(after_in_child=restore)
 
 
-def _resident_bytes() -> int:
-    """Return the memory of this process: the current size on Linux, and elsewhere the peak."""
-    try:
-        pages = Path("/proc/self/statm").read_text().split()[1]
-        return int(pages) * resource.getpagesize()
-    except OSError:
+class _Memory:
+    """Measures this process: its current size on Linux, and elsewhere its peak."""
+
+    def __init__(self) -> None:
+        self._statm: int | None = None
+        with contextlib.suppress(OSError):
+            self._statm = os.open("/proc/self/statm", os.O_RDONLY)
+
+    def resident_bytes(self) -> int:
+        if self._statm is not None:
+            return int(os.pread(self._statm, 256, 0).split()[1]) * resource.getpagesize()
+
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
         return peak if sys.platform == "darwin" else peak * 1024
 
@@ -106,10 +112,11 @@ def _resident_bytes() -> int:
 class _Server:
     """Runs the parent's jobs. It is also the Listener of their reports."""
 
-    def __init__(self, channel: Connection, apps: dict[str, App]) -> None:
+    def __init__(self, channel: Channel, apps: dict[str, App]) -> None:
         self._channel = channel
         self._apps = apps
         self._pid = os.getpid()
+        self._memory = _Memory()
         self._jobs: queue.SimpleQueue[Job[Any] | None] = new_queue()
         # Guards writes to the channel: a handler may report progress from several threads.
         self._sending = threading.Lock()
@@ -133,7 +140,7 @@ class _Server:
 
                 job._reports.listener = None
                 job._settlement.on_change = None
-                self._send("done", verdict, job._reports.result, _resident_bytes())
+                self._send("done", verdict, job._reports.result, self._memory.resident_bytes())
 
     def announce_progress(self, reports: Reports) -> None:
         self._report(reports, "progress", reports.take_progress())
@@ -178,8 +185,7 @@ class _Server:
     def _read(self) -> None:
         try:
             while True:
-                self._channel.poll(None)  # Under gevent this is a greenlet, and `recv` would block all others.
-                match self._channel.recv():
+                match self._channel.receive():
                     case ("job", fields, is_object):
                         data = loads(fields["bytes"]) if is_object else fields["bytes"]
                         self._job = TaskJob(**fields, data=data, _reports=Reports(listener=self))

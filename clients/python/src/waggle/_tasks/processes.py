@@ -31,6 +31,7 @@ from .._worker.options import retry_delay
 from .._worker.outcome import HandBack, LoggedFailure
 from ..errors import WaggleError
 from .app import App
+from .channel import Channel
 
 type Loader = Callable[[], Sequence[App]]
 """Imports the apps. It is pickled for the children."""
@@ -190,14 +191,20 @@ class ProcessRunner:
             elif time.monotonic() - needed_at >= _SPARE_IDLE_TIMEOUT:
                 break
 
-            if not child.is_alive():
+            try:
+                invocation = self._invocations.get(timeout=_CHECK_INTERVAL)
+            except queue.Empty:
+                invocation = None
+
+            is_alive = child.is_alive()
+            if invocation is not None and is_alive:
+                self._call(child, invocation)
+            elif invocation is not None:
+                self._invocations.put(invocation)
+
+            if not is_alive or child.is_killed:
                 _logger.warning("%s; replacing it", child.kill())
                 return
-
-            try:
-                self._call(child, self._invocations.get(timeout=_CHECK_INTERVAL))
-            except queue.Empty:
-                continue
 
             limit = self._reached_limit(child)
             if limit is not None and child.is_alive():
@@ -215,10 +222,6 @@ class ProcessRunner:
         return None
 
     def _call(self, child: _Child, invocation: Invocation) -> None:
-        if not child.is_alive():
-            self._invocations.put(invocation)
-            return
-
         began_ns = time.time_ns()
         try:
             invocation.begin()
@@ -258,13 +261,14 @@ class _Child:
         # How it has ended, if that was in the middle of a job.
         self.loss: ChildProcessError | None = None
 
-        self._is_killed = False
+        self.is_killed = False
         self._shared: Knowledge | None = None
-        self._channel, channel = multiprocessing.Pipe()
+        own_end, channel = multiprocessing.Pipe()
+        self._channel = Channel(own_end)
         lifeline, self._lifeline = multiprocessing.Pipe(duplex=False)
         with channel, lifeline:
             # gevent creates sockets that do not block.
-            os.set_blocking(self._channel.fileno(), True)
+            os.set_blocking(own_end.fileno(), True)
             os.set_blocking(channel.fileno(), True)
 
             descriptors = [channel.fileno(), lifeline.fileno()]
@@ -322,8 +326,8 @@ class _Child:
 
     def kill(self) -> str:
         """End the child and its subprocesses, and describe how it ended."""
-        if not self._is_killed:
-            self._is_killed = True
+        if not self.is_killed:
+            self.is_killed = True
             with contextlib.suppress(ProcessLookupError, PermissionError):  # macOS refuses a group of zombies
                 os.killpg(self._process.pid, signal.SIGKILL)
 
@@ -371,11 +375,10 @@ class _Child:
 
     def _receive(self) -> Any:
         """Return the next message, or None after a short wait. Raises EOFError if the child has ended."""
-        if self._channel.poll(_CHECK_INTERVAL):
-            return self._channel.recv()
-        if not self.is_alive():  # A process that it has forked may keep the channel open.
+        message = self._channel.receive(_CHECK_INTERVAL)
+        if message is None and not self.is_alive():  # A process that it has forked may keep the channel open.
             raise EOFError
-        return None
+        return message
 
     def _await_end(self) -> str:
         """Give a child that has closed its channel the time to exit with its own status."""
