@@ -47,7 +47,7 @@ load_ended = threading.Event()
 
 def report(kind, **fields):
     with output_lock:
-        event = {"kind": kind, "at": time.time() * 1000, "cpuMs": time.process_time() * 1000, **fields}
+        event = {"kind": kind, "at": time.time() * 1000, **fields}
         print(json.dumps(event), flush=True)
 
 
@@ -156,8 +156,7 @@ def take_step(program, load, key, n):
 
 
 def report_step(key, n, began):
-    if "measure" not in OPTIONS:
-        report("sent", key=key, n=n, tookMs=round((time.monotonic() - began) * 1000))
+    report("sent", key=key, n=n, tookMs=round((time.monotonic() - began) * 1000))
 
 
 def next_run(job):
@@ -188,7 +187,7 @@ def raise_result(run):
 def choose_handler(program):
     if "relayTo" in OPTIONS:
         return program.relay
-    return program.measure if "measure" in OPTIONS else program.follow
+    return program.follow
 
 
 def make_worker(program, worker_class, pool_class):
@@ -404,14 +403,6 @@ class AsyncProgram:
         report_received(job)
         await self.client.queue(OPTIONS["relayTo"]).send(job.data, transaction_id=job.transaction_id)
 
-    async def measure(self, job):
-        if next(started) == 1:
-            report("first")
-        if "runs" in job.data:
-            await asyncio.sleep(job.data["runs"][0]["sleepMs"] / 1000)
-        if next(ended) == OPTIONS["measure"]:
-            report("last")
-
 
 class BlockingProgram:
     def __init__(self, client):
@@ -579,14 +570,6 @@ class BlockingProgram:
     def relay(self, job):
         report_received(job)
         self.client.queue(OPTIONS["relayTo"]).send(job.data, transaction_id=job.transaction_id)
-
-    def measure(self, job):
-        if next(started) == 1:
-            report("first")
-        if "runs" in job.data:
-            time.sleep(job.data["runs"][0]["sleepMs"] / 1000)
-        if next(ended) == OPTIONS["measure"]:
-            report("last")
 
 
 async def run_async():

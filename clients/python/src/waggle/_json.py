@@ -20,7 +20,11 @@ def dumps(value: Any, max_depth: int = MAX_DEPTH) -> str:
     Raises InvalidRequestError for anything that JSON cannot hold exactly.
     """
     _check_structure(value, max_depth)
+    return dumps_fields(value)
 
+
+def dumps_fields(value: Any) -> str:
+    """Do the same as `dumps` for a value whose keys and nesting are the SDK's own, and so need no check."""
     try:
         text = _ENCODER.encode(value)
     except InvalidRequestError:

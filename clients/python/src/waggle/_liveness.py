@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from ._broker import Broker
 from ._exchange import Exchange
 from ._promise import Promise
-from ._threads import unpatched
+from ._threads import new_lock
 from .errors import UnavailableError
 
 _INTERVAL = 5.0
@@ -49,7 +49,7 @@ class _Target:
     """The probes of one URL. It is safe in any thread."""
 
     def __init__(self) -> None:
-        self._lock = unpatched("_thread", "allocate_lock")()  # guards _latest
+        self._lock = new_lock()  # guards _latest
         self._latest: _Probe | None = None
 
     def probe(self, broker: Broker) -> _Probe:

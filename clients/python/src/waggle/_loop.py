@@ -13,7 +13,7 @@ from ._network import resolver
 from ._promise import Promise
 from ._remote import RemoteTask
 from ._shared_loop import SharedLoop, is_borrowing
-from ._threads import start_thread, unpatched
+from ._threads import new_lock, start_thread, unpatched
 from .errors import ClosedError, InvalidRequestError
 
 
@@ -175,7 +175,7 @@ class LoopThread:
 
         # The thread creates the loop, because gevent ties a selector to the thread that creates it.
         created: Promise[object] = Promise()
-        ready = unpatched("_thread", "allocate_lock")()
+        ready = new_lock()
         ready.acquire()
 
         def run() -> None:

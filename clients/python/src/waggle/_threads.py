@@ -135,3 +135,7 @@ def _gevent() -> Any:
     if monkey is None or not monkey.is_module_patched("threading"):
         return None
     return sys.modules["gevent"]
+
+
+new_lock = unpatched("_thread", "allocate_lock")
+"""Returns a lock that blocks its thread, also under gevent."""

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from .._handle.status import JobStep
 from .._promise import Promise
-from .._threads import unpatched
+from .._threads import new_lock
 from . import failures
 from .call import Call, current_line
 
@@ -44,7 +44,7 @@ class Order:
 
         self._sequential_grace = sequential_grace
         # The lock guards what follows, and is never held while anything waits.
-        self._lock = unpatched("_thread", "allocate_lock")()
+        self._lock = new_lock()
         self._places: dict[str, _Place] = {}
         # The latest call for each key and marker.
         self._calls: dict[str, Call] = {}

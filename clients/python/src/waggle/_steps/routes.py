@@ -9,7 +9,7 @@ from typing import Any
 from .. import _settlement
 from .._client import AsyncClient
 from .._handle.status import JobStep, read_step
-from .._json import dumps, with_member
+from .._json import dumps, dumps_fields, with_member
 from .._tasks import api
 from .._transport import Response
 from .._worker.job import DeadLetter, Job, JobCancelledError
@@ -51,7 +51,7 @@ class Routes:
                 return
 
             query = {"queue": self._job.queue, "idempotencyKey": self._job.idempotency_key}
-            rows = await share(client._transport, self._job.queue, "reads", dumps(query))
+            rows = await share(client._transport, self._job.queue, "reads", dumps_fields(query))
             if rows is None:
                 response = await self._request(client, "GET", "tasks/steps", query=query)
                 rows = response.read(lambda body: body["steps"] or ())
@@ -122,7 +122,7 @@ class Routes:
     def _body(self, name: str, fields: api.Row) -> str:
         job = self._job
         delivery = {"leaseId": job.lease_id, "partitionId": job.partition_id, "offset": job.offset}
-        return dumps({**delivery, "idempotencyKey": job.idempotency_key, "name": name, **fields})
+        return dumps_fields({**delivery, "idempotencyKey": job.idempotency_key, "name": name, **fields})
 
     async def _request(self, client: AsyncClient, method: str, route: str, **options: Any) -> Response:
         request = partial(api.request, client._transport, method, route, affinity=self._job.queue, rounds=1, **options)

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any, NoReturn
 
 from .._promise import Promise
-from .._threads import unpatched
+from .._threads import new_lock
 from .._worker.job import DeadLetter, Job
 from ..errors import InvalidRequestError, WaggleError
 from .call import with_suffix
@@ -45,7 +45,7 @@ class Rules:
         self._job = job
         self._final_errors: list[BaseException] = []
         # The lock guards what follows, and is never held while anything waits.
-        self._lock = unpatched("_thread", "allocate_lock")()
+        self._lock = new_lock()
         self._names: set[str] = set()
         # The number of the next try, for each name that has had an error.
         self._tries: dict[str, int] = {}

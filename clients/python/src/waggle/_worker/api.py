@@ -10,7 +10,7 @@ from typing import Any, TypedDict
 
 from .._exchange import Progress
 from .._group import group_path
-from .._json import dumps, loads, with_member
+from .._json import dumps, dumps_fields, loads, with_member
 from .._refusal import broker_too_old, is_unreadable_reason, printable
 from .._transport import Response, Transport, error_of_response, is_retryable_reason, path_segment
 from ..errors import (
@@ -437,14 +437,14 @@ class Api:
 def _with_acks(fields: dict[str, object], acks: list[Ack]) -> str:
     """Encode a request. Acks without results take one call of the encoder, which is much faster."""
     if not any("result" in ack for ack in acks):
-        return dumps({**fields, "acknowledgments": acks})
+        return dumps_fields({**fields, "acknowledgments": acks})
     return with_member(dumps(fields), "acknowledgments", f"[{','.join(map(_encode_ack, acks))}]")
 
 
 def _encode_ack(ack: Ack) -> str:
     fields = ack.copy()
     result = fields.pop("result", None)
-    return with_member(dumps(fields), "result", result)
+    return with_member(dumps_fields(fields), "result", result)
 
 
 def _decode_compact(response: Response) -> compact.Pop | None:

@@ -11,6 +11,9 @@ V3 = "application/vnd.waggle.compact.v3"
 _MESSAGE_OVERHEAD = 500
 _HEADER_OVERHEAD = 150
 
+# The places of a number's seven-bit groups.
+_SHIFTS = tuple(range(0, 70, 7))
+
 # The flags of a wire block.
 _ENCODING, _KEY, _HEADERS, _TIMESTAMP, _ATTRIBUTES = 1, 2, 4, 8, 16
 
@@ -66,6 +69,13 @@ class Pop:
 
 def decode_pop(body: bytes, version: int) -> Pop:
     """Decode a response. Every step consumes input, so time and memory are linear in its length."""
+    try:
+        return _read_pop(body, version)
+    except IndexError:
+        raise DecodeError("the response is truncated") from None
+
+
+def _read_pop(body: bytes, version: int) -> Pop:
     reader = _Reader(body)
     ack_results = reader.field() if version >= 2 else b""
     delivery = reader.text() if version >= 2 else ""
@@ -99,19 +109,17 @@ class _Reader:
 
     def number(self) -> int:
         value = 0
-        for shift in range(0, 70, 7):
-            if self.position == len(self._body):
-                raise DecodeError("the response is truncated")
-
+        for shift in _SHIFTS:
             byte = self._body[self.position]
             self.position += 1
-            value |= (byte & 0x7F) << shift
             if byte < 0x80:
-                return value
+                return value | byte << shift
+            value |= (byte & 0x7F) << shift
         raise DecodeError("a number is longer than ten bytes")
 
     def field(self) -> bytes:
-        return self.take(self.number())
+        length = self.number()
+        return self.take(length) if length else b""
 
     def text(self) -> str:
         return self.field().decode(errors="replace")

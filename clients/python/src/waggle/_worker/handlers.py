@@ -168,6 +168,9 @@ class ThreadRunner:
     """Runs plain functions in daemon threads, which are started on demand and reused.
 
     ThreadPoolExecutor would not do: the interpreter joins its threads at exit, even those of abandoned handlers.
+
+    Waking a thread costs more than a short handler. So one is woken at a time. It wakes the next before it calls a
+    handler, and then takes further invocations itself.
     """
 
     is_async = False
@@ -176,7 +179,10 @@ class ThreadRunner:
     def __init__(self) -> None:
         self._application = Application()
         self._context = contextvars.copy_context()
-        self._invocations: queue.SimpleQueue[Invocation | None] = new_queue()
+        self._invocations: deque[Invocation] = deque()
+        # True wakes a thread, and False ends one.
+        self._wakeups: queue.SimpleQueue[bool] = new_queue()
+        self._is_waking = False
         self._threads = 0
         # One entry for each thread without work. The threads append, and `start` pops.
         self._idle: deque[None] = deque()
@@ -189,13 +195,14 @@ class ThreadRunner:
             problem = f"the system allows only {self._threads} handler threads; lower concurrency"
             invocation.finish(HandlerSetupError(problem))
         else:
-            self._application.notify(self._invocations.put, invocation)
+            self._invocations.append(invocation)
+            self._wake()
         return partial(self._application.notify, invocation.job.cancelled.set)
 
     def close(self) -> None:
         """See Runner."""
         for _ in range(self._threads):
-            self._application.notify(self._invocations.put, None)
+            self._application.notify(self._wakeups.put, False)
 
     def _reserve_thread(self) -> None:
         if self._idle:
@@ -205,10 +212,27 @@ class ThreadRunner:
         self._application.start_thread(self._serve, f"waggle-handler-{self._threads}")
         self._threads += 1
 
+    def _wake(self) -> None:
+        if not self._is_waking:
+            self._is_waking = True
+            self._application.notify(self._wakeups.put, True)
+
     def _serve(self) -> None:
-        while invocation := self._invocations.get():
-            self._call(invocation)
-            del invocation  # an idle thread must not hold a payload
+        while self._wakeups.get():
+            self._is_waking = False
+            while self._call_next():
+                pass
+
+    def _call_next(self) -> bool:
+        try:
+            invocation = self._invocations.popleft()
+        except IndexError:
+            return False
+
+        if self._invocations:
+            self._wake()
+        self._call(invocation)
+        return True
 
     def _call(self, invocation: Invocation) -> None:
         failure = None
