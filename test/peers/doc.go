@@ -6,7 +6,8 @@
 // docs/reference/benchmarks.md. With -ordinary, it compares them on quiet queues, with several brokers and a database
 // across a network. With -kafka-wake, it measures the idle latency from a produce on one broker to a fetch on another.
 // With -snapshot, it compares waggle with River on quiet queues under a held snapshot. With -steps, it compares
-// jobs of three steps with DBOS and Absurd, through the Python SDK of each.
+// jobs of three steps with DBOS and Absurd, through the Python SDK of each. With -tasks, it compares the task APIs of
+// the Python and TypeScript SDKs with Celery, PgQueuer, BullMQ and Graphile Worker.
 //
 // # Flags of the job scenarios
 //
@@ -63,7 +64,7 @@
 //   - Plain HTTP uses autopilot, one ack per partition and a minimal benchmark client. Most other systems use their
 //     official clients.
 //   - River and NATS do part of their work in the client process, which also hosts the NATS server.
-//   - The versions are River 0.51.2, NATS 2.15.3, RabbitMQ 4.2.5 and Redis 8.8.0.
+//   - go.mod has the versions of River and NATS. RabbitMQ and Redis are those of the machine.
 //   - NATS syncs every write, which is not its default. nats-default measures it without.
 //   - Further systems are waggle-embedded, waggle and waggle-hashed (plain HTTP), waggle-client (the Go SDK's direct
 //     calls), skip-locked-lease (a table with leases), and waggle-kafka with its baseline kfake-sync, franz-go's test
@@ -92,4 +93,51 @@
 //
 //   - Absurd submits 100 jobs in one transaction. Each worker has four clients with a connection and one handler each,
 //     which claim 32 jobs and poll every 50 ms. Sixteen handlers reached 0.6 to 0.85 of that rate.
+//
+// # Tasks method
+//
+// -tasks takes all, or a list of scenarios. Their sizes are given here for the default -task-jobs of 3,000.
+//
+//   - submit: one caller submits 1,000 jobs, each after the last has returned. The CPU time is per submit. That of the
+//     servers covers the broker and PostgreSQL, or Redis.
+//   - concurrent: 64 callers in one process do the same, with a third as many jobs as warm has. They are threads for
+//     Celery, coroutines for PgQueuer and on Node.js, and each in turn for waggle in Python.
+//   - latency: 250 jobs at 50 jobs/s to a warm worker, from the call of submit to the start of the handler.
+//   - backlog: a new worker finds 3,000 jobs, which were submitted 100 at a time. The rate counts from the first
+//     handler's start to the last one's.
+//   - warm: the same with 6,000 jobs for child processes, 18,000 for one Python process and 36,000 for Node.js. The
+//     first quarter is a warm-up.
+//
+// A backlog's time includes neither the first claim nor the last completions. That favors large claims in backlog, and
+// hardly matters in warm. submit and concurrent run without a worker, after a warm-up of a third of their jobs.
+//
+// The systems take turns, each with a new database or Redis server, one sender, and a new worker for each scenario.
+// Every submit is on disk when it returns: Redis has appendfsync always. Systems on Redis are left out if redis-server
+// is not installed. A handler only notes its job's number and the time, and its process reports those every 100 ms.
+// A run fails unless every job runs exactly once and is then stored as completed.
+//
+// A ratio divides waggle's figure by the best of the listed peers in the same round. The table has its median and
+// range over the rounds.
+//
+// # Systems of the tasks
+//
+// waggle has one broker, default settings, and the SDKs of this checkout. python/requirements.txt and
+// typescript/package.json have the versions of the peers. Their PostgreSQL tables are vacuumed and analyzed before a
+// worker starts.
+//
+//   - waggle-py and celery have 4 child processes. waggle-py is the worker command.
+//   - Celery uses its prefork pool and hiredis. It acknowledges late and requeues the job of a lost child, so that it
+//     loses no job. It prefetches 128 jobs for each child, and has a connection for each submitter. Results, rate
+//     limits, remote control, gossip, mingle and heartbeats are off.
+//   - waggle-py0 and pgqueuer run 16 handlers in one process. waggle-py0 is the worker command with --processes 0, and
+//     its handler is a plain function, which runs in a thread. PgQueuer's is a coroutine.
+//   - PgQueuer uses asyncpg, uvloop and its durable tables. It claims and completes 500 jobs at a time, and a semaphore
+//     limits its handlers. Its own max_concurrent_tasks of 16 also limits the claims, and reached 0.4 of that rate.
+//     Its sender has 16 connections, without the reset that asyncpg's pool adds to each call.
+//   - waggle-ts, bullmq and graphile run 100 handlers in one process, the least that BullMQ advises for jobs that wait.
+//   - BullMQ uses ioredis, and removes completed jobs. Automatic pipelining and a short event stream saved it no CPU
+//     time.
+//   - Graphile Worker has the settings of its performance guide: a local queue of 500 jobs, completions in batches
+//     without a delay, and 25 connections. Larger queues and delays were no faster once warm. It logs only errors, and
+//     its sender has 16 connections.
 package main

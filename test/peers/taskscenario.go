@@ -123,5 +123,10 @@ func (r *taskRun) runBacklog(ctx context.Context, count int) error {
 	if _, err := r.submit(ctx, taskOrder{Mode: inBulk, Count: count}); err != nil {
 		return err
 	}
+
+	// This also shows that the query which later finds no unfinished job can find one.
+	if err := awaitCount(ctx, "unfinished jobs", count, r.unfinished); err != nil {
+		return err
+	}
 	return r.drain(ctx)
 }

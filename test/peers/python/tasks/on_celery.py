@@ -34,6 +34,7 @@ submit = empty.delay
 
 
 async def submit_many(jobs: range) -> None:
-    """Submit the jobs one by one, since Celery has no call that stores many at once."""
-    for job in jobs:
-        submit(job)
+    """Store the jobs in one pipeline."""
+    with app.producer_or_acquire() as producer, producer.batch():
+        for job in jobs:
+            empty.apply_async((job,), producer=producer)

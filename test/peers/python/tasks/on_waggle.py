@@ -5,6 +5,7 @@ import logging
 import os
 
 import starts
+
 from waggle import Client
 from waggle.tasks import App
 
