@@ -100,8 +100,9 @@
 //
 //   - submit: one caller submits 1,000 jobs, each after the last has returned. The CPU time is per submit. That of the
 //     servers covers the broker and PostgreSQL, or Redis.
-//   - concurrent: 64 callers in one process do the same, with a third as many jobs as warm has. They are threads for
-//     Celery, coroutines for PgQueuer and on Node.js, and each in turn for waggle in Python.
+//   - concurrent: 64 callers in one process do the same. They are threads for Celery, coroutines for PgQueuer and on
+//     Node.js, and each in turn for waggle in Python. They submit a second's worth of jobs by a trial of 1,000: at
+//     least as many, and at most half of those of warm.
 //   - latency: 250 jobs at 50 jobs/s to a warm worker, from the call of submit to the start of the handler.
 //   - backlog: a new worker finds 3,000 jobs, which were submitted 100 at a time. The rate counts from the first
 //     handler's start to the last one's.

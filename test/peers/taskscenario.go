@@ -49,7 +49,10 @@ func (r *taskRun) measureSubmit(ctx context.Context) error {
 func (r *taskRun) measureConcurrent(ctx context.Context) error {
 	figures := map[submitMode]*taskFigure{blockingCalls: threadsRate, asyncCalls: asyncRate}
 	for _, mode := range r.system.modes {
-		order := taskOrder{Mode: mode, Count: r.size * r.system.scale / 3, Submitters: concurrentSubmitters}
+		order, err := r.concurrentOrder(ctx, mode)
+		if err != nil {
+			return err
+		}
 		if err := r.warmUpSender(ctx, order); err != nil {
 			return err
 		}
@@ -61,6 +64,20 @@ func (r *taskRun) measureConcurrent(ctx context.Context) error {
 		r.sample[figures[mode]] = float64(order.Count) / receipt.Elapsed.Seconds()
 	}
 	return nil
+}
+
+// concurrentOrder returns an order that would last a second at the rate of a trial, within bounds. With a fixed size,
+// either the slowest system would take too long, or the fastest would be over too soon.
+func (r *taskRun) concurrentOrder(ctx context.Context, mode submitMode) (taskOrder, error) {
+	order := taskOrder{Mode: mode, Count: r.size / 3, Submitters: concurrentSubmitters}
+	trial, err := r.submit(ctx, order)
+	if err != nil {
+		return taskOrder{}, err
+	}
+
+	perSecond := int(float64(order.Count) / trial.Elapsed.Seconds())
+	order.Count = min(max(perSecond, order.Count), r.size*r.system.scale/2)
+	return order, nil
 }
 
 // warmUpSender submits a part of the order, so that connections are open and code is compiled.

@@ -79,8 +79,10 @@ var taskSystems = []taskSystem{
 	{
 		name: celery, taskClass: inChildProcesses, module: "on_celery", backend: onRedis,
 		modes: []submitMode{blockingCalls},
-		worker: []string{"-m", "celery", "--quiet", "--app", "on_celery", "worker", "--pool", "prefork",
-			"--without-gossip", "--without-mingle", "--without-heartbeat", "--concurrency"},
+		worker: []string{
+			"-m", "celery", "--quiet", "--app", "on_celery", "worker", "--pool", "prefork",
+			"--without-gossip", "--without-mingle", "--without-heartbeat", "--concurrency",
+		},
 		unfinished: `return redis.call("llen", "celery") + redis.call("hlen", "unacked")`,
 	},
 	{
