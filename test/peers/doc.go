@@ -128,17 +128,16 @@
 //
 //   - waggle-py and celery have 4 child processes. waggle-py is the worker command.
 //   - Celery uses its prefork pool and hiredis. It acknowledges late and requeues the job of a lost child, so that it
-//     loses no job. It prefetches 128 jobs for each child, and has a connection for each submitter. Results, rate
-//     limits, remote control, gossip, mingle and heartbeats are off.
+//     loses no job. It prefetches 128 jobs for each child; 4 and no limit have the same rate. Each submitter has a
+//     connection. Results, rate limits, remote control, gossip, mingle and heartbeats are off.
 //   - waggle-py0 and pgqueuer run 16 handlers in one process. waggle-py0 is the worker command with --processes 0, and
 //     its handler is a plain function, which runs in a thread. PgQueuer's is a coroutine.
 //   - PgQueuer uses asyncpg, uvloop and its durable tables. It claims and completes 500 jobs at a time, and a semaphore
 //     limits its handlers. Its own max_concurrent_tasks of 16 also limits the claims, and reached 0.4 of that rate.
-//     Its sender has 16 connections, without the reset that asyncpg's pool adds to each call.
+//     Its sender has 2 connections, without the reset that asyncpg's pool adds to each call. More were no faster.
 //   - waggle-ts, bullmq and graphile run 100 handlers in one process, the least that BullMQ advises for jobs that wait.
-//   - BullMQ uses ioredis, and removes completed jobs. Automatic pipelining and a short event stream saved it no CPU
-//     time.
+//   - BullMQ uses ioredis, and removes completed jobs. Automatic pipelining was no faster.
 //   - Graphile Worker has the settings of its performance guide: a local queue of 500 jobs, completions in batches
 //     without a delay, and 25 connections. Larger queues and delays were no faster once warm. It logs only errors, and
-//     its sender has 16 connections.
+//     its sender has 16 connections; 2 to 64 have the same rate.
 package main

@@ -73,6 +73,8 @@ func startPostgres(ctx context.Context, settings ...string) (_ *postgres, err er
 		flags += " -c " + setting
 	}
 	if err := p.do(ctx, p.control, "-D", p.data, "-w", "-l", filepath.Join(p.data, "log"), "-o", flags, "start"); err != nil {
+		// The server is in a session of its own, and outlives a pg_ctl that was interrupted.
+		p.stop()
 		return nil, err
 	}
 	content, err := os.ReadFile(filepath.Join(p.data, "postmaster.pid"))

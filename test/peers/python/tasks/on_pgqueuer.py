@@ -10,7 +10,8 @@ from pgqueuer import Job, Queries, QueueManager
 
 URL = os.environ["BENCH_URL"]
 TASK = "empty"
-SENDER_CONNECTIONS = 16
+# Commits that notify take turns in PostgreSQL, so more connections are no faster.
+SENDER_CONNECTIONS = 2
 # The worker claims this many jobs with one statement, and completes as many with another.
 BATCH = 500
 
