@@ -395,7 +395,7 @@ describe("the standby thread", () => {
 
     await renewOnThread(transport, async (standby) => {
       await discover(transport, 3);
-      standby.heartbeat(1);
+      standby.heartbeat();
 
       const lastUrl = transport.targets({ ...READ, affinity: "q" }).findLast((target) => target.probe).url;
       good = brokers.find(({ url }) => lastUrl === `${url}/read`);

@@ -217,7 +217,7 @@ test("each running handler, up to 16, may hold the loop for its timeout", (t) =>
   const store = t.mock.method(Atomics, "store");
   const standby = new Standby({}, { handlerTimeoutMs: 1000 });
   const hungAt = (handlers) => {
-    standby.heartbeat(handlers);
+    standby.allowHold(handlers, 0);
     return store.mock.calls.at(-1).result;
   };
 

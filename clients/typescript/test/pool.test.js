@@ -36,7 +36,7 @@ async function step(concurrency, ...fields) {
     loans: { size: 0 },
     handBackOverdue() {},
     proceed() {},
-    heartbeat() {},
+    allowHold() {},
     startNext() {
       this.waitingSize--;
       this.occupied++;

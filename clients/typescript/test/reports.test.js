@@ -25,7 +25,7 @@ async function renewalsOf(t, durationMs, respond) {
   const settings = { leaseMs: 8000, logger: { warn() {} } };
   const lease = new Lease({ api: { extend }, settings, standby, throttle: { heldMs: () => 0 } }, "l", 1, { at: 0 });
   const job = { partitionId: "p", offset: 0 };
-  lease.enter(job, assert.fail);
+  lease.enter({ job, onCancelled: assert.fail, onLost: assert.fail });
 
   for (; now <= durationMs; now += 100) {
     lease.report(job, { text: String(now) });

@@ -19,12 +19,9 @@ const client = new Client({
 const runs = new Map();
 const { promise: released, resolve: release } = Promise.withResolvers();
 let loadEnded = false;
-let started = 0;
-let ended = 0;
 
 function report(kind, fields = {}) {
-  const { user, system } = process.cpuUsage();
-  const event = { kind, at: Date.now(), cpuMs: (user + system) / 1000, ...fields };
+  const event = { kind, at: Date.now(), ...fields };
   process.stdout.write(`${JSON.stringify(event)}\n`);
 }
 
@@ -107,9 +104,7 @@ async function sendNumbers(key, load) {
     for (let n = load.from; n < load.to && !loadEnded; n++) {
       const startedAt = performance.now();
       await step(key, n, load);
-      if (!options.measure) {
-        report("sent", { key, n, tookMs: performance.now() - startedAt });
-      }
+      report("sent", { key, n, tookMs: performance.now() - startedAt });
       if (load.intervalMs) {
         await sleep(load.intervalMs);
       }
@@ -134,7 +129,6 @@ async function incrementAfterHold(holdMs) {
 }
 
 async function sendLoad(load) {
-  report("first");
   await Promise.all(Array.from({ length: load.senders }, (_, i) => sendNumbers(`k${i}`, load)));
   report("loaded");
 }
@@ -257,34 +251,13 @@ async function relay(job) {
   await client.queue(options.relayTo).send(job.data, { transactionId: job.transactionId });
 }
 
-async function measure(job) {
-  started += 1;
-  if (started === 1) {
-    report("first");
-  }
-  if (job.data.runs) {
-    await sleep(job.data.runs[0].sleepMs);
-  }
-  ended += 1;
-  if (ended === options.measure) {
-    report("last");
-  }
-}
-
-function chooseHandler() {
-  if (options.relayTo) {
-    return relay;
-  }
-  return options.measure ? measure : follow;
-}
-
 function workerOptionsOf({ backoffMs, ...others }) {
   return backoffMs ? { ...others, backoffMs: (attempt) => attempt * backoffMs } : others;
 }
 
 function createWorker() {
   if (!options.pool) {
-    return new Worker(client, options.queue, chooseHandler(), workerOptionsOf(options.worker));
+    return new Worker(client, options.queue, options.relayTo ? relay : follow, workerOptionsOf(options.worker));
   }
 
   const pool = new WorkerPool(client, { concurrency: options.pool.concurrency });

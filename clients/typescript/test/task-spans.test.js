@@ -6,12 +6,27 @@ import { SpanStatusCode, trace } from "@opentelemetry/api";
 import { NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
 import { DeadLetter, Snooze } from "waggle";
 import { App } from "waggle/tasks";
+import { loadTracing } from "../dist/tasks/tracing.js";
 import { brokerUrls, uniqueName } from "./cluster.js";
 import { realClient } from "./core-support.js";
 
-new NodeTracerProvider().register();
+test("OpenTelemetry is not loaded before it is registered, which may be while a worker runs", async (t) => {
+  const app = new App(uniqueName(), { client: realClient() });
+  const task = app.task("a", () => trace.getActiveSpan()?.name ?? "none");
+  const worker = app.worker();
+  t.after(() => worker.stop());
+  void worker.run();
+
+  assert.equal(await (await task.submit()).result(), "none");
+  assert.equal(loadTracing(), undefined);
+
+  new NodeTracerProvider().register();
+  t.after(() => trace.disable());
+  assert.equal(await (await task.submit()).result(), "process a");
+});
 
 test("a span describes its job, and has an error type only for a failure", async (t) => {
+  new NodeTracerProvider().register();
   class CardError extends Error {}
   const url = new URL(brokerUrls()[0]);
   const app = new App(uniqueName(), { client: realClient({ urls: url.href }), logger: { warn() {}, error() {} } });

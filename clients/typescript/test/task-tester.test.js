@@ -175,6 +175,7 @@ test("sends work if OpenTelemetry is missing, or a bundler has made it an empty 
     }
 
     const { loadTracing, injectTrace } = await import(pathToFileURL(join(folder, "dist/tasks/tracing.js")));
+    assert.ok(loadTracing(), "task-cases.js has registered a provider");
     await loadTracing();
     assert.doesNotThrow(() => injectTrace({}));
   }

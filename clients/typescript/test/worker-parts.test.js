@@ -53,6 +53,7 @@ function randomPop(random) {
       offset,
       createdAtMs: 1_800_000_000_000,
       attempt: 3,
+      uncountedAttempts: undefined,
       schemaVersion: undefined,
       key: key || undefined,
       orderingKey: flags & 2 ? "\xff" : textKey,
@@ -127,10 +128,10 @@ test("a lease is lost by the clock, before its timer fires", () => {
   assert.equal(isLost, true);
 });
 
-test("the prefetch follows the handlers' speed, and never exceeds the calls observed", () => {
+test("the prefetch follows the handlers' speed, and never exceeds eight jobs for each call observed", () => {
   const pace = new Pace();
   pace.observeCall(0);
-  assert.equal(pace.prefetch(200), 1);
+  assert.equal(pace.prefetch(200), 8);
 
   pace.reset();
   for (let i = 0; i < 1000; i++) {

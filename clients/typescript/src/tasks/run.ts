@@ -1,6 +1,6 @@
 // Runs one job of a known task, for workers and the testing module.
 import { WaggleError } from "../errors.js";
-import type { DeliveredJob } from "../worker/job.js";
+import { addMethods, type DeliveredJob } from "../worker/job.js";
 import { DeadLetter } from "../worker/outcomes.js";
 import type { AppCore } from "./core.js";
 import type { DeliveredTaskJob, LocalTask } from "./definition.js";
@@ -11,25 +11,47 @@ import { FLOW_HEADER } from "./names.js";
 import { Outcomes } from "./outcomes.js";
 import { encodeResult, refuseConversion, resultConversionsOf } from "./results.js";
 import { Steps } from "./steps/steps.js";
-import { tagsOf } from "./tags.js";
+import { Unwinding } from "./steps/unwinding.js";
+import { TAGS_HEADER, tagsOf } from "./tags.js";
 import { inSpan } from "./tracing.js";
 
 /** Calls the middleware and the handler, and sets the job's result or suspends the job. */
 export function runTask(app: AppCore, task: LocalTask, delivered: DeliveredJob): Promise<void> {
-  const steps = new Steps(app, task, delivered);
-  const job = extendJob(app, task, delivered, steps);
+  const unwinding = new Unwinding(delivered, task.rules.logger);
+
+  // Most jobs have no step.
+  let steps: Steps | undefined;
+  function useSteps(): Steps {
+    steps ??= new Steps(app, task, delivered, unwinding);
+    return steps;
+  }
+  const job = extendJob(app, task, delivered, useSteps);
 
   async function callHandler(): Promise<unknown> {
     const args = await task.args.decode(job.data);
     return task.handler(args as never, job);
   }
 
+  /** Middleware sees how the run ends, and not what the handler has made of that. */
+  function callMiddleware(): Promise<unknown> {
+    return wrapHandler(app.middleware, job, () => unwinding.guard(callHandler));
+  }
+
   async function run(): Promise<void> {
-    const result = await steps.conclude(() => wrapHandler(app.middleware, job, () => steps.guard(callHandler)));
+    let result: unknown;
+    try {
+      result = await unwinding.guard(app.middleware.length === 0 ? callHandler : callMiddleware);
+    } catch (thrown) {
+      unwinding.close();
+      return useSteps().concludeThrown(thrown);
+    }
+
+    unwinding.close();
+    steps?.concludeReturned();
     storeResult(job, result);
   }
 
-  return inAttempt(job, () => inSpan(job, app.connection.transport.server, run));
+  return inAttempt(job, () => inSpan(job, app.connection.transport, run));
 }
 
 function storeResult(job: DeliveredTaskJob, result: unknown): void {
@@ -48,7 +70,7 @@ function storeResult(job: DeliveredTaskJob, result: unknown): void {
 }
 
 /** Extends the job in place, because transactions and results know it by its identity. */
-function extendJob(app: AppCore, task: LocalTask, job: DeliveredJob, steps: Steps): DeliveredTaskJob {
+function extendJob(app: AppCore, task: LocalTask, job: DeliveredJob, steps: () => Steps): DeliveredTaskJob {
   let fetched: Outcomes | undefined;
 
   async function outcomes(expected?: { name: string }): Promise<Outcomes> {
@@ -62,10 +84,10 @@ function extendJob(app: AppCore, task: LocalTask, job: DeliveredJob, steps: Step
     return fetched;
   }
 
-  Object.assign(job, { task: task.name, tags: Object.fromEntries(tagsOf(job.headers)) });
-  for (const [name, value] of Object.entries({ outcomes, ...steps.methods() })) {
-    Object.defineProperty(job, name, { value, writable: true, configurable: true });
-  }
+  const tags = TAGS_HEADER in job.headers ? Object.fromEntries(tagsOf(job.headers)) : {};
+  Object.assign(job, { task: task.name, tags });
+  addMethods(job, { outcomes });
+  addMethods(job, Steps.methods(steps));
   return job as DeliveredTaskJob;
 }
 

@@ -1,16 +1,22 @@
 // Continues traces from senders into handlers, if the application has OpenTelemetry.
 import type * as OpenTelemetry from "@opentelemetry/api";
 import type { Server } from "../routes/endpoint.js";
+import type { Transport } from "../transport.js";
 import { describe, HandlerTimeoutError, Snooze } from "../worker/outcomes.js";
 import type { TaskJob } from "./definition.js";
 import { errorTypeOf } from "./stack.js";
 
+/** Where all copies of the API's version 1 share what the application has registered. */
+const REGISTRY = Symbol.for("opentelemetry.js.api.1");
+
 let api: typeof OpenTelemetry | undefined;
 let loading: Promise<void> | undefined;
 
-/** Looks for OpenTelemetry, once. The other functions trace nothing until this has resolved. */
-export function loadTracing(): Promise<void> {
-  loading ??= load();
+/** Loads OpenTelemetry once the application has registered any part of it. Until then, its API does nothing. */
+export function loadTracing(): Promise<void> | undefined {
+  if (REGISTRY in globalThis) {
+    loading ??= load();
+  }
   return loading;
 }
 
@@ -25,22 +31,21 @@ async function load(): Promise<void> {
   }
 }
 
-/** Adds the active trace to a job's headers. */
+/** Adds the active trace to a job's headers. Await `loadTracing` first. */
 export function injectTrace(headers: Record<string, string>): void {
   api?.propagation.inject(api.context.active(), headers);
 }
 
 /** Runs a handler in a consumer span that continues the sender's trace. */
-export function inSpan(job: TaskJob, server: Server | undefined, run: () => Promise<void>): Promise<void> {
-  return api === undefined ? run() : runTraced(api, job, server, run);
+export function inSpan(job: TaskJob, transport: Transport, run: () => Promise<void>): Promise<void> {
+  return loadTracing()?.then(() => runTraced(job, transport.server, run)) ?? run();
 }
 
-async function runTraced(
-  api: typeof OpenTelemetry,
-  job: TaskJob,
-  server: Server | undefined,
-  run: () => Promise<void>,
-): Promise<void> {
+async function runTraced(job: TaskJob, server: Server | undefined, run: () => Promise<void>): Promise<void> {
+  if (api === undefined) {
+    return run();
+  }
+
   const parent = api.propagation.extract(api.ROOT_CONTEXT, job.headers);
   const sender = api.trace.getSpanContext(parent);
   const links = sender === undefined ? [] : [{ context: sender }];

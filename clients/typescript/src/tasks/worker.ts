@@ -12,7 +12,6 @@ import { GROUP, TASK_HEADER, WEIGHTS } from "./names.js";
 import { Registration } from "./registration.js";
 import { taskDigests } from "./routing.js";
 import { runTask } from "./run.js";
-import { loadTracing } from "./tracing.js";
 import { UnknownTasks } from "./unknown.js";
 
 /** The options of `App.worker`. The three queues share `concurrency`, and each has its own `maxBytes`. */
@@ -87,7 +86,6 @@ export class TaskWorker {
     const schedules = tasks.flatMap((task) => task.schedule ?? []);
     const registration = new Registration(name, tasks, connection.transport, logger);
 
-    await loadTracing();
     await connection.declaration.forWorker(schedules, this.#stop.signal);
     try {
       await registration.start(this.#stop.signal);

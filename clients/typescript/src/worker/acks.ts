@@ -7,6 +7,9 @@ import type { Run } from "./run.js";
 
 const MAX_ACKS_PER_REQUEST = 2000;
 
+/** How long a busy worker's acks may wait for more, or for a pop. */
+const LINGER_MS = 20;
+
 /** Bounds the variable parts of one request's acks, in UTF-16 units of at most six bytes of JSON each. */
 const MAX_TEXT_PER_REQUEST = 128 * 1024;
 
@@ -21,6 +24,8 @@ export interface PendingAck {
   readonly position: number;
   /** 1, plus the later messages of the run that a negative ack returns. */
   readonly covers: number;
+  /** Set for a completion without a result, which holds back no other message. */
+  readonly mayLinger: boolean;
 }
 
 /** Holds acks until a broker confirms them. One request is in flight at a time, which keeps a key's acks in order. */
@@ -30,13 +35,25 @@ export class AckQueue {
   #resultBacklog = 0;
   #isSending = false;
   #retries = true;
+  #lingersUntil = 0;
 
   constructor(settings: Settings) {
     this.#settings = settings;
   }
 
+  /** Until when the unsent acks may wait for more, by the monotonic clock. */
+  get lingersUntil(): number {
+    return this.#unsent.length > 0 && this.#unsent.length < MAX_ACKS_PER_REQUEST ? this.#lingersUntil : 0;
+  }
+
   /** Queues an ack. */
   add(pending: PendingAck): void {
+    if (!pending.mayLinger) {
+      this.#lingersUntil = 0;
+    } else if (this.#unsent.length === 0) {
+      this.#lingersUntil = performance.now() + LINGER_MS;
+    }
+
     this.#unsent.push(pending);
     this.#resultBacklog += resultLength(pending.ack);
   }

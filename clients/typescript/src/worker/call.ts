@@ -11,13 +11,6 @@ const COMMIT_WAIT_MS = 2000;
 /** How a handler call ended for the worker. */
 export type Ending = { kind: "returned" } | { kind: "threw"; thrown: unknown } | { kind: "abandoned" };
 
-const leaseListeners = new WeakMap<object, (reason: Error) => void>();
-
-/** Aborts a job's handler, because one of its own requests has found that the lease no longer holds the job. */
-export function loseLease(job: object, reason: Error): void {
-  leaseListeners.get(job)?.(reason);
-}
-
 /** What a job's own requests can do with its lease. */
 export interface LeaseAccess {
   /** Treats the job as a renewal does that finds it cancelled. */
@@ -26,17 +19,22 @@ export interface LeaseAccess {
   refresh(): void;
 }
 
-/** The leases of the jobs that a worker runs. */
-export const jobLeases: WeakMap<object, LeaseAccess> = new WeakMap();
+/** The calls whose handlers run, by job. An entry that is not deleted would outlast the young generation's collections. */
+const calls = new WeakMap<object, Pick<Call<never>, "onLeaseLost" | "lease">>();
+
+/** Aborts a job's handler, because one of its own requests has found that the lease no longer holds the job. */
+export function loseLease(job: object, reason: Error): void {
+  calls.get(job)?.onLeaseLost(reason);
+}
 
 /** Aborts a job's handler, because one of its own requests has found the job cancelled. */
 export function noteCancellation(job: object): void {
-  jobLeases.get(job)?.cancel();
+  calls.get(job)?.lease?.cancel();
 }
 
 /** Aborts a job's signal now if that is overdue, as it can be after the event loop was held. */
 export function refreshSignal(job: object): void {
-  jobLeases.get(job)?.refresh();
+  calls.get(job)?.lease?.refresh();
 }
 
 /** One call of a handler, with its cancellation. */
@@ -45,6 +43,8 @@ export class Call<T> {
   readonly ending: Promise<Ending>;
   /** Resolves when the handler has ended. */
   readonly returned: Promise<void>;
+  /** Undefined in the testing module. */
+  readonly lease: LeaseAccess | undefined;
   /** Set if `handlerTimeoutMs` has passed. */
   timeout: HandlerTimeoutError | undefined;
 
@@ -61,7 +61,9 @@ export class Call<T> {
     job: DeliveredJob<T>,
     controller: AbortController,
     timeoutMs: number | undefined,
+    lease?: LeaseAccess,
   ) {
+    this.lease = lease;
     this.#job = job;
     this.#controller = controller;
     this.#hasTimeLimit = timeoutMs !== undefined;
@@ -73,12 +75,12 @@ export class Call<T> {
         this.abortAndAbandon(this.timeout);
       });
     }
-    leaseListeners.set(job, this.onLeaseLost);
+    calls.set(job, this);
     this.returned = this.#run(handler);
   }
 
   /** Aborts the handler, unless its own transaction has acknowledged the job and so ended the lease. */
-  readonly onLeaseLost = (reason: Error): void => {
+  onLeaseLost(reason: Error): void {
     const abortUnlessSettled = (): void => {
       if (this.#hasEnded || isSettled(this.#job)) {
         return;
@@ -97,7 +99,7 @@ export class Call<T> {
     }
     void commit.then(abortUnlessSettled);
     this.#after(COMMIT_WAIT_MS, abortUnlessSettled);
-  };
+  }
 
   /** Aborts the handler, and abandons it if it does not end soon. */
   abortAndAbandon(reason: Error): void {
@@ -115,6 +117,7 @@ export class Call<T> {
 
     // A commit that the handler did not await may still acknowledge the job.
     await runningCommit(this.#job);
+    calls.delete(this.#job);
     this.#end(ending);
   }
 

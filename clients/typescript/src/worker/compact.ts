@@ -21,7 +21,7 @@ export interface Message extends MessageName {
   readonly createdAtMs: number;
   readonly attempt: number;
   /** The earlier deliveries that were not failures, such as snoozes. Only version 3 has them. */
-  readonly uncountedAttempts?: number;
+  readonly uncountedAttempts?: number | undefined;
   readonly schemaVersion: number | undefined;
   readonly key: string | undefined;
   /** The key that orders the message, which may be binary or empty, with one character for each byte. */
@@ -53,6 +53,11 @@ const MAX_VARINT_BYTES = 10;
 const ENCODINGS: readonly Encoding[] = ["json", "text", "binary", "null"];
 const WIRE = { encoding: 1, key: 2, headers: 4, timestamp: 8, attributes: 16, all: 31 };
 
+const HEX_DIGITS = "0123456789abcdef";
+/** Where the digits of each byte begin in the text of a UUID. */
+const UUID_PLACES = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
+const uuidText = Buffer.alloc(36, "-");
+
 /** Decodes a pop response. Throws a RangeError if it is malformed. */
 export function decodePop(body: Uint8Array, version: Version): CompactPop {
   const reader = new Reader(body);
@@ -76,8 +81,7 @@ export function decodePop(body: Uint8Array, version: Version): CompactPop {
       throw new RangeError("more messages than announced");
     }
     for (let i = 0; i < count; i++) {
-      const message = readMessage(reader, source);
-      messages.push(version >= 3 ? { ...message, uncountedAttempts: reader.number() } : message);
+      messages.push(readMessage(reader, source));
     }
   }
 
@@ -115,6 +119,7 @@ function readMessage(reader: Reader, source: Source): Message {
   const wire = source.version >= 2 ? readWire(reader) : PLAIN;
   const orderingKey = wire.key ?? (key.length > 0 ? key : undefined);
   const payload = new Uint8Array(reader.field());
+  const uncountedAttempts = source.version >= 3 ? reader.number() : undefined;
 
   return {
     id,
@@ -124,6 +129,7 @@ function readMessage(reader: Reader, source: Source): Message {
     offset,
     createdAtMs,
     attempt,
+    uncountedAttempts,
     schemaVersion: schemaVersion > 0 ? schemaVersion : undefined,
     key: key.length > 0 ? key.toString() : undefined,
     orderingKey: orderingKey?.toString("latin1"),
@@ -200,7 +206,7 @@ class Reader {
     let value = 0;
     let scale = 1;
     for (let i = 0; i < MAX_VARINT_BYTES; i++) {
-      const byte = this.#bytes.readUInt8(this.skip(1));
+      const byte = this.#bytes[this.skip(1)] as number;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
         return value;
@@ -233,9 +239,14 @@ class Reader {
     return this.#bytes.toString("utf8", start, this.position);
   }
 
+  /** Writes the text in one piece. V8 would keep the nine parts of a concatenation, and join them at each use. */
   uuid(): string {
-    const start = this.skip(16);
-    const hex = this.#bytes.toString("hex", start, this.position);
-    return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
+    let position = this.skip(UUID_PLACES.length);
+    for (const place of UUID_PLACES) {
+      const byte = this.#bytes[position++] as number;
+      uuidText[place] = HEX_DIGITS.charCodeAt(byte >> 4);
+      uuidText[place + 1] = HEX_DIGITS.charCodeAt(byte & 15);
+    }
+    return uuidText.toString("latin1");
   }
 }

@@ -115,10 +115,15 @@ export function createJob<T>(message: Message, origin: Origin, signal: AbortSign
   };
   const progress = (value: unknown): void => origin.onProgress(encodeReport("progress", value));
 
-  // The methods are not enumerable, so that a handler can pass the fields to another thread or encode them.
-  Object.defineProperty(job, "setResult", { value: setResult, writable: true, configurable: true });
-  Object.defineProperty(job, "progress", { value: progress, writable: true, configurable: true });
+  addMethods(job, { setResult, progress });
   return job as DeliveredJob<T>;
+}
+
+/** Adds methods to a job. They are not enumerable, so that a handler can pass the fields to another thread. */
+export function addMethods(job: Job, methods: Record<string, unknown>): void {
+  for (const name in methods) {
+    Object.defineProperty(job, name, { value: methods[name], writable: true, configurable: true });
+  }
 }
 
 function decodePayload(message: Message): unknown {

@@ -33,14 +33,21 @@ export interface Sent {
   readonly heldMs: number;
 }
 
+/** A job whose handler runs. */
+export interface RunningJob {
+  readonly job: Place;
+  /** Called when the job is cancelled. */
+  readonly onCancelled: () => void;
+  /** Called when the lease is lost. */
+  readonly onLost: (reason: LeaseLostError) => void;
+}
+
 /**
  * The lease of one pop. It renews itself until all its messages are settled or it is lost. Renewals take the progress
  * of its jobs to the broker, and bring their cancellations back.
  */
 export class Lease {
   readonly id: string;
-  /** Called when the lease is lost. */
-  readonly listeners = new Set<(reason: LeaseLostError) => void>();
 
   readonly #api: GroupApi;
   readonly #settings: Settings;
@@ -51,8 +58,8 @@ export class Lease {
   /** The throttle's `heldMs` at this thread's last confirmed request. */
   #heldMsBefore: number;
   readonly #watched: Watched;
-  /** The jobs whose handlers run, each with the function that cancels it. */
-  readonly #running = new Map<Place, () => void>();
+  /** The jobs whose handlers run. V8 would keep those that a Map has deleted until its next full collection. */
+  readonly #running: RunningJob[] = [];
   /** The placeKey of each cancelled job. */
   readonly #cancelled = new Set<string>();
   readonly #progress = new PendingProgress();
@@ -111,21 +118,21 @@ export class Lease {
   }
 
   /** Notes that a job's handler starts. Until `leave`, the job can report progress and be cancelled. */
-  enter(job: Place, cancel: () => void): void {
-    this.#running.set(job, cancel);
+  enter(running: RunningJob): void {
+    this.#running.push(running);
   }
 
   /** Notes that a job's handler has ended or is abandoned. */
-  leave(job: Place): void {
-    this.#running.delete(job);
+  leave(running: RunningJob): void {
+    this.#running.splice(this.#running.indexOf(running), 1);
     if (!this.#progress.isEmpty) {
-      this.#progress.delete(job);
+      this.#progress.delete(running.job);
     }
   }
 
   /** Has an early renewal carry a job's progress. This also works while the handler holds the event loop. */
   report(job: Place, value: RawJson): void {
-    if (this.#hasEnded || !this.#running.has(job)) {
+    if (this.#hasEnded || !this.#running.some((running) => running.job === job)) {
       return;
     }
     if (job.offset === undefined) {
@@ -222,9 +229,9 @@ export class Lease {
     for (const job of jobs) {
       this.#cancelled.add(placeKey(job));
     }
-    for (const [job, cancel] of this.#running) {
+    for (const { job, onCancelled } of this.#running) {
       if (this.#cancelled.has(placeKey(job))) {
-        cancel();
+        onCancelled();
       }
     }
   }
@@ -249,8 +256,8 @@ export class Lease {
     this.#end();
 
     const reason = new LeaseLostError(`the lease is lost: ${cause}`);
-    for (const listener of this.listeners) {
-      listener(reason);
+    for (const { onLost } of this.#running) {
+      onLost(reason);
     }
   }
 

@@ -4,6 +4,8 @@ const MAX_HORIZON_MS = 250;
 const POPS_PER_HORIZON = 4;
 
 const MAX_PREFETCH = 2000;
+/** Limits the estimates, so that a few fast calls cannot cause a large prefetch. */
+const PREFETCH_PER_CALL = 8;
 
 /** About how many handler calls the mean covers. */
 const WINDOW = 256;
@@ -11,7 +13,6 @@ const WINDOW = 256;
 /** Estimates how many jobs the handlers will get through soon. Without observations, it allows no prefetch. */
 export class Pace {
   readonly #maxPrefetch: number;
-  /** Also limits the estimates, so that a few fast calls cannot cause a large prefetch. */
   #calls = 0;
   #callMs = 0;
   #popMs = 0;
@@ -41,6 +42,6 @@ export class Pace {
   prefetch(slots: number): number {
     const horizonMs = Math.min(Math.max(POPS_PER_HORIZON * this.#popMs, MIN_HORIZON_MS), MAX_HORIZON_MS);
     const expected = (slots * horizonMs) / Math.max(this.#callMs, 0.001);
-    return Math.floor(Math.min(expected, this.#calls, this.#maxPrefetch));
+    return Math.floor(Math.min(expected, PREFETCH_PER_CALL * this.#calls, this.#maxPrefetch));
   }
 }

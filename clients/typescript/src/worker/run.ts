@@ -1,11 +1,12 @@
+import type { Call } from "./call.js";
 import type { Message } from "./compact.js";
 import type { Lease } from "./lease.js";
-import type { Delivery } from "./options.js";
+import type { Delivery, Settings } from "./options.js";
 
 /** Messages of one lease that one slot processes in order: those of a key, those of a partition, or a single one. */
 export interface Run {
   readonly lease: Lease;
-  /** What only one handler of the group may work on at a time. */
+  /** What only one handler may work on at a time. It includes the group. */
   readonly subject: string;
   /** The messages that are not finished yet. */
   readonly messages: Message[];
@@ -17,23 +18,25 @@ export interface Run {
   completedByTransaction: number;
   /** How many of its messages are finished. */
   finished: number;
+  /** The call that the run waits for. */
+  call: Pick<Call<never>, "abortAndAbandon"> | undefined;
   /** The message that is handed back with the later ones instead of started; see firstDeferred. */
   deferred?: Message | undefined;
 }
 
 /** Divides the messages of a lease into runs. */
-export function runsOf(lease: Lease, messages: readonly Message[], delivery: Delivery): Run[] {
+export function runsOf(lease: Lease, messages: readonly Message[], { group, delivery }: Settings): Run[] {
   const receivedAt = performance.now();
   const runs = new Map<string, Run>();
 
   for (const message of messages) {
-    const subject = subjectOf(message, delivery);
-    let run = runs.get(subject);
+    const subject = `${group}\0${subjectOf(message, delivery)}`;
+    const run = runs.get(subject);
     if (run === undefined) {
-      run = { lease, subject, messages: [], receivedAt, isRefused: false, completedByTransaction: 0, finished: 0 };
-      runs.set(subject, run);
+      runs.set(subject, newRun(lease, subject, message, receivedAt));
+    } else {
+      run.messages.push(message);
     }
-    run.messages.push(message);
   }
 
   if (delivery === "partition") {
@@ -42,6 +45,20 @@ export function runsOf(lease: Lease, messages: readonly Message[], delivery: Del
     }
   }
   return [...runs.values()];
+}
+
+function newRun(lease: Lease, subject: string, first: Message, receivedAt: number): Run {
+  const messages = [first];
+  return {
+    lease,
+    subject,
+    messages,
+    receivedAt,
+    isRefused: false,
+    completedByTransaction: 0,
+    finished: 0,
+    call: undefined,
+  };
 }
 
 /**
@@ -54,11 +71,16 @@ function firstDeferred(messages: readonly Message[]): Message | undefined {
   return repeated < 0 ? undefined : messages[repeated + 1];
 }
 
+/** Reports whether later messages may be waiting for this one's ack. */
+export function isOrdered(message: Message, delivery: Delivery): boolean {
+  return delivery === "partition" || (delivery === "key" && message.orderingKey !== undefined);
+}
+
 function subjectOf(message: Message, delivery: Delivery): string {
   if (delivery === "partition") {
     return message.partitionId;
   }
-  if (delivery === "key" && message.orderingKey !== undefined) {
+  if (isOrdered(message, delivery)) {
     return `${message.partitionId} key ${message.orderingKey}`;
   }
   return `${message.partitionId} offset ${message.offset}`;

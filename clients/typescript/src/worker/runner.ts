@@ -5,16 +5,17 @@ import { isSettled, isSuspended, settlementOf } from "../settlement.js";
 import type { AckQueue, PendingAck } from "./acks.js";
 import { ackOf } from "./api.js";
 import type { Budget } from "./budget.js";
-import { Call, type Ending, jobLeases } from "./call.js";
+import { Call, type Ending, loseLease } from "./call.js";
 import type { Message } from "./compact.js";
 import { createJob, type DeliveredHandler, type DeliveredJob } from "./job.js";
+import type { RunningJob } from "./lease.js";
 import type { Loans } from "./loans.js";
 import type { Settings } from "./options.js";
 import { CANCELLED, COMPLETED, describe, HANDED_BACK, type Outcome } from "./outcomes.js";
 import type { Pace } from "./pace.js";
 import { type DropLog, jobResults } from "./reports.js";
 import { fieldsOf, outcomeOfFailure } from "./rules.js";
-import type { Run } from "./run.js";
+import { isOrdered, type Run } from "./run.js";
 import { RunningHandler } from "./waits.js";
 
 /** How long the worker starts handlers before it lets the event loop send acks and renewals. */
@@ -47,12 +48,11 @@ export interface Shared {
 export class Runner<T> {
   /** The slots in use, including those of abandoned handlers and those that are lent. */
   occupied = 0;
-  /** The runs that have started, and still have unfinished messages. */
-  active = 0;
 
   readonly #handler: DeliveredHandler<T>;
   readonly #shared: Shared;
-  readonly #calls = new Set<Call<T>>();
+  /** The runs that have started, and still have unfinished messages. */
+  readonly #active = new Set<Run>();
   /** The latest completion in each partition; see #complete. */
   readonly #withheld = new Map<Run, PendingAck>();
   #isAborted = false;
@@ -62,17 +62,21 @@ export class Runner<T> {
     this.#shared = shared;
   }
 
+  /** The number of runs that have started, and still have unfinished messages. */
+  get active(): number {
+    return this.#active.size;
+  }
+
   /** Processes a run in a slot, unless a handler of an earlier delivery still works on its subject. */
   start(run: Run): void {
-    const subject = `${this.#shared.settings.group}\0${run.subject}`;
-    const since = busySince.get(subject);
+    const since = busySince.get(run.subject);
     if (since !== undefined) {
       const delayMs = Math.min(Math.max(performance.now() - since, MIN_BUSY_DELAY_MS), MAX_BUSY_DELAY_MS);
       this.#reject(run, { ...HANDED_BACK, delayMs: Math.ceil(delayMs) });
       return;
     }
 
-    void this.#occupy(run, subject);
+    void this.#occupy(run);
   }
 
   /** Returns the run's unfinished messages without using an attempt. */
@@ -85,20 +89,20 @@ export class Runner<T> {
     this.#isAborted = true;
 
     const reason = new ClosedError("the worker is stopping, and stopTimeoutMs has passed");
-    for (const call of this.#calls) {
-      call.abortAndAbandon(reason);
+    for (const { call } of this.#active) {
+      call?.abortAndAbandon(reason);
     }
   }
 
-  async #occupy(run: Run, subject: string): Promise<void> {
-    busySince.set(subject, performance.now());
+  async #occupy(run: Run): Promise<void> {
+    let sliceStart = performance.now();
+    busySince.set(run.subject, sliceStart);
     this.occupied++;
-    this.active++;
+    this.#active.add(run);
 
     let lastCall: Call<T> | undefined;
-    let sliceStart = performance.now();
     for (let message = run.messages[0]; message !== undefined; message = run.messages[0]) {
-      if (performance.now() - sliceStart > TIME_SLICE_MS) {
+      if (run.finished > 0 && performance.now() - sliceStart > TIME_SLICE_MS) {
         await setImmediate();
         sliceStart = performance.now();
       }
@@ -112,12 +116,12 @@ export class Runner<T> {
       }
     }
 
-    this.active--;
+    this.#active.delete(run);
     this.#shared.advance();
 
     // An abandoned handler keeps its slot and its subject.
     await lastCall?.returned;
-    busySince.delete(subject);
+    busySince.delete(run.subject);
     this.occupied--;
     this.#shared.advance();
   }
@@ -142,29 +146,25 @@ export class Runner<T> {
     }
 
     // A cancelled handler is not abandoned: its lease holds the key until it ends.
-    run.lease.enter(message, () => {
+    const onCancelled = (): void => {
       if (!isSettled(job)) {
         controller.abort(new JobCancelledError("the job was cancelled"));
       }
-    });
+    };
+    const entry: RunningJob = { job: message, onCancelled, onLost: (reason) => loseLease(job, reason) };
+    run.lease.enter(entry);
 
     const isTask = rulesOf !== undefined;
-    if (isTask) {
-      jobLeases.set(job, run.lease.accessFor(message)); // for its steps
-    }
-
     const running = new RunningHandler(job, delivery === "key", this.#shared.loans);
     const handler = (): unknown => running.run(() => this.#handler(job), isTask);
 
     const began = performance.now();
-    const call = new Call(handler, job, controller, rules.handlerTimeoutMs);
-    this.#calls.add(call);
-    run.lease.listeners.add(call.onLeaseLost);
+    const call = new Call(handler, job, controller, rules.handlerTimeoutMs, run.lease.accessFor(message));
+    run.call = call;
 
     const ending = await call.ending;
-    run.lease.leave(message);
-    run.lease.listeners.delete(call.onLeaseLost);
-    this.#calls.delete(call);
+    run.call = undefined;
+    run.lease.leave(entry);
     this.#shared.pace.observeCall(performance.now() - began);
 
     if (ending.kind === "abandoned") {
@@ -196,7 +196,9 @@ export class Runner<T> {
    * if a failure arrives together with the completion before it.
    */
   #complete(run: Run, message: Message, outcome: Outcome): void {
-    const pending = { ack: ackOf(message, run.lease.id, outcome), run, position: run.finished, covers: 1 };
+    const ack = ackOf(message, run.lease.id, outcome);
+    const mayLinger = outcome.result === undefined && !isOrdered(message, this.#shared.settings.delivery);
+    const pending = { ack, run, position: run.finished, covers: 1, mayLinger };
     this.#sendWithheld(run);
     this.#finish(run, 1);
 
@@ -217,7 +219,7 @@ export class Runner<T> {
     const isPartition = this.#shared.settings.delivery === "partition";
     const ack = ackOf(message, run.lease.id, isPartition ? { ...outcome, sequential: true } : outcome);
     this.#sendWithheld(run);
-    this.#shared.acks.add({ ack, run, position: run.finished, covers: run.messages.length });
+    this.#shared.acks.add({ ack, run, position: run.finished, covers: run.messages.length, mayLinger: false });
     this.#finish(run, run.messages.length);
   }
 

@@ -16,7 +16,7 @@ import { Runner } from "./runner.js";
 import type { Slots, Source } from "./slots.js";
 import { Standby } from "./standby.js";
 
-const MAX_BATCH = 500;
+const MAX_BATCH = 1000;
 
 /** The length of a poll that cannot be ended; see long-poll.ts. A stop waits for it. */
 const POLL_MS = 500;
@@ -85,6 +85,8 @@ export class Scheduler implements Source {
   /** The earliest times of the next requests, by the monotonic clock. */
   #popAt = 0;
   #ackAt = 0;
+  /** When the acks that wait for more are sent, or 0. */
+  #lingersUntil = 0;
 
   #abortTimer: NodeJS.Timeout | undefined;
   #wakeTimer: NodeJS.Timeout | undefined;
@@ -175,8 +177,12 @@ export class Scheduler implements Source {
     }
   }
 
-  heartbeat(handlers: number): void {
-    this.#standby.heartbeat(handlers);
+  allowHold(handlers: number, from: number): void {
+    this.#standby.allowHold(handlers, from);
+  }
+
+  heartbeat(): void {
+    this.#standby.heartbeat();
     this.#api.refreshTargets(); // the standby thread needs a fresh token for the lease that ends a long poll
   }
 
@@ -225,7 +231,7 @@ export class Scheduler implements Source {
   /** Wakes the scheduler when a delay ends or the oldest waiting run is overdue. */
   #setWakeTimer(): void {
     const overdueAt = this.waitingSince + MAX_WAIT_MS;
-    const wakeAt = Math.min(overdueAt, ...[this.#popAt, this.#ackAt].filter((time) => time > 0));
+    const wakeAt = Math.min(overdueAt, ...[this.#popAt, this.#ackAt, this.#lingersUntil].filter((time) => time > 0));
     if (wakeAt >= this.#wakeAt) {
       return;
     }
@@ -257,8 +263,12 @@ export class Scheduler implements Source {
     this.#popAt = this.#popAt <= now ? 0 : this.#popAt;
     this.#ackAt = this.#ackAt <= now ? 0 : this.#ackAt;
 
-    const acks = this.#ackAt === 0 && this.#acks.isDue() ? this.#acks.take() : [];
     const pop = this.#popAt === 0 ? this.#duePop() : undefined;
+
+    // Waiting runs will soon add their acks. A request costs as much as many of those.
+    const lingers = pop === undefined && this.#waiting.length > 0 && now < this.#acks.lingersUntil;
+    this.#lingersUntil = lingers ? this.#acks.lingersUntil : 0;
+    const acks = this.#ackAt === 0 && !lingers && this.#acks.isDue() ? this.#acks.take() : [];
 
     // The results of acks would arrive only when a long poll ends, and later acks would wait for them.
     if (acks.length > 0 && pop !== undefined && pop.waitMs > 0) {
@@ -392,7 +402,7 @@ export class Scheduler implements Source {
     }
     this.#averageSize = bytes / messages.length;
 
-    const runs = runsOf(lease, messages, this.#settings.delivery);
+    const runs = runsOf(lease, messages, this.#settings);
     for (const run of runs) {
       this.#waiting.push(run);
       this.waitingSize += this.#sizeOf(run);

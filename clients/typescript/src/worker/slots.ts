@@ -36,8 +36,10 @@ export interface Source {
   startNext(): void;
   /** Sends the acks and the pop that are due, or ends if it has stopped. */
   proceed(): void;
-  /** Notes that the event loop turns, with this many running handlers. */
-  heartbeat(handlers: number): void;
+  /** Notes that the event loop turns. */
+  heartbeat(): void;
+  /** Lets this many running handlers hold the event loop, counted from a time of the monotonic clock. */
+  allowHold(handlers: number, from: number): void;
 }
 
 /**
@@ -133,17 +135,21 @@ export class Slots {
 
   #tick(): void {
     const wasThrottled = this.throttle.isOn;
-    this.throttle.tick(performance.now());
-    this.#heartbeat(Math.max(this.#occupied(), 1));
+    const now = performance.now();
+    this.throttle.tick(now);
+    this.#allowHold(Math.max(this.#occupied(), 1), now);
+    for (const source of this.#sources) {
+      source.heartbeat();
+    }
 
     if (wasThrottled) {
       this.advance();
     }
   }
 
-  #heartbeat(handlers: number): void {
+  #allowHold(handlers: number, from: number): void {
     for (const source of this.#sources) {
-      source.heartbeat(handlers);
+      source.allowHold(handlers, from);
     }
   }
 
@@ -171,12 +177,15 @@ export class Slots {
   }
 
   #startRuns(): void {
-    const sliceEnd = performance.now() + TIME_SLICE_MS;
+    let now = performance.now();
+    const sliceEnd = now + TIME_SLICE_MS;
 
     for (let source = this.#next(); source !== undefined; source = this.#next()) {
-      this.#heartbeat(this.#occupied() + 1);
+      this.#allowHold(this.#occupied() + 1, now);
       source.startNext();
-      if (performance.now() > sliceEnd) {
+
+      now = performance.now();
+      if (now > sliceEnd) {
         this.advance();
         return;
       }
@@ -215,27 +224,25 @@ export class Slots {
       }
 
       const backlogged = peers.filter((source) => source.isBacklogged);
-      while (unused > 0 && this.#grantOne(backlogged)) {
-        unused--;
-      }
+      unused -= this.#grantAmong(backlogged, unused);
     }
   }
 
-  /** One step of smooth weighted round-robin. It reports whether any source could take the grant. */
-  #grantOne(peers: readonly Source[]): boolean {
-    const takers = peers.filter((source) => this.#headroom(source) > 0);
-    if (takers.length === 0) {
-      return false;
-    }
+  /** Grants up to an amount by smooth weighted round-robin, and returns how much the sources could take. */
+  #grantAmong(peers: readonly Source[], amount: number): number {
+    let left = amount;
+    while (left > 0) {
+      const takers = peers.filter((source) => this.#headroom(source) > 0);
+      if (takers.length === 0) {
+        break;
+      }
 
-    for (const source of takers) {
-      source.credit += source.weight;
+      const chosen = chooseByWeight(takers);
+      const share = takers.length === 1 ? Math.min(left, this.#headroom(chosen)) : 1;
+      chosen.granted += share;
+      left -= share;
     }
-
-    const chosen = takers.reduce((best, source) => (source.credit > best.credit ? source : best));
-    chosen.credit -= sum(takers, (source) => source.weight);
-    chosen.granted++;
-    return true;
+    return amount - left;
   }
 
   /** What the source's own concurrency allows it to fetch. */
@@ -255,6 +262,17 @@ export class Slots {
   #occupied(): number {
     return sum(this.#sources, (source) => source.occupied);
   }
+}
+
+/** Takes one step of the round-robin. */
+function chooseByWeight(takers: readonly Source[]): Source {
+  for (const source of takers) {
+    source.credit += source.weight;
+  }
+
+  const chosen = takers.reduce((best, source) => (source.credit > best.credit ? source : best));
+  chosen.credit -= sum(takers, (source) => source.weight);
+  return chosen;
 }
 
 function reserved(source: Source): number {

@@ -182,18 +182,20 @@ export class Standby {
     thread?.postMessage(leaseId);
   }
 
-  /** Notes that the event loop turns, with this many running handlers. */
-  heartbeat(handlers: number): void {
+  /** Notes that the event loop turns. */
+  heartbeat(): void {
     this.#turnedAt.set(performance.now());
+    if (this.#watched.size > 0) {
+      this.#passOnRoutes();
+    }
+  }
 
+  /** Lets this many running handlers hold the event loop, counted from a time of the monotonic clock. */
+  allowHold(handlers: number, from: number): void {
     const { handlerTimeoutMs } = this.#settings;
     if (handlerTimeoutMs !== undefined) {
       const allowedMs = handlerTimeoutMs * Math.min(handlers, MAX_HANDLERS_IN_A_ROW);
-      this.#hungAt.set(performance.now() + allowedMs + ABANDON_AFTER_MS);
-    }
-
-    if (this.#watched.size > 0) {
-      this.#passOnRoutes();
+      this.#hungAt.set(from + allowedMs + ABANDON_AFTER_MS);
     }
   }
 

@@ -24,7 +24,7 @@ import {
 import { Names, quote } from "./names.js";
 import { Order } from "./order.js";
 import { StepStore } from "./store.js";
-import { Unwinding } from "./unwinding.js";
+import type { Unwinding } from "./unwinding.js";
 import { applySchema, checkSchema, encodeStepResult, resultOfChild } from "./values.js";
 
 /** How long an outcome waits for the handler to ask for an earlier one, with a broker and in a TaskTester. */
@@ -68,49 +68,35 @@ export class Steps {
   #inProgress = 0;
   #history: Promise<History> | undefined;
 
-  constructor(app: AppCore, task: LocalTask, job: DeliveredJob) {
+  constructor(app: AppCore, task: LocalTask, job: DeliveredJob, unwinding: Unwinding) {
     this.#app = app;
     this.#job = job;
-    this.#unwinding = new Unwinding(job, task.rules.logger);
+    this.#unwinding = unwinding;
     this.#store = new StepStore(app.connection.transport, job, this.#unwinding);
     this.#errors = new StepErrors(task.errors);
   }
 
-  /** Returns the job's methods. They need no `this`, and reject instead of throwing. */
-  methods(): Record<keyof StepMethods, (name: string, ...rest: never) => Promise<unknown>> {
+  /** Returns a job's methods, which get its Steps when they are called. They reject instead of throwing. */
+  static methods(steps: () => Steps): Record<keyof StepMethods, (name: string, ...rest: never) => Promise<unknown>> {
     return {
-      step: (name, ...rest: StepArguments) => this.#start(name, (isAwaited) => this.#step(name, rest, isAwaited)),
-      sleep: (name, ms: number) => this.#start(name, () => this.#sleep(name, ms)),
-      waitFor: (name, options: WaitForOptions = {}) => this.#start(name, () => this.#waitFor(name, options)),
+      step: (name, ...rest: StepArguments) => steps().#start(name, (isAwaited) => steps().#step(name, rest, isAwaited)),
+      sleep: (name, ms: number) => steps().#start(name, () => steps().#sleep(name, ms)),
+      waitFor: (name, options: WaitForOptions = {}) => steps().#start(name, () => steps().#waitFor(name, options)),
       run: (name, child: FlowJob | Flow, options: ChildOptions = {}) =>
-        this.#start(name, () => this.#run(name, child, options)),
+        steps().#start(name, () => steps().#run(name, child, options)),
     };
   }
 
-  /** Calls the handler, so that middleware sees how the run ends and not what the handler has made of that. */
-  guard(handler: () => Promise<unknown>): Promise<unknown> {
-    return this.#unwinding.guard(handler);
-  }
-
-  /** Calls the handler within its middleware, and returns the result, or undefined once the job is suspended. */
-  async conclude(handler: () => Promise<unknown>): Promise<unknown> {
-    let result: unknown;
-    try {
-      result = await this.#unwinding.guard(handler);
-    } catch (thrown) {
-      this.#unwinding.close();
-      return this.#concludeThrown(thrown);
-    }
-
-    this.#unwinding.close();
+  /** Ends a run that has a result. Throws if the handler has not gone on as it did in an earlier run. */
+  concludeReturned(): void {
     const deviation = this.#errors.deviation() ?? this.#errors.laterDeviation();
     if (deviation !== undefined) {
       throw deviation;
     }
-    return result;
   }
 
-  #concludeThrown(thrown: unknown): Promise<void> {
+  /** Ends a run that has thrown. It suspends the job, or throws the job's failure. */
+  concludeThrown(thrown: unknown): Promise<void> {
     const isInterruption = thrown === this.#unwinding.interruption;
     if (isInterruption && thrown instanceof Suspended) {
       // The suspension can end the lease, and a renewal can learn that before this request has its response.
