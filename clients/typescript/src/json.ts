@@ -176,7 +176,8 @@ function encodeObject(value: object, depth: number): string {
     throw unencodable(`a value of type ${type.slice("[object ".length, -1)}`, "convert it to a plain object or array");
   }
 
-  for (const [key, member] of Object.entries(value)) {
+  for (const key of Object.keys(value)) {
+    const member: unknown = Reflect.get(value, key);
     if (member !== undefined) {
       parts.push(`${JSON.stringify(key)}:${encode(member, key, depth + 1)}`);
     }

@@ -79,17 +79,20 @@ export interface Message {
 /** Checks and encodes a push item. */
 export function encodeMessage(queue: string, data: unknown, options: MessageOptions): Message {
   const transactionId = transactionIdOf(options);
-  const { partition, ...metadata } = encodeMetadata(options);
+  const { key, partition, schemaVersion, headers } = encodeMetadata(options);
   const { delayMs, deliverAt } = encodeTime(options);
   const isDelayed = deliverAt !== undefined || (delayMs ?? 0) > 0;
 
+  // JSON.stringify is much faster, and exact for these checked fields.
   const time = isDelayed ? { delayMs, deliverAt } : undefined;
-  const json = stringifyJson({ queue, transactionId, ...metadata, ...time, ...encodePayload(data) });
+  const { payload, payloadBase64 } = encodePayload(data);
+  const fields = JSON.stringify({ queue, transactionId, key, schemaVersion, headers, payloadBase64, ...time });
+  const json = payload === undefined ? fields : `${fields.slice(0, -1)},"payload":${payload.text}}`;
   return {
     json,
     bytes: Buffer.byteLength(json) + (partition?.length ?? 0) + OVERHEAD_BYTES,
     transactionId,
-    key: metadata.key,
+    key,
     isBinary: data instanceof Uint8Array,
     isDelayed,
     partition,
@@ -136,12 +139,13 @@ function copyHeaders(headers: Metadata["headers"]): Metadata["headers"] {
     throw new InvalidRequestError("headers must be a plain object of strings");
   }
 
-  const entries = Object.entries(headers);
-  for (const [name, value] of entries) {
+  const copy = { ...headers };
+  const names = Object.keys(copy);
+  for (const name of names) {
     checkText("a header name", name);
-    checkText("a header value", value);
+    checkText("a header value", copy[name] as string);
   }
-  return entries.length === 0 ? undefined : Object.fromEntries(entries);
+  return names.length === 0 ? undefined : copy;
 }
 
 /** Checks and encodes the time of delivery. It rounds up, so that a message is never early. */

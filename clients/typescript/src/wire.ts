@@ -4,6 +4,8 @@ import { InvalidRequestError, UnavailableError, withUnknownOutcome } from "./err
 import { parseJson } from "./json.js";
 import type { TransportRequest, TransportResponse } from "./request.js";
 
+const utf8 = new TextDecoder();
+
 /** Returns the path and the query of a request. */
 export function targetOf(request: TransportRequest): string {
   return request.path + queryString(request.query);
@@ -12,7 +14,7 @@ export function targetOf(request: TransportRequest): string {
 /** Parses a JSON response. A body that fails the check is a proxy's, so the request's outcome is unknown. */
 export function readJson<T>(response: TransportResponse, isValid: (body: T) => boolean): T {
   try {
-    const body = parseJson(new TextDecoder().decode(response.body)) as T;
+    const body = parseJson(utf8.decode(response.body)) as T;
     if (isValid(body)) {
       return body;
     }

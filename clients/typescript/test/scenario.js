@@ -274,7 +274,7 @@ async function work(inputEnded) {
 
   try {
     await worker.run();
-    report("stopped", { n: started });
+    report("stopped");
   } catch (error) {
     console.error(error);
     report("stopped", { error: error.name });

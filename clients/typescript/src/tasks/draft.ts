@@ -77,8 +77,8 @@ export class Draft {
 
   /** Adds the job's own tags, and those of the running handler's job, whose headers it may also have been given. */
   #taggedHeaders(): Record<string, string> {
-    const inherited = new Map([...tagsOf(currentJob()?.headers ?? {}), ...tagsOf(this.headers)]);
-    const tags = inherit(this.#tags, inherited);
+    const inherited = [...tagsOf(currentJob()?.headers ?? {}), ...tagsOf(this.headers)];
+    const tags = inherited.length === 0 ? this.#tags : inherit(this.#tags, new Map(inherited));
 
     const headers: Record<string, string> = { ...this.headers };
     delete headers[TAGS_HEADER];
@@ -89,7 +89,8 @@ export class Draft {
   }
 
   #withHeaders(given: TaskJobOptions["headers"]): EncodedJob {
-    const headers: Record<string, string> = { ...given, [TASK_HEADER]: this.task.name };
+    const headers: Record<string, string> = { ...given };
+    headers[TASK_HEADER] = this.task.name;
     delete headers[FLOW_HEADER]; // a handler may pass its own headers on
     injectTrace(headers);
     return { ...this.#job, headers };

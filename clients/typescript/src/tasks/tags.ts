@@ -14,8 +14,13 @@ export type Tags = Readonly<Record<string, string | number | bigint>>;
 /** Valid tags that fit into a header. */
 export type CheckedTags = ReadonlyMap<string, string>;
 
+const NO_TAGS: CheckedTags = new Map();
+
 /** Checks and copies tags. Errors do not quote a value. */
-export function checkTags(tags: Tags = {}): CheckedTags {
+export function checkTags(tags: Tags | undefined): CheckedTags {
+  if (tags === undefined) {
+    return NO_TAGS;
+  }
   if (Object.prototype.toString.call(tags) !== "[object Object]") {
     throw new InvalidRequestError("tags must be a plain object, such as { order: 1234 }");
   }
@@ -33,15 +38,15 @@ export function checkTags(tags: Tags = {}): CheckedTags {
 export function tagsOf(headers: Readonly<Record<string, string>>): CheckedTags {
   const header = headers[TAGS_HEADER];
   if (header === undefined || Buffer.byteLength(header) > MAX_HEADER_BYTES) {
-    return new Map();
+    return NO_TAGS;
   }
 
   try {
     const parsed = JSON.parse(header);
     const isText = Object.values(parsed).every((value) => typeof value === "string");
-    return isText ? checkTags(parsed) : new Map();
+    return isText ? checkTags(parsed) : NO_TAGS;
   } catch {
-    return new Map();
+    return NO_TAGS;
   }
 }
 
