@@ -11,7 +11,7 @@ import type { LocalTask } from "./definition.js";
 import { GROUP, TASK_HEADER, WEIGHTS } from "./names.js";
 import { Registration } from "./registration.js";
 import { taskDigests } from "./routing.js";
-import { runTask } from "./run.js";
+import type { runTask } from "./run.js";
 import { UnknownTasks } from "./unknown.js";
 
 /** The options of `App.worker`. The three queues share `concurrency`, and each has its own `maxBytes`. */
@@ -24,6 +24,8 @@ export class TaskWorker {
   readonly #unknown: UnknownTasks;
   readonly #engine: Engine;
   readonly #stop = new AbortController();
+  /** Set before the first job. A process that only submits need not load it. */
+  #runTask!: typeof runTask;
   #running: Promise<void> | undefined;
 
   constructor(app: AppCore, options: TaskWorkerOptions) {
@@ -86,6 +88,7 @@ export class TaskWorker {
     const schedules = tasks.flatMap((task) => task.schedule ?? []);
     const registration = new Registration(name, tasks, connection.transport, logger);
 
+    this.#runTask = (await import("./run.js")).runTask;
     await connection.declaration.forWorker(schedules, this.#stop.signal);
     try {
       await registration.start(this.#stop.signal);
@@ -105,6 +108,6 @@ export class TaskWorker {
     if (task === undefined) {
       throw this.#unknown.verdict(name, job, Date.now());
     }
-    return runTask(this.#app, task, job);
+    return this.#runTask(this.#app, task, job);
   }
 }

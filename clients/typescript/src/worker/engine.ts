@@ -2,8 +2,7 @@
 import { onAbort } from "../wait.js";
 import { declareFilter, watchFilter } from "./filter.js";
 import { check } from "./options.js";
-import { Scheduler, type ServedQueue } from "./scheduler.js";
-import { Slots } from "./slots.js";
+import type { ServedQueue } from "./scheduler.js";
 
 /** Works queues on shared slots, once. */
 export class Engine {
@@ -42,6 +41,9 @@ export class Engine {
   }
 
   async #work(signal: AbortSignal | undefined): Promise<void> {
+    // A process that only sends need not load these.
+    const [{ Scheduler }, { Slots }] = await Promise.all([import("./scheduler.js"), import("./slots.js")]);
+
     const stopping = this.#stop.signal;
     const stopListening = onAbort(signal, () => this.#stop.abort());
     if (signal?.aborted) {
