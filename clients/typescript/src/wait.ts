@@ -32,7 +32,7 @@ function listenTo(signal: AbortSignal): Set<() => void> {
 export function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   return new Promise((resolve, reject) => {
     const stopListening = onAbort(signal, () => reject(signal?.reason));
-    promise.then(resolve, reject).then(stopListening);
+    void promise.then(resolve, reject).then(stopListening);
 
     if (signal?.aborted) {
       reject(signal.reason);

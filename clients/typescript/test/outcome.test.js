@@ -186,6 +186,9 @@ describe("with real brokers", () => {
       await startProxy(t, (request) => (dead.size > 0 ? "before" : intercept(request)), "127.0.0.3", port);
       resolveTo(t, routes === 1 ? ["127.0.0.2"] : ["127.0.0.2", "127.0.0.3"]);
 
+      if (name === "fetch") {
+        t.mock.method(globalThis, "fetch"); // a client uses it once it is replaced
+      }
       const client = new Client({ urls: `mq.test:${port}`, logger: QUIET });
       t.after(() => client.close());
       const transport = await discover(transportOf(client), routes);

@@ -110,10 +110,11 @@ test("an ack request is bounded in count and in text", () => {
   ]) {
     const acks = new AckQueue({});
     for (let i = 0; i < 4000; i++) {
-      acks.add({ ack: { transactionId: "t", error } });
+      acks.add({ ack: { transactionId: "t", error }, mayLinger: true });
     }
 
     assert.ok(acks.isBacklogged());
+    assert.equal(acks.lingersUntil, 0);
     assert.equal(acks.take().length, expected);
   }
 });

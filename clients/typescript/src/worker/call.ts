@@ -19,7 +19,7 @@ export interface LeaseAccess {
   refresh(): void;
 }
 
-/** The calls whose handlers run, by job. An entry that is not deleted would outlast the young generation's collections. */
+/** The calls whose handlers run, by job. V8 would keep an entry that is not deleted until its next full collection. */
 const calls = new WeakMap<object, Pick<Call<never>, "onLeaseLost" | "lease">>();
 
 /** Aborts a job's handler, because one of its own requests has found that the lease no longer holds the job. */
