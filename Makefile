@@ -122,7 +122,7 @@ bench-kafka-java: postgres ### Compare with Apache Kafka, using its performance 
 	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test ./test/kafka/javatest -run '^$$' -bench PerfTools -benchtime 1x \
 		-baseline='$(abspath $(BASELINE))' $(ARGS)
 
-bench-peers: build ### Compare with River, NATS, RabbitMQ, Redis, DBOS, Absurd and a plain table. ARGS passes flags.
+bench-peers: build ### Compare with River, Celery, BullMQ, NATS, RabbitMQ, Redis and others. ARGS passes flags.
 	cd test/peers && $(GO) run . -waggle ../../bin/waggle $(ARGS)
 
 clean: ## Remove bin/, dist/ and the shared test servers. Data in .waggle is kept.

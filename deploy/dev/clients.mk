@@ -6,6 +6,7 @@ WITH_BROKERS := $(CURDIR)/deploy/test/with-brokers.sh
 EXAMPLE      := ../../examples/polyglot
 CHECKOUT     := ../../examples/checkout
 BENCHMARK    := ../../test/featurebench/program
+PEERS        := ../../test/peers
 
 .PHONY: client-tools check-clients fuzz-clients bench-clients
 
@@ -28,6 +29,8 @@ check-clients: client-tools ### Check the TypeScript client with tsc and Biome, 
 	cd clients/typescript && npx tsc --project $(BENCHMARK) && npx biome ci --error-on-warnings --config-path . $(BENCHMARK)/*.mts
 	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(BENCHMARK) && $(PYTHON_TOOLS)/ruff check $(BENCHMARK) && \
 		MYPYPATH=src $(PYTHON_TOOLS)/mypy $(BENCHMARK)
+	cd clients/typescript && npx biome ci --error-on-warnings --config-path . $(PEERS)/typescript/*.js
+	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(PEERS)/python && $(PYTHON_TOOLS)/ruff check $(PEERS)/python
 
 FUZZSECONDS ?= 30
 

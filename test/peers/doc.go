@@ -1,6 +1,6 @@
-// Command peers runs the same work on waggle and on what people would use instead, one after the other on the same machine:
-// durable publish, deliver, acknowledge, with 256-byte payloads. It stands in a module of its own, so that the product does
-// not depend on any of them.
+// Command peers runs the same work on waggle and on what people would use instead, one after the other on the same
+// machine: durable publish, deliver, acknowledge, with 256-byte payloads. It stands in a module of its own, so that the
+// product does not depend on any of them.
 //
 // With -jobs, it instead compares waggle with River on handlers that take time or fail; see
 // docs/reference/benchmarks.md. With -ordinary, it compares them on quiet queues, with several brokers and a database

@@ -44,7 +44,7 @@ func runKafkaWake(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(folder)
+	defer func() { _ = os.RemoveAll(folder) }()
 	cluster, err := startWakeCluster(ctx, o.waggle, folder)
 	if err != nil {
 		return err

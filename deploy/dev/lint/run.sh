@@ -12,12 +12,12 @@ base=$(deploy/test/find-release.sh 0.3.0 "$(awk '$1 == "0.3.0" { print $2 }' dep
 "${GO:-go}" -C deploy/dev/lint build -buildvcs=false -o ../../../bin/ \
 	github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
-# A temporary workspace lets one run cover both modules. A separate run in test/ would see only that folder's history,
+# A temporary workspace lets one run cover all three modules. A separate run in test/ would see only that folder's history,
 # and take every file that was moved there for new.
 workspace=$(mktemp -d)
 trap 'rm -rf "$workspace"' EXIT
 export GOWORK="$workspace/go.work"
-"${GO:-go}" work init "$PWD" "$PWD/test"
+"${GO:-go}" work init "$PWD" "$PWD/test" "$PWD/test/peers"
 
 # The linter's own comparison takes a moved file for new once half of it has changed. The copy of the index makes the
 # patch include untracked files.
@@ -26,5 +26,5 @@ GIT_INDEX_FILE="$workspace/index" git add --intent-to-add --all
 GIT_INDEX_FILE="$workspace/index" git diff --no-color --no-ext-diff --src-prefix=a/ --dst-prefix=b/ \
 	--find-renames=20% -l0 "$base" -- '*.go' >"$workspace/patch"
 
-[ $# -gt 0 ] || set -- ./... ./test/...
+[ $# -gt 0 ] || set -- ./... ./test/... ./test/peers/...
 bin/golangci-lint run --new-from-patch "$workspace/patch" "$@"
