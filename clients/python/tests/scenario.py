@@ -41,7 +41,6 @@ RESULTS = ["", "fail", "retryAfter", "snooze", "deadLetter"]
 output_lock = threading.Lock()
 runs = collections.defaultdict(itertools.count)
 started = itertools.count(1)
-ended = itertools.count(1)
 load_ended = threading.Event()
 
 

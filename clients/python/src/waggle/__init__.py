@@ -6,16 +6,10 @@ from ._group import GroupSettings
 from ._handle.handles import AsyncJobHandle, JobHandle
 from ._handle.status import CancelState, JobAttempt, JobState, JobStatus, JobStep
 from ._handle.wait import WaitTimeoutError
-from ._kv import KV, AsyncKV, KVEntry, KVResult
 from ._message import Message, SendOptions, SendResult
 from ._page import Page
 from ._queue import AsyncQueue, Queue, QueueOptions
-from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
-from ._timers import AsyncTimers, Timer, TimerResult, Timers
-from ._transaction import AsyncTransaction, Transaction, TransactionResult
 from ._worker.job import DeadLetter, HandlerTimeoutError, Job, JobCancelledError, RetryAfter, Snooze
-from ._worker.pools import AsyncWorkerPool, WorkerPool
-from ._worker.workers import AsyncWorker, Worker
 from .errors import (
     ClosedError,
     ConflictError,
@@ -35,6 +29,12 @@ from .errors import (
     UnsupportedError,
     WaggleError,
 )
+lazy from ._kv import KV, AsyncKV, KVEntry, KVResult
+lazy from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
+lazy from ._timers import AsyncTimers, Timer, TimerResult, Timers
+lazy from ._transaction import AsyncTransaction, Transaction, TransactionResult
+lazy from ._worker.pools import AsyncWorkerPool, WorkerPool
+lazy from ._worker.workers import AsyncWorker, Worker
 
 __all__ = [
     "KV",

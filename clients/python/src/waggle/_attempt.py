@@ -2,9 +2,9 @@
 
 import asyncio
 import dataclasses
-import email.utils
 import time
 import weakref
+lazy import email.utils
 
 from ._broker import Brokers
 from ._exchange import Exchange, Response

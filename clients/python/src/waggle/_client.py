@@ -10,17 +10,17 @@ from ._deadline import check_send_timeout
 from ._duration import Duration, seconds
 from ._handle.handles import AsyncJobHandle, JobHandle
 from ._handle.ref import parse_ref
-from ._kv import KV, AsyncKV
 from ._loop import Loop
 from ._producer import Producer
 from ._queue import AsyncQueue, Queue
 from ._remote import RemoteTask
-from ._schedules import AsyncSchedules, Schedules
-from ._timers import AsyncTimers, Timers
 from ._token import TokenFunction, TokenSource
-from ._transaction import AsyncTransaction, Transaction
 from ._transport import Transport
 from .errors import InvalidRequestError
+lazy from ._kv import KV, AsyncKV
+lazy from ._schedules import AsyncSchedules, Schedules
+lazy from ._timers import AsyncTimers, Timers
+lazy from ._transaction import AsyncTransaction, Transaction
 
 DEFAULT_URL = "http://127.0.0.1:6632"
 

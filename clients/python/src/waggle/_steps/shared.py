@@ -6,6 +6,7 @@ import weakref
 from collections import deque
 from typing import Any, Literal
 
+from .._shared_loop import is_borrowing
 from .._tasks import api
 from .._transport import Transport
 from ..errors import WaggleError
@@ -30,6 +31,8 @@ class _Lane:
     """The calls that wait while one request is in flight."""
 
     calls: deque[_Call] = dataclasses.field(default_factory=deque)
+    # An eager sender runs before `sender` is set.
+    is_sending: bool = False
     sender: asyncio.Task[None] | None = None
 
 
@@ -42,22 +45,27 @@ async def share(transport: Transport, queue: str, part: Part, body: str) -> Any:
         return None
 
     lanes = _lanes.setdefault(transport, {})
-    lane = lanes.setdefault(queue, _Lane())
+    lane = lanes.get(queue) or lanes.setdefault(queue, _Lane())
     call = _Call(part, body, asyncio.get_running_loop().create_future())
     lane.calls.append(call)
-    if lane.sender is None:
-        lane.sender = asyncio.create_task(_send_all(transport, queue, lane))
+    if not lane.is_sending and (lane.sender is None or lane.sender.done()):
+        # A blocking caller has no other calls to wait for, and makes the request on its own thread.
+        lane.sender = asyncio.create_task(_send_all(transport, queue, lane), eager_start=is_borrowing())
     return await call.response
 
 
 async def _send_all(transport: Transport, queue: str, lane: _Lane) -> None:
     calls: list[_Call] = []
     try:
+        lane.is_sending = True
         while calls := _take(lane):
             await _send(transport, queue, calls)
+            if lane.calls and is_borrowing():
+                await asyncio.sleep(0)  # The loop's thread serves the others.
     except WaggleError:
         pass  # Each call meets the failure again, with its own retries.
     finally:
+        lane.is_sending = False
         lane.sender = None
         for call in (*calls, *lane.calls):
             _respond(call, None)

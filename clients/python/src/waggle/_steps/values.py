@@ -47,8 +47,11 @@ def result_type(function: abc.Callable[[], object], warn: abc.Callable[[str], No
         return function
 
     try:
-        annotation = hints.signature_of(function).return_annotation
+        annotation = hints.return_annotation(function)
     except TypeError, ValueError:  # Some built-in functions have no signature.
+        return Any
+
+    if annotation is inspect.Parameter.empty:
         return Any
 
     hint = hints.resolve(annotation, getattr(inspect.unwrap(function), "__globals__", {}), warn)

@@ -1,6 +1,6 @@
 """An app: a set of tasks that share three queues."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Concatenate, Protocol, Unpack, cast, overload
 
@@ -8,18 +8,18 @@ from .._client import AsyncClient, Client
 from .._deadline import check_send_timeout
 from .._duration import Duration
 from .._eager import eager
-from .._steps import routes, values
 from ..errors import InvalidRequestError
 from . import tracing
 from .connection import Connection, check_discovery
-from .flow import Flow, OnFailure
-from .flow_handle import FlowHandle
-from .job_list import JobFilter, JobList, ListedJob
 from .middleware import HandlerMiddleware, SendMiddleware
 from .options import TASK_HEADER, WEIGHTS, TaskOptions, check_name
 from .outcomes import Outcomes
 from .task import Definition, FlowJob, Task
-from .worker import TaskWorker
+lazy from .._steps import routes, values
+lazy from .flow import Flow, OnFailure
+lazy from .flow_handle import FlowHandle
+lazy from .job_list import JobFilter, JobList, ListedJob
+lazy from .worker import TaskWorker
 
 
 class _Decorator(Protocol):
@@ -208,3 +208,8 @@ class App:
     def _runnable(self) -> list[Definition]:
         """Return the tasks that have a handler here."""
         return [task for task in self._definitions() if not task.is_external]
+
+
+def apps_by_queue(apps: Sequence[App]) -> dict[str, App]:
+    """Return the app for each of their queues."""
+    return {queue: app for app in apps for queue in app._queues}

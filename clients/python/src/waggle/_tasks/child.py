@@ -32,12 +32,11 @@ from .._worker.job import Job, JobCancelledError
 from .._worker.outcome import HandBack, LoggedFailure
 from ..errors import WaggleError
 from . import hosted
-from .app import App
+from .app import App, apps_by_queue
 from .channel import Channel
 from .command import configure_logging
 from .handler_loop import HandlerLoop
 from .stack import describe
-from .worker import apps_by_queue
 
 _STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 

@@ -9,10 +9,10 @@ from functools import partial
 
 from ..errors import InvalidRequestError, WaggleError
 from .app import App
-from .processes import ChildLimits, Loader, ProcessRunner
-from .reload import Supervisor, follow_supervisor
-from .sources import Sources
-from .worker import TaskWorker
+lazy from .processes import ChildLimits, Loader, ProcessRunner
+lazy from .reload import Supervisor, follow_supervisor
+lazy from .sources import Sources
+lazy from .worker import TaskWorker
 
 _MAX_PROCESSES = 1024
 _DEFAULT_CONCURRENCY = 16

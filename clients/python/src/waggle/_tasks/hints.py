@@ -16,10 +16,23 @@ def signature_of(function: Callable[..., object]) -> inspect.Signature:
     return inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF)
 
 
+def return_annotation(function: Callable[..., object]) -> Any:
+    """Return that part of `signature_of`. For an ordinary function, this is much faster."""
+    if type(function) is not types.FunctionType or vars(function):  # It may name another signature.
+        return signature_of(function).return_annotation
+
+    annotations = annotationlib.get_annotations(function, format=annotationlib.Format.FORWARDREF)
+    return annotations.get("return", inspect.Parameter.empty)
+
+
 def resolve(annotation: object, namespace: dict[str, Any], warn: Callable[[str], None] | None = None) -> Any:
     """Return the type for an annotation, or Any if it is missing or unknown. `warn` replaces the logger."""
     if annotation is inspect.Parameter.empty:
         return Any
+    if annotation is None:
+        return types.NoneType
+    if type(annotation) is type:
+        return annotation
 
     holder = types.SimpleNamespace(__annotations__={"value": annotation})
     try:

@@ -10,10 +10,10 @@ from typing import Any
 
 from .._worker.job import Job
 from .connection import Connection
-from .ending import failure_of
 from .middleware import Send
 from .options import FLOW_HEADER, TASK_HEADER
-from .stack import type_name
+lazy from .ending import failure_of
+lazy from .stack import type_name
 
 try:
     from opentelemetry import context, propagate, trace

@@ -28,7 +28,7 @@ from .options import GROUP
 from .registration import Registration, renewed
 from .routing import digests_of
 from .unknown import UnknownJobs
-lazy from .app import App
+lazy from .app import App, apps_by_queue
 lazy from .task import Definition
 
 # The seconds between checks for a stop during a declaration.
@@ -162,11 +162,6 @@ class TaskQueue(Options):
 
         with contextlib.suppress(RuntimeError):  # Python refuses the thread.
             self._application.start_thread(partial(loss.notify, task, job, job.cancel_reason), "waggle-loss")
-
-
-def apps_by_queue(apps: Sequence[App]) -> dict[str, App]:
-    """Return the app for each of their queues."""
-    return {queue: app for app in apps for queue in app._queues}
 
 
 class _PlainRunner:

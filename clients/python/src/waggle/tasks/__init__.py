@@ -12,21 +12,21 @@ Run the worker with `python -m waggle.tasks MODULE:APP`. Each method that waits 
 in `_async`.
 """
 
-from .._steps.failures import StepFailed
-from .._steps.job import TaskJob
-from .._steps.rules import SignalTimeout, Suspended
 from .._tasks.app import App
 from .._tasks.context import current_job
-from .._tasks.flow import Flow
-from .._tasks.flow_handle import FlowHandle, FlowStatus, StageStatus
 from .._tasks.handle import TaskHandle
-from .._tasks.job_list import JobFilter, ListedJob
 from .._tasks.limit import Limit
 from .._tasks.middleware import Send
 from .._tasks.options import SubmitOptions, TaskOptions
 from .._tasks.outcomes import JobFailedError, Outcome, Outcomes
 from .._tasks.task import FlowJob, Task
-from .._tasks.worker import TaskWorker
+lazy from .._steps.failures import StepFailed
+lazy from .._steps.job import TaskJob
+lazy from .._steps.rules import SignalTimeout, Suspended
+lazy from .._tasks.flow import Flow
+lazy from .._tasks.flow_handle import FlowHandle, FlowStatus, StageStatus
+lazy from .._tasks.job_list import JobFilter, ListedJob
+lazy from .._tasks.worker import TaskWorker
 
 __all__ = [
     "App",
