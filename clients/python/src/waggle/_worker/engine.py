@@ -23,6 +23,8 @@ _MAX_UNSENT_ACKS = 2 * MAX_ACKS_PER_REQUEST
 _ACK_LINGER = 0.02
 # Paces the long polls if a proxy or a stopping broker responds without waiting.
 _MIN_EMPTY_POLL = 0.1
+# The delay of the long poll that follows one with jobs. Preparing it at once would keep their handlers from starting.
+_HEAD_START = 0.001
 # How long a stopping worker that holds nothing waits for a silent pop. It covers a short poll, and leaves time to
 # exit within a second. A distant broker gets longer.
 _POP_GRACE = 0.75
@@ -287,6 +289,8 @@ class Engine:
         self._average_size = size // len(pop.messages)
         is_full = len(pop.messages) >= request.batch or size >= request.max_bytes / 2 or len(runs) == request.partitions
         self._idle = not is_full
+        if request.wait and self._idle:
+            self._pop_at = time.monotonic() + _HEAD_START
 
     def _settle(self, lease: Lease, messages: int) -> None:
         lease.open -= messages
