@@ -17,6 +17,7 @@ from .acks import Acks
 from .compact import Message
 from .job import HandlerTimeoutError, Job, JobCancelledError
 from .lease import Lease, Run
+from .lending import IN_CHILDREN
 from .options import JobRules, Options
 from .outcome import HAND_BACK, Rejection, make_job, rejection_for
 from .pace import Pace
@@ -270,7 +271,9 @@ class Slots:
         call.has_returned = True
         self._unblock(call)
         if call in self._calls:
-            self._shared.pace.observe_call(time.monotonic() - call.scheduled)
+            # The wait for a child that starts says nothing about the pace, unlike one for a busy interpreter.
+            began = call.began if self._shared.runner.lending is IN_CHILDREN else None
+            self._shared.pace.observe_call(time.monotonic() - (began or call.scheduled))
             self._conclude(call, error)
 
         self._step(call.run)
