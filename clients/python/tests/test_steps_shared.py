@@ -54,3 +54,33 @@ def test_a_failure_sends_all_waiting_calls_on_alone(monkeypatch):
     broker = Broker(monkeypatch, UnavailableError("no broker"))
     assert broker.share(*[("steps", 1)] * 200) == [None] * 200
     assert len(broker.requests) == 1
+
+
+async def test_jobs_that_began_apart_come_to_share_their_requests(monkeypatch):
+    broker = Broker(monkeypatch)
+    respond = broker._request
+
+    async def after_a_turn(*arguments, **options):
+        await asyncio.sleep(0)
+        return await respond(*arguments, **options)
+
+    async def job(number):
+        for _ in range(number):
+            await asyncio.sleep(0)
+        for _ in range(3):
+            await shared.share(broker, "q", "steps", str(number))
+
+    monkeypatch.setattr(shared.api, "request", after_a_turn)
+    await asyncio.gather(job(1), job(3))
+    assert [sorted(request["steps"]) for request in broker.requests] == [[1], [1, 3], [1, 3], [3]]
+
+
+async def test_a_trickle_of_calls_does_not_hold_a_request_back(monkeypatch):
+    lane = shared._Lane()
+
+    async def bring_one(_):
+        lane.calls.append(None)
+
+    monkeypatch.setattr(shared.asyncio, "sleep", bring_one)
+    await shared._let_answered_join(lane, 100)
+    assert len(lane.calls) == shared._MAX_PAUSES

@@ -17,6 +17,9 @@ _PARTS: tuple[Part, ...] = ("reads", "steps")
 # The limits of one request. The size is in characters.
 _MAX_CALLS = 128
 _MAX_SIZE = 128 * 1024
+# A request waits for further calls in pauses of this many seconds, until one pause brings none.
+_PAUSE = 0.001
+_MAX_PAUSES = 4
 
 
 @dataclasses.dataclass(slots=True)
@@ -60,8 +63,8 @@ async def _send_all(transport: Transport, queue: str, lane: _Lane) -> None:
         lane.is_sending = True
         while calls := _take(lane):
             await _send(transport, queue, calls)
-            if lane.calls and is_borrowing():
-                await asyncio.sleep(0)  # The loop's thread serves the others.
+            if lane.calls:
+                await _let_answered_join(lane, len(calls))
     except WaggleError:
         pass  # Each call meets the failure again, with its own retries.
     finally:
@@ -70,6 +73,16 @@ async def _send_all(transport: Transport, queue: str, lane: _Lane) -> None:
         for call in (*calls, *lane.calls):
             _respond(call, None)
         lane.calls.clear()
+
+
+async def _let_answered_join(lane: _Lane, answered: int) -> None:
+    """Wait while the jobs of the last request come back. Two groups of jobs would otherwise take turns forever."""
+    expected = min(len(lane.calls) + answered, _MAX_CALLS)
+    for _ in range(_MAX_PAUSES):
+        before = len(lane.calls)
+        await asyncio.sleep(_PAUSE if before < expected else 0)
+        if not before < len(lane.calls) < expected:
+            return
 
 
 def _take(lane: _Lane) -> list[_Call]:
