@@ -4,6 +4,7 @@ import asyncio
 import json
 
 import pytest
+from scripted import turns
 
 from waggle import UnavailableError
 from waggle._steps import shared
@@ -60,18 +61,21 @@ async def test_jobs_that_began_apart_come_to_share_their_requests(monkeypatch):
     broker = Broker(monkeypatch)
     respond = broker._request
 
-    async def after_a_turn(*arguments, **options):
-        await asyncio.sleep(0)
+    is_in_flight = asyncio.Event()
+
+    async def after_some_turns(*arguments, **options):
+        is_in_flight.set()
+        await turns()
         return await respond(*arguments, **options)
 
     async def job(number):
-        for _ in range(number):
-            await asyncio.sleep(0)
         for _ in range(3):
             await shared.share(broker, "q", "steps", str(number))
 
-    monkeypatch.setattr(shared.api, "request", after_a_turn)
-    await asyncio.gather(job(1), job(3))
+    monkeypatch.setattr(shared.api, "request", after_some_turns)
+    first = asyncio.create_task(job(1))
+    await is_in_flight.wait()
+    await asyncio.gather(first, job(3))
     assert [sorted(request["steps"]) for request in broker.requests] == [[1], [1, 3], [1, 3], [3]]
 
 

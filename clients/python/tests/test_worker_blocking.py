@@ -3,17 +3,20 @@
 import asyncio
 import contextvars
 import os
+import queue
 import re
 import signal
 import subprocess
 import sys
 import threading
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from worker_support import DEADLINE, succeed, until
 
 from waggle import AsyncClient, AsyncWorker, Client, HandlerTimeoutError, InvalidRequestError, Worker
+from waggle._worker import handlers
 
 PACKAGE = Path(__file__).parent.parent
 
@@ -280,3 +283,23 @@ def test_the_readme_programs_of_release_0_4_0(urls, name, form):
     program = (PACKAGE / "tests" / "release-0.4.0" / f"hello_{form}.py").read_text()
 
     assert "ana@example.com" in run_python(urls[0], "-c", program.replace('"emails"', repr(name)))
+
+
+def test_one_wakeup_reaches_as_many_idle_threads_as_there_are_jobs():
+    runner = handlers.ThreadRunner()
+    together = threading.Barrier(4, timeout=DEADLINE)
+    errors = queue.SimpleQueue()
+
+    def meet(job):
+        together.wait()
+
+    runner._is_waking = True  # No thread wakes before all jobs wait.
+    for _ in range(4):
+        subject = object()
+        handlers.enter(subject)
+        job = SimpleNamespace(cancelled=threading.Event())
+        runner.start(handlers.Invocation(meet, job, subject, lambda: None, errors.put, print))
+    runner._wakeups.put(True)
+
+    assert [errors.get(timeout=DEADLINE) for _ in range(4)] == [None] * 4
+    runner.close()
