@@ -13,7 +13,7 @@ from waggle.tasks import App
 
 # The handler runs while the main thread waits for a response.
 IN_A_SIGNAL_HANDLER = """
-import os, select, signal, sys, waggle
+import asyncio, os, select, signal, sys, waggle
 waggle._shared_loop.OWN_WAIT = 60
 client = waggle.Client(os.environ["WAGGLE_URL"])
 queue = client.queue(sys.argv[1])
@@ -26,6 +26,7 @@ class Poll:
 
     def poll(self, limit):
         select.poll = real_poll
+        assert asyncio._get_running_loop() is None
         signal.raise_signal(signal.SIGUSR1)
         return self.real.poll(limit)
 

@@ -57,7 +57,7 @@ class Loop[C: _Closable]:
         self._closed = True
         for (pid, _), (_, thread) in list(self._of_process.items()):
             if pid == os.getpid():
-                thread.close(wait)
+                thread.close(wait and not is_borrowing())
 
     async def aclose(self) -> None:
         """Do the same without blocking the caller's event loop."""

@@ -112,6 +112,7 @@ class SharedLoop(asyncio.SelectorEventLoop):
         poller.register(connected, select.POLLIN)
         self._announce_work()
         try:
+            asyncio._set_running_loop(None)  # Django would refuse the queries of a signal handler.
             self._lock.release()
             is_readable = bool(poller.poll(remaining * 1000))
             self._lock.acquire()
@@ -121,6 +122,8 @@ class SharedLoop(asyncio.SelectorEventLoop):
             if not self._lock._is_owned():
                 self._lock.acquire()
             return False
+        finally:
+            asyncio._set_running_loop(self)
         return is_readable
 
     def _announce_work(self) -> None:
