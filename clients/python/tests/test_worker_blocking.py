@@ -127,6 +127,7 @@ def test_a_signal_stops_the_worker_and_its_handler_is_restored(rig, number):
 def test_a_signal_that_reaches_another_thread_stops_an_idle_worker(urls, name, run):
     program = f"""
 import asyncio, signal, waggle
+import waggle._worker.api
 exchange = waggle._worker.api.Api.exchange
 def signal_and_exchange(*arguments):
     waggle._worker.api.Api.exchange = exchange
@@ -192,6 +193,7 @@ def test_an_abandoned_thread_does_not_keep_the_process_alive(rig):
     rig.push(1)
     program = f"""
 import threading, waggle
+import waggle._worker.slots
 waggle._worker.slots.ABANDON_AFTER = 0.01
 def handle(job):
     worker.stop()
