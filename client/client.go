@@ -14,7 +14,6 @@ import (
 	"weak"
 
 	"waggle/client/internal/router"
-	"waggle/internal/lib/rawsocket"
 	"waggle/internal/lib/secreturl"
 )
 
@@ -180,7 +179,7 @@ func baseURL(text string) (*url.URL, error) {
 func newTransport() *http.Transport {
 	return &http.Transport{
 		Proxy:                 secreturl.Proxy,
-		DialContext:           dial,
+		DialContext:           (&net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}).DialContext,
 		MaxIdleConns:          0,
 		MaxIdleConnsPerHost:   idleConns,
 		IdleConnTimeout:       90 * time.Second,
@@ -190,17 +189,6 @@ func newTransport() *http.Transport {
 		WriteBufferSize:       32 << 10,
 		ReadBufferSize:        32 << 10,
 	}
-}
-
-// dial opens a connection of the default transport. A sender or worker is idle between its requests, which is when
-// package rawsocket saves CPU time.
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}
-	conn, err := dialer.DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	return rawsocket.Conn(conn), nil
 }
 
 // errRedirect guards against names that a server in between would "clean": no broker ever redirects.

@@ -5,23 +5,19 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"waggle/internal/lib/rawsocket"
 )
 
-func TestTheDefaultTransportUsesRawSockets(t *testing.T) {
+// With package rawsocket, the runtime's monitor would sleep through the arrival of a job. It would not preempt a
+// handler that computes, and the job's lease would not be renewed.
+func TestTheDefaultTransportUsesOrdinarySockets(t *testing.T) {
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = listener.Close() }()
 
-	plain, err := net.Dial("tcp", listener.Addr().String())
-	require.NoError(t, err)
-	defer func() { _ = plain.Close() }()
-
 	dialed, err := newTransport().DialContext(t.Context(), "tcp", listener.Addr().String())
 	require.NoError(t, err)
 	defer func() { _ = dialed.Close() }()
 
-	require.IsType(t, rawsocket.Conn(plain), dialed)
+	require.IsType(t, &net.TCPConn{}, dialed)
 }
