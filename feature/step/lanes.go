@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
@@ -18,8 +19,10 @@ const (
 	maxHints = 100_000
 	// maxRunningLanes bounds their transactions.
 	maxRunningLanes = 4
-	// turnPause follows each turn, so that the items of a busy lane share their transactions.
+	// turnPause follows a turn, so that the items of a busy lane share their transactions.
 	turnPause = 10 * time.Millisecond
+	// quickTurns in a row go without that pause, and after them one in each turnPause, for all keys together.
+	quickTurns = 8
 	// failurePause follows a turn that has failed.
 	failurePause = time.Second
 )
@@ -34,6 +37,7 @@ type lanes[K comparable, T any] struct {
 	// handle runs a turn, and returns the items that need another.
 	handle func(ctx context.Context, key K, items map[string]T) (left map[string]T, _ error)
 	wake   chan struct{}
+	quick  *rate.Limiter
 
 	mu    sync.Mutex // guards what follows
 	items map[K]map[string]T
@@ -49,6 +53,7 @@ func newLanes[K comparable, T any](
 	return &lanes[K, T]{
 		name: name, logger: logger, batch: batch, handle: handle,
 		wake: make(chan struct{}, 1), items: map[K]map[string]T{},
+		quick: rate.NewLimiter(rate.Every(turnPause), quickTurns),
 	}
 }
 
@@ -88,6 +93,9 @@ func (l *lanes[K, T]) run(ctx context.Context) {
 
 func (l *lanes[K, T]) runTurn(ctx context.Context, key K, items map[string]T) {
 	pause := turnPause
+	if l.quick.Allow() {
+		pause = 0
+	}
 	if err := l.turn(ctx, key, items); err != nil && ctx.Err() == nil {
 		l.logger.Warn("background work failed and will be retried",
 			zap.String("code", "WG0801"), zap.String("work", l.name), zap.Error(err))
