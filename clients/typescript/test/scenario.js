@@ -251,13 +251,17 @@ async function relay(job) {
   await client.queue(options.relayTo).send(job.data, { transactionId: job.transactionId });
 }
 
+function chooseHandler() {
+  return options.relayTo ? relay : follow;
+}
+
 function workerOptionsOf({ backoffMs, ...others }) {
   return backoffMs ? { ...others, backoffMs: (attempt) => attempt * backoffMs } : others;
 }
 
 function createWorker() {
   if (!options.pool) {
-    return new Worker(client, options.queue, options.relayTo ? relay : follow, workerOptionsOf(options.worker));
+    return new Worker(client, options.queue, chooseHandler(), workerOptionsOf(options.worker));
   }
 
   const pool = new WorkerPool(client, { concurrency: options.pool.concurrency });
