@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { Client, InvalidRequestError, TooLargeError, UnauthorizedError, UnavailableError } from "waggle";
@@ -25,6 +27,24 @@ test("without a connection the outcome is known", async (t) => {
   assert.ok(error instanceof UnavailableError);
   assert.deepEqual([error.retryable, error.outcomeUnknown], [true, false]);
   assert.match(error.message, /ECONNREFUSED/);
+});
+
+test("a TLS handshake that fails or stalls has a known outcome", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const refuse = (socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n");
+  const hangUp = (socket) => socket.end();
+  const stall = () => t.mock.timers.tick(10_000);
+
+  for (const onHello of [refuse, hangUp, stall]) {
+    const server = createServer((socket) => socket.once("data", () => onHello(socket))).listen(0, "127.0.0.1");
+    t.after(() => server.close());
+    await once(server, "listening");
+
+    const urls = `https://127.0.0.1:${server.address().port}`;
+    const error = await failure(transport({ urls, discovery: false }).request({ ...WRITE, rounds: 1 }));
+    assert.match(error.message, /cannot connect/);
+    assert.equal(error.outcomeUnknown, false);
+  }
 });
 
 test("an unrepeatable request is not resent after an unknown outcome", async (t) => {

@@ -61,13 +61,22 @@ function optionsOf(endpoint: Endpoint, request: HttpRequest, agent: Agent): Requ
 }
 
 function send(outgoing: ClientRequest, request: HttpRequest, outcome: Outcome): void {
+  let isConnecting = false;
   outgoing.on("socket", (socket) => {
     if (request.isBackground) {
       socket.unref();
     }
     if (socket.connecting) {
+      // No byte of the request leaves before the TLS handshake has ended.
+      const connected = outgoing.protocol === "https:" ? "secureConnect" : "connect";
+      isConnecting = true;
+      socket.once(connected, () => {
+        isConnecting = false;
+      });
+
+      // A handshake does not keep the process alive.
       const endWatch = watchConnect(outgoing, request);
-      socket.once("connect", endWatch).once("close", endWatch);
+      socket.once(request.isBackground ? "connect" : connected, endWatch).once("close", endWatch);
     }
   });
 
@@ -81,7 +90,7 @@ function send(outgoing: ClientRequest, request: HttpRequest, outcome: Outcome): 
       outcome.reject(new Error("the connection was closed"));
     }
   });
-  outgoing.on("error", outcome.reject);
+  outgoing.on("error", (error) => outcome.reject(isConnecting ? Object.assign(error, { syscall: "connect" }) : error));
   outgoing.end(request.body);
 }
 
@@ -118,8 +127,7 @@ function watchConnect(outgoing: ClientRequest, request: HttpRequest): () => void
     return yieldToExit({ sockets: 0, abort: () => outgoing.destroy(new Error("the process is exiting")) });
   }
 
-  const expire = (): void => void outgoing.destroy(Object.assign(new Error("timed out"), { syscall: "connect" }));
-  const timer = setTimeout(expire, CONNECT_TIMEOUT_MS);
+  const timer = setTimeout(() => outgoing.destroy(new Error("timed out")), CONNECT_TIMEOUT_MS);
   return () => clearTimeout(timer);
 }
 
