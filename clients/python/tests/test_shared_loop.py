@@ -38,6 +38,25 @@ while select.poll is Poll:
 client.close()
 """
 
+# Prints whether the main thread borrows the loop, before and after a change.
+MAIN_THREAD_BORROWS = """
+import os, signal, sys, threading, waggle
+client = waggle.Client(os.environ["WAGGLE_URL"])
+client.queue(sys.argv[1]).send("first")
+loop = client._loop._current()[1]._loop
+
+def borrows():
+    while loop._ready or loop._lock.locked():
+        pass
+    return loop.borrow(lambda: None)
+
+while not borrows():
+    pass
+{change}
+print(any(borrows() for _ in range(1000)))
+client.close()
+"""
+
 # A profile function stands in for a signal handler. Python runs those when a function begins, and after any C function
 # but `__enter__`.
 INTERRUPTED_EVERYWHERE = """
@@ -74,6 +93,7 @@ print(place)
 @pytest.fixture(autouse=True)
 def patient_borrowers(monkeypatch):
     monkeypatch.setattr(_shared_loop, "OWN_WAIT", WAIT)
+    monkeypatch.setattr(_shared_loop, "_endangers_signal_handlers", lambda: False)  # Other tests may leave threads.
 
 
 @pytest.fixture
@@ -201,6 +221,18 @@ async def test_the_next_send_follows_the_request_of_an_interrupted_one(monkeypat
 def test_a_signal_handler_may_use_the_client_that_it_interrupts(urls, name, action, more):
     run_python(urls[0], "-c", IN_A_SIGNAL_HANDLER.format(action=action), name)
     assert {message["data"] for message in pop(urls[0], name)["messages"]} == {"first", "interrupted", *more}
+
+
+@pytest.mark.parametrize(
+    ("change", "borrows"),
+    [
+        ("signal.signal(signal.SIGTERM, print)", True),
+        ("threading.Thread(target=threading.Event().wait, daemon=True).start()", False),
+        ("signal.signal(signal.SIGALRM, print)", False),
+    ],
+)
+def test_the_main_thread_does_not_borrow_where_a_signal_handler_would_be_harmed(urls, name, change, borrows):
+    assert run_python(urls[0], "-c", MAIN_THREAD_BORROWS.format(change=change), name).strip() == str(borrows)
 
 
 def test_a_client_outlasts_an_interruption_at_any_place(urls, name):

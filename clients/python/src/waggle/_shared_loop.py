@@ -15,6 +15,7 @@ import asyncio
 import contextlib
 import select
 import selectors
+import signal
 import socket
 import sys
 import threading
@@ -49,6 +50,16 @@ def wait_on_own_thread(connected: socket.socket) -> bool:
     return loop is not None and loop._wait_without_lock(connected)
 
 
+def _endangers_signal_handlers() -> bool:
+    """Report whether a signal handler could go wrong in the middle of the main thread's request."""
+    # An alarm's handler commonly raises TimeoutError, which would pass for a failure of the connection.
+    if callable(signal.getsignal(signal.SIGALRM)):
+        return True
+
+    # A handler may join a thread, whose calls would wait for the interrupted one forever.
+    return sum(not thread.name.startswith("waggle-") for thread in threading.enumerate()) > 1
+
+
 class SharedLoop(asyncio.SelectorEventLoop):
     """A loop that other threads can borrow while it waits for events."""
 
@@ -80,6 +91,8 @@ class SharedLoop(asyncio.SelectorEventLoop):
         if self._lock.locked() or "gevent.monkey" in sys.modules or not hasattr(select, "poll"):
             return False
         if is_borrowing() or asyncio._get_running_loop() is not None:
+            return False
+        if threading.current_thread() is threading.main_thread() and _endangers_signal_handlers():
             return False
 
         try:
