@@ -147,7 +147,8 @@
 //   - 4 for the first partition of a queue, with a key.
 //
 // Another broker needs one more for a push of several messages, for an app's job with a key, and without the mesh. So
-// does a sender's broker that has yet to load the transaction IDs of a long log.
+// does a sender's broker that has yet to load the transaction IDs of a long log. A connection also takes one to
+// prepare a statement that it has not run before, except for those of pushes and rounds.
 //
 // Retention, compaction and waggle queue purge also remove open messages, which frees their keys; a leased one can
 // still be acknowledged. If the broker that removes a message dies before it has freed the key, that happens when the
