@@ -6,7 +6,7 @@
 with missing as materialized (
   select i.queue_id, i.name from unnest($1::bigint[], $2::text[]) as i (queue_id, name)
   where (select true from waggle.partition p where p.queue_id = i.queue_id and p.name = i.name limit 1) is null
-    and ($4::bigint = 0 or coalesce((select p.id from waggle.partition p order by p.id desc limit 1), 0) < $4::bigint)
+    and ($4::bigint = 0 or (select p.id from waggle.partition p where p.id >= $4::bigint order by p.id limit 1) is null)
 ), held as materialized (
   select q.id, (select max(g.registered_at) from waggle.consumer_group g where g.queue_id = q.id) as registered_at
   from (select distinct m.queue_id from missing m order by 1) m
