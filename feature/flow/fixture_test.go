@@ -48,7 +48,7 @@ func openFixture(t *testing.T, url string, keys *seal.Keyring) *fixture {
 	plane := featuretest.Open(t, url, keys)
 	timers := timer.New(plane.Env, 100)
 	service := New(plane.Env, job.New(plane.Env, timers), timers)
-	plane.Env.Broker.WatchJobs(service.noteSettled)
+	plane.Env.Broker.WatchJobs(service.hints.add)
 	return &fixture{Service: service, Plane: plane, t: t, poller: &poller{Service: service}}
 }
 
@@ -91,7 +91,7 @@ func (f *fixture) awaitHints() {
 
 func (f *fixture) follow() {
 	f.awaitHints()
-	f.must(f.followHints(f.t.Context()))
+	f.must(f.hints.follow(f.t.Context()))
 }
 
 func (f *fixture) poll() {

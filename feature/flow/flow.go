@@ -9,14 +9,12 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
-	"golang.org/x/time/rate"
 
 	"waggle/feature"
 	"waggle/feature/flow/store"
 	"waggle/feature/job"
 	"waggle/feature/timer"
 	"waggle/internal/domain/grant"
-	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 
@@ -24,12 +22,6 @@ const (
 	requestTimeout = 25 * time.Second
 	// maxRunning is a tenant's quota of flows.
 	maxRunning = 1_000_000
-	// maxHints bounds the settled jobs that wait to be examined. The leader's poll finds the others.
-	maxHints = 100_000
-	// hintPause is the average time between batches of hints, so that those of a busy group share their statements.
-	hintPause = 10 * time.Millisecond
-	// hintBurst batches may follow each other at once, so that the stages of a lone flow do not wait.
-	hintBurst = 8
 )
 
 // ErrNotFound refuses a request for a flow that the tenant does not have.
@@ -43,17 +35,13 @@ type Service struct {
 	timers *timer.Service
 	gate   *feature.Gate
 	waits  *waits
+	hints  *hints
 	events *prometheus.CounterVec
 	// ended is nil unless WatchEnds has set it.
 	ended func(Key)
 
 	// childLoop cancels the flows of cancelled jobs. It runs only when it is woken.
 	childLoop *feature.Loop
-
-	hintLoop *feature.Loop
-	hintPace *rate.Limiter
-	mu       sync.Mutex // guards hints
-	hints    []jobinfo.Place
 }
 
 // New returns a service. Every broker must call Run, and the leader Lead.
@@ -63,9 +51,7 @@ func New(env feature.Env, jobs *job.Service, timers *timer.Service) *Service {
 		return store.CountRunning(ctx, env.DB, tenant)
 	})
 	s.gate.MostRows = store.MostFlows
-	s.hintLoop = feature.NewLoop("flow outcomes", time.Hour, env.Logger)
-	s.hintLoop.Slack = hintPause
-	s.hintPace = rate.NewLimiter(rate.Every(hintPause), hintBurst)
+	s.hints = newHints(env.Logger, s.examine)
 	s.childLoop = feature.NewLoop("children of cancelled jobs", time.Hour, env.Logger)
 
 	s.events = promauto.With(env.Registerer).NewCounterVec(prometheus.CounterOpts{
@@ -80,38 +66,15 @@ func New(env feature.Env, jobs *job.Service, timers *timer.Service) *Service {
 // Run advances the flows whose jobs this broker settles, cancels those whose parents it cancels, and serves its waiting
 // requests, until the context ends.
 func (s *Service) Run(ctx context.Context) {
-	s.env.Broker.WatchJobs(s.noteSettled)
+	s.env.Broker.WatchJobs(s.hints.add)
 	s.env.Broker.WatchCancelledParents(s.childLoop.Wake)
 	children := &childCanceller{Service: s}
 
 	var loops sync.WaitGroup
-	loops.Go(func() { s.hintLoop.Run(ctx, s.followHints) })
+	loops.Go(func() { s.hints.run(ctx) })
 	loops.Go(func() { s.waits.loop.Run(ctx, s.waits.poll) })
 	loops.Go(func() { s.childLoop.Run(ctx, children.poll) })
 	loops.Wait()
-}
-
-func (s *Service) noteSettled(jobs []jobinfo.Place) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.hints) < maxHints {
-		s.hints = append(s.hints, jobs...)
-	}
-	s.hintLoop.Wake()
-}
-
-// followHints does no harm with places from an earlier history, because examine trusts only the database.
-func (s *Service) followHints(ctx context.Context) (time.Duration, error) {
-	s.mu.Lock()
-	hints := s.hints
-	s.hints = nil
-	s.mu.Unlock()
-
-	if len(hints) == 0 {
-		return time.Hour, nil
-	}
-	_, err := s.examine(pg.OneHistory(ctx), hints)
-	return s.hintPace.Reserve().Delay(), err
 }
 
 // Expire is a batch of the leader job that deletes flows a week after their end.

@@ -71,7 +71,7 @@ func TestAFlowIsSubmittedOnce(t *testing.T) {
 // readOutcomes reads the outcomes of the hinted jobs. The function that it returns records them, and starts nothing.
 func (f *fixture) readOutcomes() (record func()) {
 	f.awaitHints()
-	ended, _, err := f.findEnded(pg.OneHistory(f.t.Context()), f.hints)
+	ended, _, err := f.findEnded(pg.OneHistory(f.t.Context()), f.hints.places)
 	require.NoError(f.t, err)
 	require.Len(f.t, ended, 1)
 	outcome, err := f.outcomeOf(ended[0])

@@ -199,7 +199,13 @@ func TestAnAckEndsTheWaitsOnItsBrokerWithoutAPoll(t *testing.T) {
 			<-inspected
 		}
 
+		located, err := f.find(t.Context(), f.name(job))
+		require.NoError(t, err)
+		settled := make(chan struct{}, 1)
+		t.Cleanup(f.env.Broker.WatchJob(located.Place, settled))
+
 		settle()
+		require.Len(t, settled, 1, "a round signals the watches before it responds")
 		for range cap(ended) {
 			select {
 			case status := <-ended:

@@ -42,3 +42,28 @@ func TestLanesBoundTheirItemsAndTurns(t *testing.T) {
 		require.Zero(t, l.count)
 	})
 }
+
+func TestTurnsFollowAtOnceUntilTheLaneIsBusy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const busyTurns = 100
+		start, turns := time.Now(), make(chan time.Duration)
+		l := newLanes("test", zap.NewNop(), 1, func(context.Context, int, map[string]bool) (map[string]bool, error) {
+			turns <- time.Since(start)
+			return nil, nil
+		})
+		// The pause follows a turn, so one more than the quick ones begins at once.
+		for i := range quickTurns + 1 + busyTurns {
+			l.add(0, fmt.Sprint(i), true)
+		}
+		go l.run(t.Context())
+
+		var began []time.Duration
+		for range quickTurns + 1 + busyTurns {
+			began = append(began, <-turns)
+		}
+		require.Zero(t, began[quickTurns])
+		require.Equal(t, turnPause, began[quickTurns+1])
+		require.Equal(t, busyTurns/2*turnPause, began[len(began)-1], "each pause earns one quick turn")
+	})
+}
