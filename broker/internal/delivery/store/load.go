@@ -67,7 +67,7 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 		return err
 	})
 	batch.Queue(readRows.text(form), group, after.LastID, limit).Query(func(found pgx.Rows) (err error) {
-		l.Rows, err = pgx.CollectRows(found, scanRow)
+		l.Rows, err = pgx.CollectRows(found, newRowScanner().scan)
 		return err
 	})
 	batch.Queue(statements.Text("read_settings"), group, migration.TaskRouting).QueryRow(l.scanSettings)

@@ -107,9 +107,10 @@ type Change struct {
 func queueChanges(batch *pgx.Batch, form Form, group int64, since Since, changes *[]Logged, inserted *[]Row) {
 	batch.Queue(readChanges.text(form), group, since.Version, since.LastID).Query(func(rows pgx.Rows) error {
 		*changes, *inserted = nil, nil
+		var deleted []int64
+		scanner := newRowScanner(&deleted)
 		for rows.Next() {
-			var deleted []int64
-			r, err := scanRowAnd(rows, &deleted)
+			r, err := scanner.scan(rows)
 			if err != nil {
 				return err
 			}
@@ -125,30 +126,6 @@ func queueChanges(batch *pgx.Batch, form Form, group int64, since Since, changes
 		slices.SortFunc(*changes, func(a, b Logged) int { return cmp.Compare(a.Version, b.Version) })
 		return rows.Err()
 	})
-}
-
-func scanRow(row pgx.CollectableRow) (Row, error) { return scanRowAnd(row) }
-
-func scanRowAnd(row pgx.CollectableRow, more ...any) (r Row, err error) {
-	var due, stamp, firstDelivered, redelivered *time.Time
-	var lease pgtype.UUID
-	var lastError, value []byte
-	var task *string
-	columns := []any{
-		&r.ID, &r.Partition, &r.FirstOffset, &r.Members, &r.Hashes, &r.Leased, &r.Rejected,
-		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError, &r.Replayed, &stamp,
-		&r.Cancelled, &redelivered, &task, &value,
-	}
-	err = row.Scan(append(columns, more...)...)
-
-	r.Due = micros(due)
-	r.Stamp = micros(stamp)
-	r.FirstDelivered = micros(firstDelivered)
-	r.Redelivered = micros(redelivered)
-	r.Lease = lease.Bytes
-	r.LastError = string(lastError)
-	r.Route = routeOf(task, value)
-	return r, err
 }
 
 // Queue writes the change when the bundle commits. The group must be locked.
