@@ -6,11 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/jackc/pgx/v5"
-
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/pg"
 )
 
 // groupTurns lets one transaction do its work while another waits for the disk.
@@ -33,16 +30,8 @@ type member[T any] struct {
 	done    chan error
 }
 
-// NewGroup returns a group whose transactions take requests up to maxWeight. apply may run several times for a request.
-func NewGroup[T any](env Env, maxWeight int, apply func(context.Context, *pg.BundleTx, []T) error) *Group[T] {
-	return NewPipelinedGroup(env, maxWeight, func(requests []T) Pipeline {
-		finish := func(ctx context.Context, tx *pg.BundleTx) error { return apply(ctx, tx, requests) }
-		return func(*pgx.Batch) Finish { return finish }
-	})
-}
-
-// NewPipelinedGroup is NewGroup for requests whose statements can go with the beginning of the transaction.
-func NewPipelinedGroup[T any](env Env, maxWeight int, work func([]T) Pipeline) *Group[T] {
+// NewGroup returns a group whose transactions take requests up to maxWeight. work may run several times for a request.
+func NewGroup[T any](env Env, maxWeight int, work func([]T) Pipeline) *Group[T] {
 	return &Group[T]{env: env, work: work, maxWeight: maxWeight, turn: make(chan struct{}, groupTurns)}
 }
 

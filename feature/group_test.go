@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/feature"
@@ -23,13 +24,16 @@ func TestAGroupRetriesOnlyWhatWasRolledBack(t *testing.T) {
 	increment := func(t *testing.T, fail func(context.Context, pg.Tx) error) (int, error) {
 		database.Administer(t, `update public.counter set n = 0`)
 		attempts := 0
-		group := feature.NewGroup(env, 1, func(ctx context.Context, tx *pg.BundleTx, _ []string) error {
+		finish := func(ctx context.Context, tx *pg.BundleTx) error {
 			attempts++
 			_, err := tx.Tx().Exec(ctx, `update public.counter set n = n + 1`)
 			if err != nil || attempts > 1 {
 				return err
 			}
 			return fail(ctx, tx.Tx())
+		}
+		group := feature.NewGroup(env, 1, func([]string) feature.Pipeline {
+			return func(*pgx.Batch) feature.Finish { return finish }
 		})
 		commitErr := group.Commit(t.Context(), "incr", 1)
 

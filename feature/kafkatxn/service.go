@@ -143,7 +143,7 @@ func New(env feature.Env, limits Limits, writeCursors WriteCursors) *Service {
 		env: env, limits: limits.withDefaults(), writeCursors: writeCursors, largeCommit: make(chan struct{}, 1),
 		committed: ended.WithLabelValues("committed"), aborted: ended.WithLabelValues("aborted"),
 	}
-	s.staging = feature.NewPipelinedGroup(env, stageBytes, s.stageTogether)
+	s.staging = feature.NewGroup(env, stageBytes, s.stageTogether)
 	return s
 }
 

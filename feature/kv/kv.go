@@ -39,7 +39,7 @@ type Service struct {
 
 // New returns a store that allows each tenant maxKeys keys.
 func New(env feature.Env, maxKeys int64) *Service {
-	s := &Service{env: env, group: feature.NewGroup(env, groupKeys, apply)}
+	s := &Service{env: env, group: feature.NewGroup(env, groupKeys, lockAndApply)}
 	s.Gate = feature.NewGate(env, maxKeys, func(ctx context.Context, tenant uuid.UUID) (int64, error) { return store.Count(ctx, env.DB, tenant) })
 	s.Gate.MostRows = store.MostKeys
 	s.operations = promauto.With(env.Registerer).NewCounterVec(

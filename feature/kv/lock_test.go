@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/feature/kv"
@@ -24,20 +25,17 @@ func TestKeysAreLockedInOrderBeforeTheyAreRead(t *testing.T) {
 	waiter, holder := testkit.ConnectTo(t, plane.URL), testkit.ConnectTo(t, plane.URL)
 	testkit.RunSQL(t, holder, `begin; update waggle.kv set value = '2' where key = 'a'`)
 
-	var rows []store.Row
+	var batch pgx.Batch
+	ids := []store.ID{{Tenant: own.id, Namespace: "n", Key: "b"}, {Tenant: own.id, Namespace: "n", Key: "a"}}
+	locked := store.QueueLock(&batch, ids)
 	done := make(chan error, 1)
-	go func() {
-		ids := []store.ID{{Tenant: own.id, Namespace: "n", Key: "b"}, {Tenant: own.id, Namespace: "n", Key: "a"}}
-		var err error
-		rows, _, err = store.Lock(t.Context(), waiter, ids)
-		done <- err
-	}()
+	go func() { done <- waiter.SendBatch(t.Context(), &batch).Close() }()
 	pgtest.AwaitBlocked(t, plane.URL, holder.PgConn().PID())
 	_, err := holder.Exec(t.Context(), `select from waggle.kv where key = 'b' for update nowait; commit`)
 	require.NoError(t, err, "b must not be locked before a")
 
 	require.NoError(t, <-done)
-	require.Equal(t, "b=1 a=2", pairs(kv.Result{Rows: rows}))
+	require.Equal(t, "b=1 a=2", pairs(kv.Result{Rows: locked.Rows}))
 }
 
 // lead starts a leadership term and returns its job transactions.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 
 	"waggle/broker"
 	"waggle/feature"
@@ -57,7 +58,7 @@ type Request struct {
 
 // Apply implements broker.Rider.
 func (r *Request) Apply(ctx context.Context, tx *pg.BundleTx) error {
-	err := apply(ctx, tx, []*Request{r})
+	err := lockAndApply([]*Request{r}).Join(ctx, tx)
 	if err == nil && r.Refusal != nil {
 		return &broker.Rollback{Reason: "kv_precondition", Text: r.Refusal.Error()}
 	}
@@ -101,20 +102,24 @@ func distinctIDs(requests ...*Request) []store.ID {
 	return slices.Collect(maps.Keys(ids))
 }
 
-// apply evaluates the requests one after another. A refused request changes nothing.
-func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request) error {
-	locked, now, err := store.Lock(ctx, tx.Tx(), distinctIDs(requests...))
-	if err != nil {
-		return err
+// lockAndApply is the work of one transaction.
+func lockAndApply(requests []*Request) feature.Pipeline {
+	return func(batch *pgx.Batch) feature.Finish {
+		locked := store.QueueLock(batch, distinctIDs(requests...))
+		return func(ctx context.Context, tx *pg.BundleTx) error { return apply(ctx, tx, requests, locked) }
 	}
-	live, changed := liveRows(locked), rowSet{}
-	for _, row := range locked {
+}
+
+// apply evaluates the requests one after another. A refused request changes nothing.
+func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request, locked *store.Locked) error {
+	live, changed := liveRows(locked.Rows), rowSet{}
+	for _, row := range locked.Rows {
 		if row.Version == 0 {
 			changed[row.ID] = row
 		}
 	}
 	for _, r := range requests {
-		e := evaluation{Request: r, tx: tx.Tx(), now: now, live: live}
+		e := evaluation{Request: r, tx: tx.Tx(), now: locked.Now, live: live}
 		if err := e.run(ctx); err != nil {
 			return err
 		}

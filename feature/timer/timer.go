@@ -55,9 +55,9 @@ type Service struct {
 func New(env feature.Env, maxTimers int64) *Service {
 	s := &Service{env: env, Loop: feature.NewLoop("timers", pollEvery, env.Logger)}
 	s.Loop.Slack = wakeSlack
-	s.group = feature.NewPipelinedGroup(env, groupBytes, s.storeRequests)
-	s.pushes = feature.NewPipelinedGroup(env, groupBytes, s.storePushes)
-	s.holds = feature.NewPipelinedGroup(env, groupBytes, s.storeHolds)
+	s.group = feature.NewGroup(env, groupBytes, s.storeRequests)
+	s.pushes = feature.NewGroup(env, groupBytes, s.storePushes)
+	s.holds = feature.NewGroup(env, groupBytes, s.storeHolds)
 	s.Gate = feature.NewGate(env, maxTimers, func(ctx context.Context, tenant uuid.UUID) (int64, error) {
 		return store.CountTenant(ctx, env.DB, tenant)
 	})

@@ -50,19 +50,24 @@ func Read(ctx context.Context, db *pg.DB, ids []ID) ([]Row, error) {
 	return pg.ReadSettled(ctx, db, scanRow, sql("read"), idColumns(ids)...)
 }
 
-// Lock locks distinct keys and returns their rows, and the time after the locks were granted. The caller must write every row that
-// has version 0.
-func Lock(ctx context.Context, tx pg.Tx, ids []ID) (rows []Row, now time.Time, err error) {
-	var batch pgx.Batch
-	columns := idColumns(ids)
+// Locked is the result of QueueLock.
+type Locked struct {
+	// Rows has one for each key. The caller must write every row that has version 0.
+	Rows []Row
+	// Now is the time after the locks were granted.
+	Now time.Time
+}
+
+// QueueLock adds the statements that lock distinct keys to a batch, which fills in the result.
+func QueueLock(batch *pgx.Batch, ids []ID) *Locked {
+	locked, columns := &Locked{}, idColumns(ids)
 	batch.Queue(sql("lock"), columns...)
 	batch.Queue(sql("read"), columns...).Query(func(found pgx.Rows) (err error) {
-		rows, err = pgx.CollectRows(found, scanRow)
+		locked.Rows, err = pgx.CollectRows(found, scanRow)
 		return err
 	})
-	batch.Queue("select clock_timestamp()").QueryRow(func(row pgx.Row) error { return row.Scan(&now) })
-	err = tx.SendBatch(ctx, &batch).Close()
-	return rows, now, err
+	batch.Queue("select clock_timestamp()").QueryRow(func(row pgx.Row) error { return row.Scan(&locked.Now) })
+	return locked
 }
 
 // Write stores locked rows.
