@@ -11,9 +11,9 @@ from worker_support import until
 from waggle import Client, ClosedError, UnavailableError, _connection, _shared_loop
 from waggle.tasks import App
 
-# The handler runs while the main thread waits for a response.
-IN_A_SIGNAL_HANDLER = """
-import asyncio, os, select, signal, sys, waggle
+# As a finalizer may, the action runs while the main thread waits for a response.
+IN_A_CALL = """
+import os, select, sys, waggle
 waggle._shared_loop.OWN_WAIT = 60
 client = waggle.Client(os.environ["WAGGLE_URL"])
 queue = client.queue(sys.argv[1])
@@ -26,11 +26,9 @@ class Poll:
 
     def poll(self, limit):
         select.poll = real_poll
-        assert asyncio._get_running_loop() is None
-        signal.raise_signal(signal.SIGUSR1)
+        {action}
         return self.real.poll(limit)
 
-signal.signal(signal.SIGUSR1, lambda *_: {action})
 queue.send("first")
 select.poll = Poll
 while select.poll is Poll:
@@ -93,7 +91,6 @@ print(place)
 @pytest.fixture(autouse=True)
 def patient_borrowers(monkeypatch):
     monkeypatch.setattr(_shared_loop, "OWN_WAIT", WAIT)
-    monkeypatch.setattr(_shared_loop, "_endangers_signal_handlers", lambda: False)  # Other tests may leave threads.
 
 
 @pytest.fixture
@@ -218,17 +215,18 @@ async def test_the_next_send_follows_the_request_of_an_interrupted_one(monkeypat
 
 
 @pytest.mark.parametrize(("action", "more"), [("queue.send('handler')", {"handler"}), ("client.close()", set())])
-def test_a_signal_handler_may_use_the_client_that_it_interrupts(urls, name, action, more):
-    run_python(urls[0], "-c", IN_A_SIGNAL_HANDLER.format(action=action), name)
+def test_a_finalizer_may_use_the_client_that_it_interrupts(urls, name, action, more):
+    run_python(urls[0], "-c", IN_A_CALL.format(action=action), name)
     assert {message["data"] for message in pop(urls[0], name)["messages"]} == {"first", "interrupted", *more}
 
 
 @pytest.mark.parametrize(
     ("change", "borrows"),
     [
-        ("signal.signal(signal.SIGTERM, print)", True),
-        ("threading.Thread(target=threading.Event().wait, daemon=True).start()", False),
-        ("signal.signal(signal.SIGALRM, print)", False),
+        ("signal.signal(signal.SIGTERM, print)", False),
+        ("threading.Thread(target=threading.Event().wait, daemon=True).start()", True),
+        ("signal.signal(signal.SIGINT, print)", False),
+        ("signal.signal(signal.SIGTERM, waggle._signals.ignore_signal)", True),
     ],
 )
 def test_the_main_thread_does_not_borrow_where_a_signal_handler_would_be_harmed(urls, name, change, borrows):

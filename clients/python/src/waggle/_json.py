@@ -6,6 +6,7 @@ import math
 import re
 from typing import Any, NoReturn
 
+from ._signals import raise_if_from_handler
 from .errors import InvalidRequestError
 
 MAX_DEPTH = 512
@@ -31,7 +32,8 @@ def dumps_fields(value: Any) -> str:
         raise
     except RecursionError:
         raise InvalidRequestError("the value is nested too deeply for Python's recursion limit; flatten it") from None
-    except ValueError:
+    except ValueError as error:
+        raise_if_from_handler(error)
         raise InvalidRequestError(
             "the value contains NaN, Infinity or an integer with too many digits; send it as a string"
         ) from None

@@ -29,8 +29,8 @@ _running: set[object] = set()
 class Loop[C: _Closable]:
     """Gives each process its own client and LoopThread.
 
-    A signal handler may interrupt a call that has borrowed the loop, and could then wait for that call forever. So
-    such a handler gets a second client.
+    A finalizer may run in the middle of a call that has borrowed the loop, and could then wait for that call forever.
+    So it gets a second client.
     """
 
     def __init__(self, create: Callable[[], C]) -> None:

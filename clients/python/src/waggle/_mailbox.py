@@ -28,9 +28,11 @@ class Mailbox:
         try:
             self._is_awake = True
             self.loop.call_soon_threadsafe(self._deliver, context=self._context)
-        except RuntimeError:  # the loop is closed
-            pass
-        except BaseException:  # A signal handler has raised it.
+        except BaseException as error:
+            if isinstance(error, RuntimeError) and self.loop.is_closed():
+                return
+
+            # A signal handler has raised it.
             self._is_awake = False
             self._wake()
             raise

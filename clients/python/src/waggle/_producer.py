@@ -2,6 +2,9 @@
 
 Each queue has one request in flight, which orders its messages. Sends that arrive meanwhile form the next request.
 Delayed messages have a lane of their own: they cannot be spooled, and must not hold up the others in an outage.
+
+A send whose caller is interrupted is dropped if no broker can have it. Otherwise it keeps its place and its retries, so
+that a request that arrives late is a duplicate.
 """
 
 import asyncio
@@ -10,15 +13,18 @@ import functools
 import math
 import random
 import sys
+import threading
 import time
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Coroutine
 from dataclasses import dataclass, field
+from typing import Any
 
 from ._deadline import Deadline
 from ._message import SPREAD_PARTITIONS, Item, SendResult
 from ._push import BATCH_BYTES, Outcome, Pusher, first_batch, size_of
 from ._shared_loop import is_borrowing
+from ._stragglers import Stragglers, Waiter
 from ._transport import Transport
 from .errors import ClosedError, UnavailableError, WaggleError
 
@@ -39,7 +45,8 @@ class _Send:
     """The items that are not stored yet."""
     size: int
     deadline: Deadline
-    done: asyncio.Future[None]
+    done: Waiter
+    """Is cancelled when the caller is interrupted."""
     results: dict[Item, SendResult] = field(default_factory=dict)
     retry_until: float = math.inf
     """The end of the retries of a send without a deadline."""
@@ -47,6 +54,8 @@ class _Send:
     """Whether an attempt may have stored a pending item."""
     max_sharers: int = sys.maxsize
     """How many sends may share a request that begins with this one."""
+    ended: asyncio.Future[None] | None = None
+    """Exists once it goes on without its caller."""
 
     def renew_retries(self) -> None:
         if not self.deadline.is_set:
@@ -64,6 +73,8 @@ class Producer:
         self._send_timeout = send_timeout
         self._pusher = Pusher(transport)
         self._lanes: dict[tuple[str, bool], _Lane] = {}
+        self._interrupted_pushes = Stragglers()
+        self._interrupted_requests = Stragglers()
         self._calls = 0
         self._idle: asyncio.Event | None = None  # Exists once the client is closing.
 
@@ -95,6 +106,24 @@ class Producer:
 
         return [results[item] for item in items]
 
+    async def in_order[T](
+        self, queues: Collection[str], request: Callable[[], Coroutine[Any, Any, T]], deadline: Deadline
+    ) -> T:
+        """Make another request that stores messages, after interrupted sends. It goes on if it is interrupted too."""
+        if not queues or not self._transport.has_brokers:
+            return await request()
+
+        with deadline.enforced(may_store=False):
+            await self._interrupted_pushes.wait(queues)
+            await self._interrupted_requests.wait(queues)
+
+        # A KeyboardInterrupt on the main thread would end the request halfway.
+        at_once = threading.current_thread() is not threading.main_thread()
+        task = asyncio.Task(request(), loop=asyncio.get_running_loop(), eager_start=at_once)
+        if not task.done():
+            await self._interrupted_requests.watch(task, queues)
+        return task.result()
+
     async def drain(self) -> None:
         """Refuse new sends, and wait for the others."""
         await asyncio.sleep(0)  # Sends in tasks that were just created count as begun.
@@ -104,7 +133,8 @@ class Producer:
 
     async def stop(self) -> None:
         """Fail the sends that are left with ClosedError."""
-        tasks = [lane.task for lane in self._lanes.values() if lane.task is not None]
+        tasks: list[asyncio.Future[Any]] = [lane.task for lane in self._lanes.values() if lane.task is not None]
+        tasks += self._interrupted_requests.queues_of
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
@@ -112,16 +142,16 @@ class Producer:
     def _lane(self, queue: str, delayed: bool) -> _Lane:
         key = (queue, delayed)
         if key not in self._lanes:
-            self._lanes[key] = _Lane(self._pusher, queue, functools.partial(self._lanes.pop, key))
+            self._lanes[key] = _Lane(self, queue, functools.partial(self._lanes.pop, key))
         return self._lanes[key]
 
 
 class _Lane:
     """The unfinished sends of one queue, and the task that delivers them."""
 
-    def __init__(self, pusher: Pusher, queue: str, on_end: Callable[[], object]) -> None:
+    def __init__(self, producer: Producer, queue: str, on_end: Callable[[], object]) -> None:
         self._on_end = on_end
-        self._pusher = pusher
+        self._producer = producer
         self._queue = queue
         self._waiting: OrderedDict[_Send, None] = OrderedDict()  # Includes the sends in flight.
         self._waiting_bytes = 0
@@ -146,7 +176,8 @@ class _Lane:
             self._in_burst = True
             loop.call_soon(self._end_burst)
 
-        send = _Send(items, size, deadline, loop.create_future())
+        send = _Send(items, size, deadline, Waiter(loop=loop))
+        send.done.on_cancel = functools.partial(self._abandon, send)
         send.renew_retries()
         timer = None
         try:
@@ -160,8 +191,19 @@ class _Lane:
         finally:
             if timer is not None:
                 timer.cancel()
-            self._finish(send, None)
+            send.done.cancel()
+            del send.done.on_cancel  # The cycle would keep the items until the next garbage collection.
         return send.results
+
+    def _abandon(self, send: _Send) -> None:
+        """Drop the send of an interrupted caller, unless a broker may still store it."""
+        if send not in self._waiting or not (send.unknown or send in self._in_flight):
+            self._finish(send, None)
+            return
+
+        send.retry_until = min(send.retry_until, time.monotonic() + RETRY_FOR)
+        send.ended = send.done.get_loop().create_future()
+        self._producer._interrupted_pushes.add(send.ended, [self._queue])
 
     def _start(self, first: _Send, *, at_once: bool) -> None:
         """Start the task. A blocking caller has no other sends to wait for, and makes the request on its own thread."""
@@ -171,11 +213,16 @@ class _Lane:
                 self.task.result()
             else:
                 self.task.add_done_callback(self._fail_rest)
-        except BaseException:  # A signal handler has interrupted the caller. The sends of other threads go on.
+        except BaseException:  # A KeyboardInterrupt has ended the request. Its sends and the others go on.
             interrupted, self.task = self.task, None
             if interrupted is not None and not interrupted.cancel():
                 interrupted.exception()  # asyncio would log it.
-            self._finish(first, None)
+            for send in list(self._waiting):
+                send.unknown |= send in self._in_flight
+                if not send.pending:
+                    self._finish(send, None)
+            self._in_flight = {}
+            first.done.cancel()
             if not self._has_ended:
                 self._start(first, at_once=False)
             raise
@@ -193,6 +240,7 @@ class _Lane:
         self.task = asyncio.current_task()
         pause = _FIRST_PAUSE
         while self._waiting:
+            await self._producer._interrupted_requests.wait([self._queue])
             self._in_flight = self._take()
             failure = await self._attempt(self._in_flight) if self._in_flight else None
             self._in_flight = {}
@@ -219,14 +267,12 @@ class _Lane:
         """Select the next request's items. Only the first send can be split."""
         batch: _Batch = {}
         room = BATCH_BYTES
-        max_sharers = next(iter(self._waiting)).max_sharers
+        max_sharers = next((send.max_sharers for send in self._waiting), 0)
         partition = random.randrange(SPREAD_PARTITIONS)
 
         for send in self._waiting:
             if batch and (send.size > room or len(batch) == max_sharers):
                 break
-            if send.done.cancelled():
-                continue
 
             batch[send] = first_batch(send.pending, room)
             room -= send.size
@@ -238,7 +284,7 @@ class _Lane:
         """Make one request, and return a temporary failure if there was one."""
         items = [item for part in batch.values() for item in part]
         try:
-            outcomes = await self._pusher.push(self._queue, items)
+            outcomes = await self._producer._pusher.push(self._queue, items)
         except WaggleError as error:
             outcomes = [error] * len(items)
 
@@ -246,8 +292,11 @@ class _Lane:
         temporary = None
         for send, part in batch.items():
             failure = _record(send, [(item, outcome_of[item]) for item in part])
+            if send.done.cancelled() and not send.unknown:
+                self._finish(send, None)
+
             if failure is None:
-                if not send.pending:
+                if not send.pending or send.done.cancelled():
                     self._finish(send, None)
             elif failure.retryable:
                 temporary = failure
@@ -267,6 +316,8 @@ class _Lane:
         if send in self._waiting:
             del self._waiting[send]
             self._waiting_bytes -= send.size
+            if send.ended is not None:
+                send.ended.set_result(None)
 
         if send.done.done():
             return

@@ -8,20 +8,20 @@ A borrower that needs a response waits for the socket itself, without the lock, 
 suspending. A task that does suspend, as for a connection, a retry or a slow response, continues on the loop's thread.
 Timeouts, cancellation and failover therefore exist only there.
 
-Signal handlers run on the main thread, so code that a borrower can reach must clean up after any exception.
+A KeyboardInterrupt can come at any place, so code that a borrower can reach must clean up after any exception.
 """
 
 import asyncio
 import contextlib
 import select
 import selectors
-import signal
 import socket
 import sys
 import threading
 import time
 from typing import Any
 
+from ._signals import has_own_handlers, raise_if_from_handler
 from ._threads import Action, unpatched
 
 OWN_WAIT = 0.01
@@ -50,19 +50,10 @@ def wait_on_own_thread(connected: socket.socket) -> bool:
     return loop is not None and loop._wait_without_lock(connected)
 
 
-def _endangers_signal_handlers() -> bool:
-    """Report whether a signal handler could go wrong in the middle of the main thread's request."""
-    # An alarm's handler commonly raises TimeoutError, which would pass for a failure of the connection.
-    if callable(signal.getsignal(signal.SIGALRM)):
-        return True
-
-    # A handler may join a thread, whose calls would wait for the interrupted one forever.
-    return sum(not thread.name.startswith("waggle-") for thread in threading.enumerate()) > 1
-
-
 class SharedLoop(asyncio.SelectorEventLoop):
     """A loop that other threads can borrow while it waits for events."""
 
+    _csock: socket.socket | None
     _ready: Any
     _scheduled: Any
 
@@ -85,14 +76,15 @@ class SharedLoop(asyncio.SelectorEventLoop):
     def borrow(self, action: Action) -> bool:
         """Call a function on this thread as if it were a callback of the loop, unless the loop is busy. Report a call.
 
-        What a signal handler raises in `wait_on_own_thread` is raised when the function has returned.
+        A KeyboardInterrupt in `wait_on_own_thread` is raised when the function has returned.
         """
         # All greenlets of a thread would take the loop for their own.
         if self._lock.locked() or "gevent.monkey" in sys.modules or not hasattr(select, "poll"):
             return False
         if is_borrowing() or asyncio._get_running_loop() is not None:
             return False
-        if threading.current_thread() is threading.main_thread() and _endangers_signal_handlers():
+        # A handler's exception could pass for a failure of the connection, and its waits could need this call to end.
+        if threading.current_thread() is threading.main_thread() and has_own_handlers():
             return False
 
         try:
@@ -125,7 +117,6 @@ class SharedLoop(asyncio.SelectorEventLoop):
         poller.register(connected, select.POLLIN)
         self._announce_work()
         try:
-            asyncio._set_running_loop(None)  # Django would refuse the queries of a signal handler.
             self._lock.release()
             is_readable = bool(poller.poll(remaining * 1000))
             self._lock.acquire()
@@ -135,8 +126,6 @@ class SharedLoop(asyncio.SelectorEventLoop):
             if not self._lock._is_owned():
                 self._lock.acquire()
             return False
-        finally:
-            asyncio._set_running_loop(self)
         return is_readable
 
     def _announce_work(self) -> None:
@@ -148,6 +137,17 @@ class SharedLoop(asyncio.SelectorEventLoop):
     def _wake(self) -> None:
         with contextlib.suppress(RuntimeError):  # the loop is closed
             self.call_soon_threadsafe(lambda: None)
+
+    def _write_to_self(self) -> None:
+        """Wake the loop's thread. asyncio's own method discards any OSError, even that of a signal handler."""
+        waker = self._csock
+        if waker is None:
+            return
+
+        try:
+            waker.send(b"\0")
+        except OSError as failure:  # Otherwise the loop is closed, or has wake-ups to read.
+            raise_if_from_handler(failure)
 
     def _select_without_lock(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         self._known_timers = len(self._scheduled)

@@ -2,9 +2,11 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Protocol, Self, Unpack
 
 from . import _kv, _settlement, _timers
+from ._deadline import Deadline
 from ._duration import Duration
 from ._json import dumps, with_member
 from ._kv import KVResult
@@ -22,7 +24,7 @@ from ._message import (
 from ._refusal import error_of_reason
 from ._reports import reports_of
 from ._timers import TimerResult
-from ._transport import Response, Transport
+from ._transport import Response
 from .errors import InvalidRequestError, PreconditionError, WaggleError
 lazy from ._client import AsyncClient, Client
 
@@ -83,6 +85,7 @@ class _Builder:
         self._kv: list[str] = []
         self._timers: list[str] = []
         self._affinity: str | None = None
+        self._queues: set[str] = set()
         self._has_binary = False
         self._spent = False
 
@@ -93,6 +96,7 @@ class _Builder:
         item.place(partition_of(item.transaction_id))
 
         self._items.append(item)
+        self._queues.add(queue)
         self._affinity = self._affinity or queue
         self._has_binary |= item.binary
         return self
@@ -192,13 +196,13 @@ class _Builder:
         if self._spent:
             raise InvalidRequestError("this transaction has been or may have been committed; start a new one")
 
-    async def _commit(self, transport: Transport) -> TransactionResult:
+    async def _commit(self, client: AsyncClient) -> TransactionResult:
         self._check_open()
         self._spent = True
         try:
             if self._has_binary:
-                await transport.require_binary_support()
-            result = await self._apply(transport)
+                await client._transport.require_binary_support()
+            result = await self._apply(client)
         except WaggleError as error:
             self._spent = error.outcome_unknown
             raise
@@ -207,12 +211,13 @@ class _Builder:
             raise delay_ignored()
         return result
 
-    async def _apply(self, transport: Transport) -> TransactionResult:
+    async def _apply(self, client: AsyncClient) -> TransactionResult:
         for ack in self._acks:
             _settlement.begin(ack.job)
 
         try:
-            response = await transport.request(
+            request = partial(
+                client._transport.request,
                 "POST",
                 "/api/v1/transaction",
                 body=self._encode(),
@@ -221,6 +226,7 @@ class _Builder:
                 has_receipt=True,
                 limited=not self._acks,  # An ack must arrive within its lease.
             )
+            response = await client._producer.in_order(self._queues, request, Deadline(None))
             outcome = response.read(self._read)
             if isinstance(outcome, WaggleError):
                 raise outcome
@@ -281,7 +287,7 @@ class AsyncTransaction(_Builder):
         If the response is lost, the client asks the brokers for it, and repeats the request only if it was not applied.
         If they cannot tell, the error has `outcome_unknown`. After any other failure, `commit` may be called again.
         """
-        return await self._commit(self._client._transport)
+        return await self._commit(self._client)
 
 
 class Transaction(_Builder):
@@ -293,7 +299,7 @@ class Transaction(_Builder):
 
     def commit(self) -> TransactionResult:
         """Apply the operations. See AsyncTransaction.commit."""
-        return self._client._call(lambda client: self._commit(client._transport))
+        return self._client._call(self._commit)
 
 
 def _read_sent(fields: Mapping[str, Any]) -> SendResult:

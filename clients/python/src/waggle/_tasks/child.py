@@ -25,6 +25,7 @@ from typing import Any
 
 from .._json import loads
 from .._reports import Reports
+from .._signals import ignore_signal
 from .._steps.job import TaskJob
 from .._threads import new_queue, unpatched
 from .._waits import Loan, set_process_listener
@@ -88,7 +89,7 @@ def _leave_signals_to_parent() -> None:
             signal.signal(number, signal.SIG_DFL)
 
     for number in _STOP_SIGNALS:
-        signal.signal(number, lambda *_: None)
+        signal.signal(number, ignore_signal)
     os.register_at_fork(after_in_child=restore)
 
 

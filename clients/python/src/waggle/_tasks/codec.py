@@ -5,7 +5,6 @@ For the same reason, it does not refer to the error of a constructor or validato
 """
 
 import base64
-import contextlib
 import dataclasses
 import functools
 import math
@@ -21,6 +20,7 @@ from uuid import UUID
 
 from .._duration import parse_time
 from .._json import dumps
+from .._signals import raise_if_from_handler, suppress_failure
 from ..errors import InvalidRequestError, WaggleError
 from . import models, shapes
 from .hints import field_types, qualifier
@@ -102,7 +102,7 @@ def _encode_model(value: Any, path: str) -> Any:
     dump = functools.partial(value.model_dump, mode="json", by_alias=True, round_trip=True, warnings=False)
     dumped = _convert(dump, type(value), path)
 
-    with contextlib.suppress(Exception):  # Pydantic can dump types whose annotations cannot be resolved here.
+    with suppress_failure():  # Pydantic can dump types whose annotations cannot be resolved here.
         models.sort_sets(value, dumped)
     return dumped
 
@@ -192,7 +192,8 @@ def _misfit(hint: Any, value: Any) -> tuple[int, int]:
 
     try:
         return min(shapes.misfit(shapes.class_of(choice), value) for choice in shapes.choices_of(hint))
-    except Exception:
+    except Exception as error:
+        raise_if_from_handler(error)
         return len(value), 0  # A choice whose fields cannot be resolved must not hide the others.
 
 
@@ -252,7 +253,7 @@ def _has_constraints(metadata: tuple[object, ...]) -> bool:
 def _validate(validate_json: abc.Callable[[str], object], hint: Any, value: Any, path: str) -> Any:
     choices = shapes.choices_of(hint)
     adapted = value
-    with contextlib.suppress(Exception):  # Pydantic can read types whose annotations cannot be resolved here.
+    with suppress_failure():  # Pydantic can read types whose annotations cannot be resolved here.
         adapted = models.with_input_keys(choices, value)
 
     text = dumps(adapted)
@@ -261,7 +262,7 @@ def _validate(validate_json: abc.Callable[[str], object], hint: Any, value: Any,
     except sys.modules["pydantic"].ValidationError as error:
         first = error.errors()[0]
         field = path
-        with contextlib.suppress(Exception):
+        with suppress_failure():
             field = models.error_path(choices, adapted, first["loc"], path)
         failure: WaggleError = InvalidRequestError(f"{field} fails Pydantic's check {first['type']!r}")
     except Exception as error:
@@ -285,5 +286,6 @@ def _convert(conversion: abc.Callable[[], object], kind: type, path: str) -> Any
 
 def _without_data(error: Exception, problem: str) -> WaggleError:
     """Keep only the type and stack of an error. One that may pass, such as an OSError, lets the job be retried."""
+    raise_if_from_handler(error)
     kind = InvalidRequestError if isinstance(error, (*_REFUSALS, RecursionError)) else WaggleError
     return kind(f"{problem} ({type(error).__name__})").with_traceback(error.__traceback__)

@@ -13,6 +13,7 @@ from enum import Enum
 from typing import Any
 
 from .._json import dumps
+from .._signals import raise_if_from_handler
 from ..errors import InvalidRequestError
 from . import codec, masks, shapes
 from .shapes import Choices
@@ -32,6 +33,7 @@ def check(hint: Any, sent: Any, received: Any, path: str, *, only_declared: bool
     try:
         change = next(_Comparison(only_declared).changes(hint, sent, received, path), None)
     except Exception as error:
+        raise_if_from_handler(error)
         change = f"{path} could not be checked for changes ({type(error).__name__}); convert it to JSON values"
 
     if change is not None:
@@ -231,7 +233,8 @@ def _is_equal(sent: Any, received: Any) -> bool:
 
     try:
         return bool(sent == received)
-    except ValueError, TypeError:  # Arrays compare item by item.
+    except (ValueError, TypeError) as error:  # Arrays compare item by item.
+        raise_if_from_handler(error)
         return repr(sent) == repr(received)
 
 

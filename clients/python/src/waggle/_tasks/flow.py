@@ -123,7 +123,8 @@ class Flow[R]:
             await connection.declaration(client, app).require(deadline)
 
         with_submit = {**query, "submit": str(uuid.uuid4())}
-        response = await api.submit(client._transport, "flows", body, deadline, query=with_submit)
+        request = partial(api.submit, client._transport, "flows", body, deadline, query=with_submit)
+        response = await client._producer.in_order({job.queue for job in jobs}, request, deadline)
         if query:  # The broker may have found an equal flow under another ID.
             flow_id = response.read(lambda fields: str(fields["id"]))
         # A random ID is taken only if this request was repeated.

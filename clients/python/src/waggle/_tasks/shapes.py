@@ -3,7 +3,6 @@
 A place has a list of choices, because of unions. A choice is a class, a generic such as `list[int]`, or Any.
 """
 
-import contextlib
 import dataclasses
 import functools
 import types
@@ -11,6 +10,7 @@ import typing
 from collections import abc
 from typing import Any
 
+from .._signals import suppress_failure
 from .hints import field_types, qualifier
 
 type Choices = list[Any]
@@ -110,7 +110,7 @@ def extra_of(value: object) -> dict[str, Any]:
 def fields_of(kind: Any) -> tuple[Field, ...]:
     """Return the fields of a record, and none for another class."""
     if is_model(kind):
-        with contextlib.suppress(Exception):  # BaseModel itself cannot be built.
+        with suppress_failure():  # BaseModel itself cannot be built.
             kind.model_rebuild(raise_errors=False)  # Resolves the types that are defined below the model.
         return tuple(_model_field(name, info, kind.model_config) for name, info in kind.model_fields.items())
     if not is_record(kind):

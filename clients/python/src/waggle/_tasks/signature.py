@@ -6,6 +6,7 @@ import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from .._signals import raise_if_from_handler
 from ..errors import InvalidRequestError, WaggleError
 from . import codec, dropped, fidelity, hints, shapes
 from .outcomes import Outcomes, read_outcome
@@ -40,7 +41,8 @@ def encode_result(result_type: Any, result: object, path: str, *, only_declared:
     try:
         # A constructor may modify its input, so it gets a copy.
         received = codec.decode(result_type, codec.encode(encoded, path), path)
-    except Exception:
+    except Exception as error:
+        raise_if_from_handler(error)
         return encoded  # The reader gets this error.
 
     fidelity.check(result_type, result, received, path, only_declared=only_declared)
@@ -82,6 +84,7 @@ class Signature:
             try:
                 self._sent.bind(*args, **kwargs)
             except TypeError as problem:
+                raise_if_from_handler(problem)
                 raise InvalidRequestError(str(problem)) from None
             self._last_form = form
 

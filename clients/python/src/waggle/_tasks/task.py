@@ -259,7 +259,8 @@ class Submission:
         body = with_payload(fields, message.data)
 
         await self._connection.declaration(client, self.task.app.name).require(deadline)
-        response = await api.submit(client._transport, "tasks/submit", body, deadline, affinity=self.queue)
+        request = functools.partial(api.submit, client._transport, "tasks/submit", body, deadline, affinity=self.queue)
+        response = await client._producer.in_order([self.queue], request, deadline)
         ref, duplicate = response.read(lambda fields: (parse_ref(fields["job"]), fields["duplicate"]))
         tracing.record_message(ref.id or ref.message_id, ref.partition)
         if not duplicate:
