@@ -2,6 +2,7 @@
 
 import _signal  # type: ignore[import-not-found]  # The `signal` module converts each result, which is slow.
 import contextlib
+import inspect
 import signal
 import traceback
 from collections.abc import Iterator
@@ -21,12 +22,16 @@ def has_own_handlers() -> bool:
 
 
 def raise_if_from_handler(error: BaseException) -> None:
-    """Raise a caught error again if it comes from a signal handler, which is given the frame that it interrupts."""
+    """Raise a caught error again if it comes from a signal handler, whose arguments are a number and the frame before."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     for interrupted, frame in pairwise(frames):
-        for local in frame.f_locals.values():
-            arguments = local if type(local) is tuple else (local,)
-            if any(argument is interrupted for argument in arguments):
+        names, rest, _, values = inspect.getargvalues(frame)
+        arguments = [values.get(name) for name in names]
+        if rest is not None and type(values.get(rest)) is tuple:
+            arguments += values[rest]
+
+        for number, argument in pairwise(arguments):
+            if argument is interrupted and isinstance(number, int):
                 raise error
 
 
