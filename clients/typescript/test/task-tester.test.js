@@ -166,8 +166,8 @@ test("sends work if OpenTelemetry is missing, or a bundler has made it an empty 
   for (const isEmpty of [false, true]) {
     const folder = mkdtempSync(join(tmpdir(), "waggle-"));
     t.after(() => rmSync(folder, { recursive: true }));
-    for (const file of ["package.json", "dist/tasks/tracing.js", "dist/tasks/stack.js", "dist/worker/outcomes.js"]) {
-      cpSync(new URL(`../${file}`, import.meta.url), join(folder, file));
+    for (const file of ["package.json", "dist"]) {
+      cpSync(new URL(`../${file}`, import.meta.url), join(folder, file), { recursive: true });
     }
     if (isEmpty) {
       mkdirSync(join(folder, "node_modules/@opentelemetry/api"), { recursive: true });

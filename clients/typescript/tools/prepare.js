@@ -3,7 +3,7 @@ import { execSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-const BUILD_PACKAGES = ["typescript", "@types/node", "@opentelemetry/api"];
+const BUILD_PACKAGES = ["typescript", "rolldown", "@types/node", "@opentelemetry/api"];
 
 const folder = dirname(import.meta.dirname);
 const modules = join(folder, "node_modules");
