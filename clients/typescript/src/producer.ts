@@ -1,11 +1,11 @@
 // Batching, ordering and retries of sends.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { Deadlines } from "./deadlines.js";
 import { delayIgnoredError, OrderLostError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { abortedInFlight } from "./failure.js";
 import { type Message, type SendResult, SPREAD_PARTITIONS } from "./message.js";
 import { BATCH_BYTES, errorOfItem, type ItemResult, nextRequest, Pusher } from "./push.js";
-import { ResponseTimeout } from "./timeout.js";
 import type { Transport } from "./transport.js";
 import { backoffMs, onAbort, sleep } from "./wait.js";
 
@@ -103,6 +103,7 @@ export class Producer {
   readonly #onIdle: () => void;
   /** The sends that have not ended, in call order. The first ones form the current batch. */
   readonly #pending = new Set<Send>();
+  readonly #deadlines = new Deadlines<Send>((send) => send.fail(this.#timeoutError()));
   #pendingBytes = 0;
   /** Whether a send has been accepted since the caller last yielded. */
   #inBurst = false;
@@ -137,12 +138,12 @@ export class Producer {
     }
 
     const stopListening = onAbort(signal, () => send.abort(signal as AbortSignal));
-    const deadline = new ResponseTimeout(() => send.fail(this.#timeoutError()), sendTimeoutMs - spentMs);
+    const endWait = this.#deadlines.add(send, sendTimeoutMs - spentMs);
     this.#pending.add(send);
     this.#pendingBytes += send.bytes;
     send.cleanUp = () => {
       stopListening();
-      deadline.clear();
+      endWait();
       this.#pending.delete(send);
       this.#pendingBytes -= send.bytes;
     };
@@ -236,7 +237,7 @@ export class Producer {
 
   /** Sends one request and returns its error, a permanent one if there is any. */
   async #attempt(sends: Send[]): Promise<WaggleError | undefined> {
-    const entries = nextRequest(sends.flatMap((send) => send.entries.filter((entry) => entry.result === undefined)));
+    const entries = nextRequest(unconfirmed(sends));
     for (const { send } of entries) {
       send.inFlight = true;
     }
@@ -266,6 +267,18 @@ function concernsEverySend(error: WaggleError): boolean {
 
 function unfinished(sends: Send[]): Send[] {
   return sends.filter((send) => !send.ended);
+}
+
+function unconfirmed(sends: Send[]): Entry[] {
+  const entries: Entry[] = [];
+  for (const send of sends) {
+    for (const entry of send.entries) {
+      if (entry.result === undefined) {
+        entries.push(entry);
+      }
+    }
+  }
+  return entries;
 }
 
 function recordResults(entries: Entry[], results: ItemResult[], repeated: boolean): WaggleError | undefined {

@@ -109,7 +109,8 @@ export class Pusher {
       }
 
       this.#remember(noteSpooled(this.#spooled, messages, pushed));
-      return { ...pushed, repeated: pushed.repeated || mayBeStored };
+      pushed.repeated ||= mayBeStored;
+      return pushed;
     } catch (error) {
       throw mayBeStored && error instanceof WaggleError ? withUnknownOutcome(error) : error;
     }

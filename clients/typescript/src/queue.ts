@@ -13,9 +13,6 @@ const SEND_OPTIONS: OptionNames<SendOptions> = { ...MESSAGE_OPTIONS, signal: tru
 const SUBMIT_OPTIONS: OptionNames<SubmitOptions> = { ...SEND_OPTIONS, group: true };
 const ITEM_FIELDS: OptionNames<SendItem<unknown>> = { ...MESSAGE_OPTIONS, data: true };
 
-/** A private option of `submit`: the part of `sendTimeoutMs` that a task has spent waiting for its queues. */
-export const SPENT_MS: unique symbol = Symbol("spentMs");
-
 /** The options of a send. */
 export interface SendOptions extends MessageOptions, CallOptions {}
 
@@ -114,6 +111,14 @@ export class Queue<T = unknown> {
   }
 
   /**
+   * Returns a queue's way to its producer, for tasks. Their `spentMs` is the part of `sendTimeoutMs` that they have
+   * already used. It is static, which keeps it out of the public type.
+   */
+  static enqueueOf(queue: Queue): Enqueue {
+    return queue.#enqueue;
+  }
+
+  /**
    * Resolves when the message is durable, and retries temporary failures until `sendTimeoutMs`. Concurrent sends share
    * requests, and those with the same key are stored in call order. A delayed message takes its place when it is due.
    * If the error has `outcomeUnknown`, the message may have been stored.
@@ -135,8 +140,7 @@ export class Queue<T = unknown> {
     groupPath(this.name, group); // refuses names that no handle can have, before the job is sent
 
     const message = encodeMessage(this.name, data, options);
-    const spentMs = (options as { [SPENT_MS]?: number })[SPENT_MS];
-    const [result] = await this.#enqueue([message], options.signal, spentMs);
+    const [result] = await this.#enqueue([message], options.signal);
     return new JobHandle(this.#transport, nameOfSent(this.name, group, message, result as SendResult));
   }
 

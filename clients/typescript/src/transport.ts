@@ -257,7 +257,7 @@ export class Transport {
         tried.add(route);
         try {
           const response = await this.#attempt(route, request);
-          return { ...response, repeated };
+          return repeated ? { ...response, repeated } : response;
         } catch (error) {
           if (!(error instanceof WaggleError) || request.signal?.aborted) {
             throw error;
@@ -306,7 +306,7 @@ export class Transport {
 
   #headers(route: Route, request: Pick<TransportRequest, "body" | "headers">, token: string): Record<string, string> {
     const { basicCredentials } = route.endpoint;
-    const headers: Record<string, string> = { ...PUBLIC_HEADERS, "waggle-worker": processName() };
+    const headers: Record<string, string> = { "waggle-worker": processName(), ...PUBLIC_HEADERS };
     if (request.body !== undefined) {
       headers["content-type"] = "application/json";
     }

@@ -40,11 +40,16 @@ function queryString(query: TransportRequest["query"]): string {
 
 /** Escapes a name for use as one segment of a path. */
 export function pathSegment(name: string): string {
+  checkSegment(name);
+  return percentEncode(name);
+}
+
+/** Refuses a name that cannot be one segment of a path. */
+export function checkSegment(name: string): void {
   // fetch resolves dot segments even if they are percent-encoded, so the request would reach another route.
   if (typeof name !== "string" || name === "" || name === "." || name === "..") {
     throw new InvalidRequestError('a name in a URL must be a string other than "", "." and ".."; use another name');
   }
-  return percentEncode(name);
 }
 
 function percentEncode(text: string): string {

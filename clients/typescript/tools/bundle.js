@@ -1,4 +1,4 @@
-// Merges the compiled modules into a few files, because Node.js spends more time on finding a module than on running it.
+// Merges the modules into a few files, because Node.js spends more time on finding a module than on running it.
 //
 // It runs after tsc. Each module in dist becomes a file that only exports its names from dist/chunks, so the types
 // stay valid, and a test that imports an internal module gets the same instance as the package's entry points.

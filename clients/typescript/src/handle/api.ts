@@ -3,6 +3,7 @@ import { brokerTooOld, WaggleError } from "../errors.js";
 import { groupPath } from "../group.js";
 import type { TransportRequest, TransportResponse } from "../request.js";
 import { readJson, type Transport } from "../transport.js";
+import { checkSegment } from "../wire.js";
 import type { AwaitedJob } from "../worker/loans.js";
 import type { JobName } from "./name.js";
 import { type CancelState, isFinal, type JobStatus, statusOf, type WireStatus } from "./status.js";
@@ -15,18 +16,28 @@ export class JobApi<Result, Progress> {
   readonly kind = "job";
   readonly transport: Transport;
   readonly name: JobName;
-  readonly awaited: readonly AwaitedJob[];
-  readonly #path: string;
-  readonly #selector: Record<string, string | undefined>;
 
   constructor(transport: Transport, name: JobName) {
-    const { queue, group, id, partition, key, transactionId } = name;
+    checkSegment(name.queue);
+    checkSegment(name.group);
 
     this.transport = transport;
     this.name = name;
-    this.awaited = [{ queue, group, id, key: name.sentKey ?? key }];
-    this.#path = `${groupPath(queue, group)}/messages`;
-    this.#selector = { id, partition, key, transactionId };
+  }
+
+  /** The job that a wait is for. Most handles are never used, so this and the parts of a request are derived late. */
+  get awaited(): readonly AwaitedJob[] {
+    const { queue, group, id, key, sentKey } = this.name;
+    return [{ queue, group, id, key: sentKey ?? key }];
+  }
+
+  get #path(): string {
+    return `${groupPath(this.name.queue, this.name.group)}/messages`;
+  }
+
+  get #selector(): Record<string, string | undefined> {
+    const { id, partition, key, transactionId } = this.name;
+    return { id, partition, key, transactionId };
   }
 
   /** Returns the status once it is final, or after `waitMs`, which may be 0. */

@@ -29,11 +29,6 @@ export class JobHandle<Result = unknown, Progress = unknown> {
     this.#api = api;
   }
 
-  /** Returns the name of a handle's job. It is static, which keeps it out of the public type. */
-  static nameOf(handle: JobHandle): JobName {
-    return handle.#api.name;
-  }
-
   /** Returns the job's status now. Throws a NotFoundError if the job or its group does not exist. */
   async status(options: StatusOptions = {}): Promise<JobStatus<Result, Progress>> {
     checkOptions(options, { steps: true, signal: true });

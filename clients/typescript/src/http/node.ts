@@ -56,7 +56,7 @@ function optionsOf(endpoint: Endpoint, request: HttpRequest, agent: Agent): Requ
     // The certificate is checked against this name, or else against the address.
     servername: isName(host) ? host : "",
     path: endpoint.path + request.target,
-    headers: { ...request.headers, host: endpoint.authority },
+    headers: { host: endpoint.authority, ...request.headers },
   };
 }
 

@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { Client } from "../client.js";
-import { JobHandle } from "../handle/handle.js";
-import { type JobName, parseName } from "../handle/name.js";
+import { type JobName, nameOfSent, parseName } from "../handle/name.js";
 import { type RawJson, stringifyJson } from "../json.js";
+import { encodeMessage, type SendResult } from "../message.js";
 import type { OutboxTarget } from "../outbox.js";
-import { SPENT_MS } from "../queue.js";
+import { Queue } from "../queue.js";
 import { type Submits, submitsOf } from "../submits.js";
 import { type CallOptions, type Transport, transportOf } from "../transport.js";
 import type { Logger } from "../worker/log.js";
@@ -61,9 +61,10 @@ export class Connection {
     const { unique, delayMs, debounceMs, partition, spentMs, signal } = admission;
     const { queue, key, headers, payload } = job;
     if (unique === undefined) {
-      const options = { group: GROUP, key, partition, headers, delayMs, signal, [SPENT_MS]: spentMs };
-      const handle = await this.#client.queue(queue).submit(payload, options);
-      return { job: JobHandle.nameOf(handle), duplicate: false };
+      const message = encodeMessage(queue, payload, { key, partition, headers, delayMs });
+      const enqueue = Queue.enqueueOf(this.#client.queue(queue));
+      const results = await enqueue([message], signal, spentMs);
+      return { job: nameOfSent(queue, GROUP, message, results[0] as SendResult), duplicate: false };
     }
 
     const body = stringifyJson({ ...job, unique, delayMs, debounceMs, transactionId: randomUUID() });

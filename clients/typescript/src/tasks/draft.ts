@@ -64,7 +64,7 @@ export class Draft {
     const headers = this.#taggedHeaders();
     const { middleware } = this.app;
     if (middleware.length === 0) {
-      return deliver(this.#withHeaders(headers));
+      return await deliver(this.#withHeaders(headers));
     }
 
     const args = parseJson(payload.text);
@@ -77,11 +77,12 @@ export class Draft {
 
   /** Adds the job's own tags, and those of the running handler's job, whose headers it may also have been given. */
   #taggedHeaders(): Record<string, string> {
-    const inherited = [...tagsOf(currentJob()?.headers ?? {}), ...tagsOf(this.headers)];
-    const tags = inherited.length === 0 ? this.#tags : inherit(this.#tags, new Map(inherited));
+    const ofHandler = tagsOf(currentJob()?.headers ?? {});
+    const given = tagsOf(this.headers);
+    const inherits = ofHandler.size > 0 || given.size > 0;
+    const tags = inherits ? inherit(this.#tags, new Map([...ofHandler, ...given])) : this.#tags;
 
-    const headers: Record<string, string> = { ...this.headers };
-    delete headers[TAGS_HEADER];
+    const headers = copyWithout(this.headers, TAGS_HEADER);
     if (tags.size > 0) {
       headers[TAGS_HEADER] = encodeTags(tags);
     }
@@ -89,12 +90,21 @@ export class Draft {
   }
 
   #withHeaders(given: TaskJobOptions["headers"]): EncodedJob {
-    const headers: Record<string, string> = { ...given };
+    const headers = copyWithout(given, FLOW_HEADER); // a handler may pass its own headers on
     headers[TASK_HEADER] = this.task.name;
-    delete headers[FLOW_HEADER]; // a handler may pass its own headers on
     injectTrace(headers);
-    return { ...this.#job, headers };
+
+    const { queue, key, payload } = this.#job;
+    return { queue, key, headers, payload };
   }
+}
+
+function copyWithout(headers: TaskJobOptions["headers"], name: string): Record<string, string> {
+  const copy: Record<string, string> = { ...headers };
+  if (name in copy) {
+    delete copy[name]; // this is slow even if there is nothing to delete
+  }
+  return copy;
 }
 
 /** A limit holds for each priority, so a job with another one would escape it. */

@@ -80,21 +80,21 @@ export class Task<in Args, out Result> {
    */
   async submit(args: Args, options: TaskSubmitOptions = {}): Promise<TaskHandle<Result>> {
     checkOptions(options, SUBMIT_OPTIONS);
-    const admission = admissionOf(options);
+    const { unique, delayMs, debounceMs, signal } = admissionOf(options);
     const draft = new Draft(this.#app, this.#definition, args, options);
     const { connection } = this.#app;
 
-    return connection.submits.run(async () => {
+    return await connection.submits.run(async () => {
       await draft.check();
 
       const beganAt = performance.now();
-      if (admission.unique === undefined) {
-        await abortable(connection.declaration.attempt(), admission.signal);
+      if (unique === undefined) {
+        await abortable(connection.declaration.attempt(), signal);
       }
       const spentMs = Math.floor(Math.min(performance.now() - beganAt, connection.declaration.waitMs));
 
-      const { partition } = draft;
-      const submitted = await draft.send((job) => connection.submit(job, { ...admission, partition, spentMs }));
+      const admission = { unique, delayMs, debounceMs, signal, partition: draft.partition, spentMs };
+      const submitted = await draft.send((job) => connection.submit(job, admission));
       return new TaskHandle(connection.transport, submitted.job, submitted.duplicate);
     });
   }
