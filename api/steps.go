@@ -3,8 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -15,17 +13,14 @@ import (
 )
 
 var (
-	stepFields = fieldSet{Of: "a step", Names: []string{
-		"leaseId", "partitionId", "offset", "idempotencyKey", "name", "kind", "value", "durationMs", "timeoutMs",
-		"detach",
-	}}
 	suspensionFields = fieldSet{
-		Of: "a suspension", Names: []string{"leaseId", "partitionId", "offset", "idempotencyKey", "name"},
+		Of: "a suspension", Names: []string{"leaseId", "partitionId", "offset", "idempotencyKey", "name", "names"},
 	}
 	signalFields = fieldSet{Of: "a signal", Names: []string{"app", "name", "value", "requestId"}}
+	forgetFields = fieldSet{Of: "a signal to forget", Names: []string{"app", "name"}}
 )
 
-// stepHandlers serves steps and signals.
+// stepHandlers serves steps, signals and messages to jobs.
 type stepHandlers struct {
 	steps *step.Service
 }
@@ -36,6 +31,9 @@ func (s *stepHandlers) stepRoutes() []*web.Route {
 		taskRoute("/api/v1/tasks/steps/batch", nil, s.serveStepBatch),
 		taskRoute("/api/v1/tasks/suspend", nil, s.suspendJob),
 		taskRoute("/api/v1/tasks/signal", nil, s.sendSignal),
+		taskRoute("/api/v1/tasks/signal/forget", nil, s.forgetSignal),
+		taskRoute("/api/v1/tasks/send", nil, s.sendToJob),
+		taskRoute("/api/v1/tasks/waits", nil, s.watchWaits),
 	}
 }
 
@@ -50,8 +48,9 @@ func (s *stepHandlers) listSteps(ctx context.Context, x *web.Exchange, _ []byte)
 
 	steps, err := s.steps.Read(ctx, x.Tenant, queue, key)
 	return struct {
-		Steps []stepinfo.Step `json:"steps"`
-	}{steps}, err
+		Steps     []stepinfo.Step `json:"steps"`
+		Workflows bool            `json:"workflows,omitempty"`
+	}{steps, s.steps.HasWorkflows()}, err
 }
 
 // storeStep is POST /api/v1/tasks/steps.
@@ -69,12 +68,18 @@ func (s *stepHandlers) storeStep(ctx context.Context, x *web.Exchange, body []by
 func (s *stepHandlers) suspendJob(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
 	r := suspensionFields.readBodyFields(body)
 	holder := r.holder(x.Tenant)
-	wait := r.stepName()
+	waits := r.waitNames("names")
+	switch {
+	case len(waits) == 0:
+		waits = []string{r.stepName()}
+	case !isAbsent(r.object["name"]):
+		r.note(errors.New("name and names are both set; send only one of them"))
+	}
 	if r.err != nil {
 		return nil, job.Invalid("%v", r.err)
 	}
 
-	suspended, err := s.steps.Suspend(ctx, holder, wait)
+	suspended, err := s.steps.Suspend(ctx, holder, waits...)
 	return struct {
 		Suspended bool `json:"suspended"`
 	}{suspended}, err
@@ -99,77 +104,23 @@ func (s *stepHandlers) sendSignal(ctx context.Context, x *web.Exchange, body []b
 	}{duplicate}, err
 }
 
+// forgetSignal is POST /api/v1/tasks/signal/forget.
+func (s *stepHandlers) forgetSignal(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
+	r := forgetFields.readBodyFields(body)
+	app, name := r.taskName("app"), r.stepName()
+	if r.err != nil {
+		return nil, job.Invalid("%v", r.err)
+	}
+
+	forgotten, err := s.steps.Forget(ctx, x.Tenant, app, name)
+	return struct {
+		Forgotten bool `json:"forgotten"`
+	}{forgotten}, err
+}
+
 func parseIdempotencyKey(text string) (uuid.UUID, error) {
 	if text == "" {
 		return uuid.Nil, errors.New("idempotencyKey is required; it is the job's first message ID")
 	}
 	return stepinfo.JobKey(text), nil
-}
-
-func (r *fieldReader) holder(tenant uuid.UUID) step.Holder {
-	holder := step.Holder{Tenant: tenant}
-	var err error
-	if holder.Lease, err = uuid.Parse(r.text("leaseId", "")); err != nil {
-		r.note(errors.New("leaseId must be that of the pop which delivered the job"))
-	}
-	if holder.Job.PartitionID = r.text("partitionId", ""); uuid.Validate(holder.Job.PartitionID) != nil {
-		r.note(errors.New("partitionId must be that of the delivered job"))
-	}
-	offset, err := readAckOffset(r.object["offset"])
-	if offset == nil || err != nil {
-		r.note(errors.New("offset must be that of the delivered job"))
-	} else {
-		holder.Job.Offset = *offset
-	}
-
-	holder.Key, err = parseIdempotencyKey(r.text("idempotencyKey", ""))
-	r.note(err)
-	return holder
-}
-
-func (r *fieldReader) stepName() string {
-	name := r.text("name", "")
-	r.note(stepinfo.CheckName("name", name))
-	return name
-}
-
-// stepValue returns nothing for null.
-func (r *fieldReader) stepValue() []byte {
-	value, err := readJobValue("value", r.object["value"])
-	r.note(err)
-	return []byte(value)
-}
-
-func (r *fieldReader) stepRequest() step.Request {
-	request := step.Request{Name: r.stepName(), Kind: stepinfo.Kind(r.text("kind", "")), Value: r.stepValue()}
-	request.Duration = r.milliseconds("durationMs", 0)
-	request.Timeout = r.milliseconds("timeoutMs", stepinfo.MaxWait)
-	request.Detached = r.flag("detach")
-
-	var unused []string
-	switch request.Kind {
-	case stepinfo.KindStep, stepinfo.KindError:
-		unused = []string{"timeoutMs", "detach"}
-	case stepinfo.KindSleep, stepinfo.KindSignal:
-		unused = []string{"value", "durationMs", "detach"}
-	case stepinfo.KindRun:
-		unused = []string{"value", "durationMs", "timeoutMs"}
-	default:
-		r.note(errors.New("kind must be step, error, sleep, signal or run"))
-	}
-	for _, field := range unused {
-		if !isAbsent(r.object[field]) {
-			r.note(fmt.Errorf("%s does not apply to the kind %s; leave it out", field, request.Kind))
-		}
-	}
-	return request
-}
-
-// milliseconds reads a duration of up to 90 days.
-func (r *fieldReader) milliseconds(field string, otherwise time.Duration) time.Duration {
-	count, err := r.number(field, otherwise.Milliseconds(), 0, stepinfo.MaxWait.Milliseconds())
-	if err != nil {
-		r.note(fmt.Errorf("%w (90 days)", err))
-	}
-	return time.Duration(count) * time.Millisecond
 }

@@ -40,6 +40,8 @@ type stepWrite struct {
 type stepBatch struct {
 	Reads []*[]stepinfo.Step `json:"reads"`
 	Steps []*stepinfo.Step   `json:"steps"`
+	// Workflows is as in the response of a single read.
+	Workflows bool `json:"workflows,omitempty"`
 
 	bytes atomic.Int64
 }
@@ -64,6 +66,7 @@ func (s *stepHandlers) serveStepBatch(ctx context.Context, x *web.Exchange, body
 		return nil, err
 	}
 	batch := &stepBatch{Steps: make([]*stepinfo.Step, len(writes))}
+	batch.Workflows = len(reads.keys) > 0 && s.steps.HasWorkflows()
 
 	var writers sync.WaitGroup
 	for i, write := range writes {
@@ -96,7 +99,7 @@ func (s *stepHandlers) readSteps(ctx context.Context, tenant uuid.UUID, reads st
 			batch.Reads[i] = &[]stepinfo.Step{}
 			continue
 		}
-		steps, err := s.steps.Read(ctx, tenant, reads.queues[i], key)
+		steps, err := s.steps.ReadSmall(ctx, tenant, reads.queues[i], key)
 		if err == nil && batch.fits(steps...) {
 			batch.Reads[i] = &steps
 		}

@@ -39,6 +39,7 @@ var (
 		Names: []string{"task", "cron", "timezone", "priority", "catchUp", "noOverlap"},
 	}
 	taskCancelFields = fieldSet{Of: "a cancellation", Names: []string{"job"}}
+	taskFindFields   = fieldSet{Of: "a search for a unique job", Names: []string{"app", "task", "unique"}}
 	uniqueJobFields  = fieldSet{
 		Of:    "a unique job",
 		Names: []string{"queue", "key", "headers", "payload", "unique", "transactionId", "delayMs", "debounceMs"},
@@ -56,6 +57,7 @@ func (s *taskHandlers) taskRoutes() []*web.Route {
 		taskRoute("/api/v1/tasks/declare", nil, s.declareApp),
 		taskRoute("/api/v1/tasks/submit", nil, s.submitUnique),
 		taskRoute("/api/v1/tasks/cancel", nil, s.cancelTask),
+		taskRoute("/api/v1/tasks/find", nil, s.findUnique),
 		taskRoute("/api/v1/tasks/register", nil, s.registerWorker),
 		taskRoute("/api/v1/tasks/pause", nil, s.pauseTask),
 		s.taskReportRoute("/api/v1/tasks", s.listAppTasks),
@@ -203,17 +205,42 @@ func (s *taskHandlers) submitUnique(ctx context.Context, x *web.Exchange, body [
 		return nil, err
 	}
 
+	handle, err := handleOf(&submitted.Holder)
+	return struct {
+		Job       string `json:"job"`
+		Duplicate bool   `json:"duplicate"`
+	}{handle, submitted.Duplicate}, err
+}
+
+// findUnique is POST /api/v1/tasks/find. The value may be secret, so it is not in the URL.
+func (s *taskHandlers) findUnique(ctx context.Context, x *web.Exchange, body []byte) (any, error) {
+	r := taskFindFields.readBodyFields(body)
+	app, name, unique := r.taskName("app"), r.taskName("task"), r.text("unique", "")
+	if r.err != nil {
+		return nil, job.Invalid("%v", r.err)
+	}
+
+	var response struct {
+		Job *string `json:"job"`
+	}
+	holder, err := s.tasks.Find(ctx, x.Tenant, app, name, unique)
+	if holder == nil {
+		return response, err
+	}
+	handle, err := handleOf(holder)
+	response.Job = &handle
+	return response, err
+}
+
+func handleOf(holder *task.Holder) (string, error) {
 	name, err := jsonv2.Marshal(struct {
 		Queue         string    `json:"queue"`
 		Group         string    `json:"group"`
 		Partition     string    `json:"partition"`
 		TransactionID string    `json:"transactionId"`
 		MessageID     uuid.UUID `json:"messageId"`
-	}{submitted.Queue, taskinfo.Group, submitted.Partition, submitted.TransactionID, submitted.MessageID})
-	return struct {
-		Job       string `json:"job"`
-		Duplicate bool   `json:"duplicate"`
-	}{"wj1." + base64.RawURLEncoding.EncodeToString(name), submitted.Duplicate}, err
+	}{holder.Queue, taskinfo.Group, holder.Partition, holder.TransactionID, holder.MessageID})
+	return "wj1." + base64.RawURLEncoding.EncodeToString(name), err
 }
 
 func readUnique(body []byte) (task.Unique, error) {

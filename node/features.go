@@ -86,7 +86,7 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	f.schedules = cron.New(env, f.timers, f.jobs, cmp.Or(limits.Schedules, 10_000))
 	f.tasks = task.New(env, f.jobs, f.timers, f.schedules)
 	f.flows = flow.New(env, f.jobs, f.timers)
-	f.steps = jobstep.New(env, f.flows, jobstep.Quotas{
+	f.steps = jobstep.New(env, f.jobs, f.flows, jobstep.Quotas{
 		SuspendedJobs: cmp.Or(limits.SuspendedJobs, 10_000_000), Signals: cmp.Or(limits.Signals, 10_000_000),
 	})
 	f.jobs.Timeline = f.steps.Timeline

@@ -256,8 +256,9 @@ func (d *DB) DeleteQueueRow(ctx context.Context, name QueueName, only int64) (id
 
 // deleteTasks asks the database for its tables, because this broker may not have noticed their migrations yet.
 func deleteTasks(ctx context.Context, tx pgx.Tx, queue int64, groups []int64) error {
-	var hasRules, hasActivity, hasSteps bool
-	err := tx.QueryRow(ctx, statement("delete_queue_task_tables")).Scan(&hasRules, &hasActivity, &hasSteps)
+	var hasRules, hasActivity, hasSteps, hasMessages bool
+	tables := tx.QueryRow(ctx, statement("delete_queue_task_tables"))
+	err := tables.Scan(&hasRules, &hasActivity, &hasSteps, &hasMessages)
 	if err == nil && hasRules {
 		_, err = tx.Exec(ctx, statement("delete_queue_task_rules"), queue, groups)
 	}
@@ -266,6 +267,9 @@ func deleteTasks(ctx context.Context, tx pgx.Tx, queue int64, groups []int64) er
 	}
 	if err == nil && hasSteps {
 		_, err = tx.Exec(ctx, statement("delete_queue_steps"), queue, groups)
+	}
+	if err == nil && hasMessages {
+		_, err = tx.Exec(ctx, statement("delete_queue_messages"), queue)
 	}
 	return err
 }

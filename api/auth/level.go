@@ -108,7 +108,7 @@ func levelBelow(method, below string) Level {
 		return AnyRole
 	case below == "push":
 		return WriteOnly
-	case within(below, "tasks/steps"), below == "tasks/suspend":
+	case within(below, "tasks/steps"), below == "tasks/suspend", below == "tasks/waits", below == "tasks/undo":
 		return ReadWrite
 	case method == http.MethodPost && (within(below, "tasks") || within(below, "flows")):
 		return WriteOnly

@@ -61,7 +61,7 @@ var otherColumns = map[string][]string{
 		"source_key.expires_at", "trace.created_at", "trace_name.created_at", "broker_metric.bucket",
 		"group_metric.bucket", "queue_metric.bucket", "deferred_job.expires_at", "dropped_range.expires_at",
 		"idle_period.since", "idle_period.until", "idle_period.connected_at", "flow.ended_at", "unique_job.check_at",
-		"task_metric.bucket", "replayed_job.expires_at", "stepped_job.check_at",
+		"task_metric.bucket", "replayed_job.expires_at", "stepped_job.check_at", "job_mailbox.check_at",
 	},
 	"a step back delays the deletion, and after a step forward the object store's clock must agree": {
 		"object.marked_at", "object.delete_after", "object_beacon.created_at", "object_beacon.inherited_at",
@@ -89,6 +89,7 @@ var otherColumns = map[string][]string{
 		"open_message.first_delivered_at", "open_message.redelivered_at", "outbox.created_at", "queue.created_at",
 		"schema_step.applied_at", "setting.changed_at", "statistics_pass.pass_at", "stream_query.created_at",
 		"stream_query.updated_at", "stream_state.updated_at", "flow.created_at", "job_step.ended_at",
+		"job_message.stored_at",
 	},
 }
 

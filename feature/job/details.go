@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/google/uuid"
+
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/broker/segment"
@@ -46,6 +48,9 @@ type Message struct {
 	Payload []byte
 	// ProducerSub is the subject that sent it.
 	ProducerSub string
+	// ID and TransactionID are set only by the reads of this package, for a job that has reached the log.
+	ID            uuid.UUID
+	TransactionID string
 }
 
 // Details returns a description that shares no memory with the message. It omits arguments above maxArguments bytes.
@@ -142,7 +147,10 @@ func (s *Service) readMessage(ctx context.Context, name Name, job located, use f
 	}
 
 	record := &fetched.Records[0]
-	use(Message{Metadata: record.Metadata, Payload: record.Payload, ProducerSub: record.ProducerSub})
+	use(Message{
+		Metadata: record.Metadata, Payload: record.Payload, ProducerSub: record.ProducerSub,
+		ID: record.ID, TransactionID: record.TransactionID,
+	})
 	return nil
 }
 
@@ -207,7 +215,7 @@ func (s *Service) readLetter(ctx context.Context, job jobinfo.Place, use func(Me
 	if err != nil {
 		return err
 	}
-	message.ProducerSub = letter.ProducerSub
+	message.ProducerSub, message.ID, message.TransactionID = letter.ProducerSub, letter.ID, letter.TransactionID
 	use(message)
 	return nil
 }

@@ -36,7 +36,6 @@ type fixture struct {
 	*featuretest.Plane
 	t      *testing.T
 	tenant uuid.UUID
-	jobs   *job.Service
 	tasks  *task.Service
 	poller *poller
 }
@@ -50,10 +49,10 @@ func openFixture(t *testing.T, url string, keys *seal.Keyring, changes ...func(*
 	plane := featuretest.Open(t, url, keys, changes...)
 	timers := timer.New(plane.Env, 100)
 	jobs := job.New(plane.Env, timers)
-	service := New(plane.Env, flow.New(plane.Env, jobs, timers), Quotas{SuspendedJobs: 10_000, Signals: 10_000})
+	service := New(plane.Env, jobs, flow.New(plane.Env, jobs, timers), Quotas{SuspendedJobs: 10_000, Signals: 10_000})
 	jobs.Timeline = service.Timeline
 	return &fixture{
-		Service: service, Plane: plane, t: t, tenant: broker.DefaultTenant, jobs: jobs,
+		Service: service, Plane: plane, t: t, tenant: broker.DefaultTenant,
 		tasks:  task.New(plane.Env, jobs, timers, cron.New(plane.Env, timers, jobs, 100)),
 		poller: &poller{Service: service},
 	}
@@ -194,9 +193,9 @@ func sleep(name string) Request {
 	return Request{Name: name, Kind: stepinfo.KindSleep, Timeout: time.Hour}
 }
 
-func (f *fixture) suspend(j delivered, wait string) bool {
+func (f *fixture) suspend(j delivered, waits ...string) bool {
 	f.t.Helper()
-	suspended, err := f.Suspend(f.t.Context(), j.Holder, wait)
+	suspended, err := f.Suspend(f.t.Context(), j.Holder, waits...)
 	require.NoError(f.t, err)
 	return suspended
 }

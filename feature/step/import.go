@@ -154,7 +154,7 @@ func (s *Service) ImportJobs(ctx context.Context, adopter *job.Service, in job.N
 			continue
 		}
 		adoptions[i].Suspend = func(tx *pg.BundleTx, held *leasework.Held) error {
-			store.QueueSuspend(tx, held, copied.Key, copied.Wait, &remaining[i])
+			store.QueueSuspend(tx, held, copied.Key, []string{copied.Wait}, &remaining[i])
 			return nil
 		}
 	}

@@ -27,8 +27,8 @@ func (s *Service) requireSignalRoom(ctx context.Context, tenant uuid.UUID, signa
 }
 
 // requireWaitRoom refuses to suspend another job of a tenant that has reached its quota. A job that is cancelled, or
-// whose wait is over, would not stay suspended.
-func (s *Service) requireWaitRoom(ctx context.Context, holder Holder, wait string) error {
+// has a wait that is over, would not stay suspended.
+func (s *Service) requireWaitRoom(ctx context.Context, holder Holder, waits []string) error {
 	room, err := s.suspended.Room(ctx, holder.Tenant, 1)
 	if err != nil || room > 0 {
 		return err
@@ -44,8 +44,8 @@ func (s *Service) requireWaitRoom(ctx context.Context, holder Holder, wait strin
 		return err
 	}
 
-	isWaiting, err := store.IsWaiting(ctx, s.env.DB, job.Queue, holder.Key, wait)
-	if err != nil || !isWaiting {
+	areWaiting, err := store.AreWaiting(ctx, s.env.DB, job.Queue, holder.Key, waits)
+	if err != nil || !areWaiting {
 		return err
 	}
 	return errSuspendedQuota

@@ -2,6 +2,8 @@ package step
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/google/uuid"
 
@@ -21,8 +23,61 @@ const maxShownBytes, sealedMargin = 4 << 10, 512
 // value in any case.
 const maxReadBytes = 2 * stepinfo.MaxBytes
 
-// Read returns the steps and waits of the job with the idempotency key, in order.
+// smallReadBytes of values can be read without a share of Service.largeReads.
+const smallReadBytes = 1 << 20
+
+// largeError says that a job's values have more bytes than a read may load.
+type largeError struct{ bytes int64 }
+
+// Error implements error.
+func (e *largeError) Error() string { return fmt.Sprintf("the job's steps have %d bytes", e.bytes) }
+
+// Read returns the steps and waits of the job with the idempotency key, in order. Large values count towards a limit
+// of this broker until the context ends, so that must be the request's.
 func (s *Service) Read(ctx context.Context, tenant uuid.UUID, queue string, key uuid.UUID) ([]stepinfo.Step, error) {
+	steps, err := s.ReadSmall(ctx, tenant, queue, key)
+	large, isLarge := errors.AsType[*largeError](err)
+	if !isLarge {
+		return steps, err
+	}
+
+	if err := s.reserve(ctx, min(large.bytes, maxReadBytes)); err != nil {
+		return nil, err
+	}
+	steps, err = s.read(ctx, tenant, queue, key, maxReadBytes)
+	if errors.As(err, &large) {
+		return nil, ErrLimit
+	}
+	return steps, err
+}
+
+// reserve waits for room among the large reads. A client that is slow to take its response keeps that for a bounded
+// time.
+func (s *Service) reserve(ctx context.Context, bytes int64) error {
+	waiting, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := s.largeReads.Acquire(waiting, bytes); err != nil {
+		return err
+	}
+
+	holding, stop := context.WithTimeout(ctx, requestTimeout)
+	context.AfterFunc(holding, func() {
+		stop()
+		s.largeReads.Release(bytes)
+	})
+	return nil
+}
+
+// ReadSmall is Read that fails if the job's values exceed 1 MiB.
+func (s *Service) ReadSmall(
+	ctx context.Context, tenant uuid.UUID, queue string, key uuid.UUID,
+) ([]stepinfo.Step, error) {
+	return s.read(ctx, tenant, queue, key, smallReadBytes)
+}
+
+func (s *Service) read(
+	ctx context.Context, tenant uuid.UUID, queue string, key uuid.UUID, maxBytes int,
+) ([]stepinfo.Step, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
@@ -33,12 +88,12 @@ func (s *Service) Read(ctx context.Context, tenant uuid.UUID, queue string, key 
 	if err := s.admit(ctx, tenant); err != nil {
 		return nil, err
 	}
-	rows, err := store.Read(ctx, s.env.DB, tenant, queue, key, maxReadBytes)
+	rows, err := store.Read(ctx, s.env.DB, tenant, queue, key, maxBytes)
 	if err != nil {
 		return nil, err
 	}
 	if len(rows) > 0 && rows[0].Body == nil {
-		return nil, ErrLimit
+		return nil, &largeError{bytes: rows[0].JobBytes}
 	}
 
 	steps := make([]stepinfo.Step, len(rows))

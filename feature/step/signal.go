@@ -84,19 +84,52 @@ func (s *Service) storeSignal(
 	return stored, err
 }
 
-func (s *Service) admitSignal(ctx context.Context, tenant uuid.UUID, signal Signal) error {
-	for _, queue := range queuesOf(signal.App) {
-		if err := grant.Require(ctx, grant.ToProduce(queue)); err != nil {
+// Forget deletes a signal, and reports whether there was one. The waits that it has ended keep their outcome.
+func (s *Service) Forget(ctx context.Context, tenant uuid.UUID, app, name string) (forgotten bool, _ error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
+	defer cancel()
+	if err := s.admitSender(ctx, tenant, app); err != nil {
+		return false, err
+	}
+
+	var audited audit.Pending
+	err := s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) (err error) {
+		audited = audit.Pending{} // of an earlier attempt
+		forgotten, err = store.ForgetSignal(ctx, tx.Tx(), store.App{Tenant: tenant, Name: app}, name)
+		if err != nil || !forgotten {
 			return err
 		}
+
+		audited, err = audit.Insert(ctx, tx.Tx(), audit.Change{
+			Tenant: tenant, Action: "signal.forget", Target: name, Details: audit.Values{"app": app},
+		})
+		return err
+	})
+	audited.End(err)
+	if err == nil && forgotten {
+		s.signals.Add(tenant, -1)
+	}
+	return forgotten, err
+}
+
+func (s *Service) admitSignal(ctx context.Context, tenant uuid.UUID, signal Signal) error {
+	if err := s.admitSender(ctx, tenant, signal.App); err != nil {
+		return err
+	}
+	if err := s.admitValue(ctx, signal.Value); err != nil {
+		return err
+	}
+	return s.requireSignalRoom(ctx, tenant, signal)
+}
+
+func (s *Service) admitSender(ctx context.Context, tenant uuid.UUID, app string) error {
+	if err := requireForApp(ctx, app, grant.ToProduce); err != nil {
+		return err
 	}
 	if err := s.signals.Allow(tenant, 1); err != nil {
 		return err
 	}
-	if err := s.env.DB.RequireStep(ctx, migration.Steps); err != nil {
-		return err
-	}
-	return s.requireSignalRoom(ctx, tenant, signal)
+	return s.env.DB.RequireStep(ctx, migration.Steps)
 }
 
 // encodeSignal encrypts the value if any queue of the app is encrypted, or could still be created so.

@@ -4,15 +4,20 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/sync/semaphore"
 
 	"waggle/feature"
 	"waggle/feature/flow"
+	"waggle/feature/job"
 	"waggle/feature/step/store"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/lib/chans"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
@@ -34,6 +39,7 @@ type Service struct {
 	Loop *feature.Loop
 
 	env                feature.Env
+	jobs               *job.Service
 	flows              *flow.Service
 	suspended, signals *feature.Gate
 	events             *prometheus.CounterVec
@@ -41,11 +47,19 @@ type Service struct {
 	signalLanes   *lanes[store.App, signalProgress]
 	flowLanes     *lanes[uuid.UUID, struct{}]
 	deadlineLanes *lanes[int64, store.Work]
+
+	// watches has the requests that wait in Watch, by their job's idempotency key, and watching counts them.
+	watches   chans.Watchers[uuid.UUID]
+	watching  atomic.Int64
+	firstLook time.Duration
+	// largeReads bounds the bytes of the large values that requests hold.
+	largeReads *semaphore.Weighted
 }
 
 // New returns a service. Every broker must call Run, and the leader Lead.
-func New(env feature.Env, flows *flow.Service, quotas Quotas) *Service {
-	s := &Service{env: env, flows: flows}
+func New(env feature.Env, jobs *job.Service, flows *flow.Service, quotas Quotas) *Service {
+	s := &Service{env: env, jobs: jobs, flows: flows, firstLook: firstLook}
+	s.largeReads = semaphore.NewWeighted(maxReadBytes)
 	countSuspended := func(ctx context.Context, tenant uuid.UUID) (int64, error) {
 		return store.CountSuspended(ctx, env.DB, tenant)
 	}
@@ -64,9 +78,10 @@ func New(env feature.Env, flows *flow.Service, quotas Quotas) *Service {
 	flows.WatchEnds(s.noteFlow)
 
 	s.events = promauto.With(env.Registerer).NewCounterVec(prometheus.CounterOpts{
-		Name: "waggle_step_events_total", Help: "Steps stored, jobs suspended and woken, and signals stored.",
+		Name: "waggle_step_events_total",
+		Help: "Steps stored, jobs suspended and woken, signals stored and messages sent.",
 	}, []string{"event"})
-	for _, event := range []string{"stored", "suspended", "woken", "signalled"} {
+	for _, event := range []string{"stored", "suspended", "woken", "signalled", "sent"} {
 		s.events.WithLabelValues(event)
 	}
 	return s
@@ -81,15 +96,33 @@ func (s *Service) Run(ctx context.Context) {
 	loops.Wait()
 }
 
-// Expire is a batch of the leader job that deletes old signals, and the steps of jobs that are gone.
+// Expire is a batch of the leader job that deletes old signals, and the steps and messages of jobs that
+// are gone.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	if !s.env.DB.HasStep(migration.Steps) {
 		return 0, false, nil
 	}
-	return store.Expire(ctx, fenced)
+	rows, more, err = store.Expire(ctx, fenced)
+	if err != nil || !s.env.DB.HasStep(migration.Workflows) {
+		return rows, more, err
+	}
+
+	messages, moreMessages, err := store.ExpireMailboxes(ctx, fenced)
+	return rows + messages, more || moreMessages, err
+}
+
+// HasWorkflows reports whether the database has what undos, messages, overlapping waits and large values need.
+func (s *Service) HasWorkflows() bool { return s.env.DB.HasStep(migration.Workflows) }
+
+// admitValue refuses a large value while older brokers may run.
+func (s *Service) admitValue(ctx context.Context, value []byte) error {
+	if len(value) <= jobinfo.LargeValueBytes {
+		return nil
+	}
+	return s.env.DB.RequireStep(ctx, migration.Workflows)
 }
 
 func errNoKey(err error) error {
 	return feature.Refuse(http.StatusServiceUnavailable, "encryption_key_missing",
-		"the value of a step or signal needs a key: %v; check --encryption-keys-file of every broker", err)
+		"the value of a step, signal or message needs a key: %v; check --encryption-keys-file of every broker", err)
 }

@@ -1,6 +1,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -29,7 +30,7 @@ var (
 	ErrLimit = feature.Refuse(http.StatusConflict, "step_limit",
 		"a job can have %d steps and waits, with %d MiB of values; store large values elsewhere, or split the job",
 		stepinfo.MaxSteps, stepinfo.MaxBytes>>20)
-	errNoTask = job.Invalid("only the jobs of tasks have steps: "+
+	errNoTask = job.Invalid("only the jobs of tasks have steps and messages: "+
 		"use the group %s of a queue APP.high, APP.normal or APP.low", taskinfo.Group)
 	errRemoved = feature.Refuse(http.StatusConflict, "message_removed",
 		"the job cannot wait, because retention, a size limit or a purge removed its message while it ran; "+
@@ -62,6 +63,21 @@ type Request struct {
 	Timeout time.Duration
 	// Detached keeps the child of a new wait running if the job is cancelled.
 	Detached bool
+	// Undo says that a new step must be undone if the job fails for good or is cancelled.
+	Undo bool
+	// Signal is the one that a new wait is for, if that has another name than the wait.
+	Signal string
+	// Topics are those of a new wait for a message.
+	Topics []string
+	// Pending names the job's waits whose outcome the handler has not got. They come after this one in the order.
+	Pending []string
+}
+
+// needsWorkflows reports whether a broker of release 0.7.0 would get the request wrong.
+func (r *Request) needsWorkflows() bool {
+	isNewKind := r.Kind == stepinfo.KindReceive || r.Kind == stepinfo.KindRetry || r.Kind == stepinfo.KindPatch
+	hasNewField := r.Undo || r.Signal != "" || len(r.Pending) > 0
+	return isNewKind || hasNewField || len(r.Value) > jobinfo.LargeValueBytes
 }
 
 // Store returns the step or wait that the job has under the name, which it creates if there is none. For a
@@ -69,7 +85,7 @@ type Request struct {
 func (s *Service) Store(ctx context.Context, holder Holder, request Request) (stepinfo.Step, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := s.admit(ctx, holder.Tenant); err != nil {
+	if err := s.admitWorker(ctx, holder.Tenant, request.needsWorkflows()); err != nil {
 		return stepinfo.Step{}, err
 	}
 
@@ -89,7 +105,7 @@ func (s *Service) Store(ctx context.Context, holder Holder, request Request) (st
 		}
 		return err
 	}
-	call := leasework.Call{StartsChild: request.Kind == stepinfo.KindRun, Write: write}
+	call := leasework.Call{StartsChild: request.Kind == stepinfo.KindRun, Bytes: len(request.Value), Write: write}
 	for !stored.Known {
 		if err := s.withLease(ctx, holder, call); err != nil {
 			return stepinfo.Step{}, err
@@ -108,12 +124,28 @@ func (s *Service) Store(ctx context.Context, holder Holder, request Request) (st
 	case !request.Kind.IsWait():
 		s.events.WithLabelValues("stored").Inc()
 	}
+	if err := s.loadBody(ctx, of, stored.Step); err != nil {
+		return stepinfo.Step{}, err
+	}
 	return s.decode(of, stored.Step)
+}
+
+// loadBody reads a large value, which the round has left out.
+func (s *Service) loadBody(ctx context.Context, of owner, row *store.Step) (err error) {
+	if row.Body != nil {
+		return nil
+	}
+	row.Body, err = store.ReadBody(ctx, s.env.DB, of.queue, of.job, row.Name)
+	if err == nil && row.Body == nil {
+		return ErrLeaseLost // the job's queue has been deleted since
+	}
+	return err
 }
 
 func (r *Request) row(holder Holder, value store.Value) *store.NewStep {
 	row := &store.NewStep{
 		Tenant: holder.Tenant, Job: holder.Key, Name: r.Name, Kind: r.Kind, Value: value, Duration: r.Duration,
+		Pending: r.Pending,
 	}
 	if r.Kind.IsWait() {
 		row.Timeout = &r.Timeout
@@ -121,7 +153,9 @@ func (r *Request) row(holder Holder, value store.Value) *store.NewStep {
 
 	switch {
 	case r.Kind == stepinfo.KindSignal:
-		row.Awaits = &r.Name
+		row.Awaits = new(cmp.Or(r.Signal, r.Name))
+	case r.Kind == stepinfo.KindReceive:
+		row.Awaits = new(store.AwaitedTopics(holder.Key, r.Topics))
 	case r.Kind == stepinfo.KindRun && r.Detached:
 		row.Awaits = new(stepinfo.DetachedPrefix + uuid.NewString())
 	case r.Kind == stepinfo.KindRun:
@@ -130,15 +164,15 @@ func (r *Request) row(holder Holder, value store.Value) *store.NewStep {
 	return row
 }
 
-// Suspend ends the job's delivery. It reports false if the named wait is over, so that the job is delivered again at
-// once, or if the job has been cancelled.
-func (s *Service) Suspend(ctx context.Context, holder Holder, wait string) (bool, error) {
+// Suspend ends the job's delivery. It reports false if one of the named waits is over, so that the job is delivered
+// again at once, or if the job has been cancelled.
+func (s *Service) Suspend(ctx context.Context, holder Holder, waits ...string) (bool, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
-	if err := s.admit(ctx, holder.Tenant); err != nil {
+	if err := s.admitWorker(ctx, holder.Tenant, len(waits) > 1); err != nil {
 		return false, err
 	}
-	if err := s.requireWaitRoom(ctx, holder, wait); err != nil {
+	if err := s.requireWaitRoom(ctx, holder, waits); err != nil {
 		return false, err
 	}
 
@@ -146,7 +180,7 @@ func (s *Service) Suspend(ctx context.Context, holder Holder, wait string) (bool
 	var remaining *time.Duration
 	write := func(tx *pg.BundleTx, held *leasework.Held) error {
 		place = held.Place
-		store.QueueSuspend(tx, held, holder.Key, wait, &remaining)
+		store.QueueSuspend(tx, held, holder.Key, waits, &remaining)
 		return nil
 	}
 	if err := s.withLease(ctx, holder, leasework.Call{Suspends: true, Write: write}); err != nil {
@@ -169,6 +203,13 @@ func (s *Service) admit(ctx context.Context, tenant uuid.UUID) error {
 		return err
 	}
 	return s.env.DB.RequireStep(ctx, migration.Steps)
+}
+
+func (s *Service) admitWorker(ctx context.Context, tenant uuid.UUID, needsWorkflows bool) error {
+	if err := s.admit(ctx, tenant); err != nil || !needsWorkflows {
+		return err
+	}
+	return s.env.DB.RequireStep(ctx, migration.Workflows)
 }
 
 func (s *Service) withLease(ctx context.Context, holder Holder, call leasework.Call) error {

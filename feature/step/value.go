@@ -1,6 +1,7 @@
 package step
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/google/uuid"
@@ -38,26 +39,52 @@ type owner struct {
 	job   uuid.UUID
 }
 
-// cipher returns that of a step's value. A wait for a signal holds the signal's stored form.
+// cipher returns that of a step's value. A wait for a signal or a message holds the stored form of that, so the name
+// is the signal's for KindSignal.
 func (s *Service) cipher(of owner, kind stepinfo.Kind, name string) *seal.Cipher {
-	if kind == stepinfo.KindSignal {
+	switch kind {
+	case stepinfo.KindSignal:
 		return s.env.Keys.Signal(of.app.Tenant, of.app.Name, name)
+	case stepinfo.KindReceive:
+		return s.messageCipher(of.queue, of.job)
+	default:
+		return s.env.Keys.Step(of.queue, of.job, name)
 	}
-	return s.env.Keys.Step(of.queue, of.job, name)
 }
 
-// decode returns the wire form of a row. After an error, that only lacks the value.
-func (s *Service) decode(of owner, row *store.Step) (stepinfo.Step, error) {
+// messageCipher is that of a step whose name no handler can use.
+func (s *Service) messageCipher(queue int64, job uuid.UUID) *seal.Cipher {
+	return s.env.Keys.Step(queue, job, "\nmessage")
+}
+
+// describe returns the wire form of a row, without its value.
+func describe(row *store.Step) stepinfo.Step {
 	step := stepinfo.Step{Name: row.Name, Kind: row.Kind, State: row.State, StartedAt: row.StartedAt.UTC()}
-	if row.EndedAt != nil {
+	if row.EndedAt != nil && row.State != stepinfo.Waiting {
 		step.EndedAt = row.EndedAt.UTC()
 	}
 	if row.Deadline != nil {
 		step.DueAt = row.Deadline.UTC()
 	}
-	if row.Kind == stepinfo.KindRun && row.Awaits != nil {
-		step.Flow = *row.Awaits
+	if row.Deadline != nil && step.EndedAt.After(step.DueAt) {
+		step.EndedAt = step.DueAt
 	}
+
+	switch {
+	case row.Awaits == nil:
+	case row.Kind == stepinfo.KindRun:
+		step.Flow = *row.Awaits
+	case row.Kind == stepinfo.KindReceive:
+		step.Topics = store.TopicsOf(*row.Awaits)
+	case *row.Awaits != row.Name:
+		step.Signal = *row.Awaits
+	}
+	return step
+}
+
+// decode returns the wire form of a row. After an error, that only lacks the value.
+func (s *Service) decode(of owner, row *store.Step) (stepinfo.Step, error) {
+	step := describe(row)
 	if len(row.Body) == 0 {
 		return step, nil
 	}
@@ -66,7 +93,7 @@ func (s *Service) decode(of owner, row *store.Step) (stepinfo.Step, error) {
 		return step, nil
 	}
 
-	text, err := segment.OpenPayload(row.Body, s.cipher(of, row.Kind, row.Name))
+	text, err := segment.OpenPayload(row.Body, s.cipher(of, row.Kind, cmp.Or(step.Signal, step.Name)))
 	if err != nil {
 		return step, errNoKey(err)
 	}

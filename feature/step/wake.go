@@ -23,6 +23,8 @@ type waking struct {
 	queues []string
 	// find adds the statements that select the jobs.
 	find func(batch *pgx.Batch)
+	// record, unless it is nil, runs statements that depend on their results.
+	record func(ctx context.Context, tx pg.Tx) error
 	// found returns their idempotency keys by the row ID of their queue. It may add statements to the commit.
 	found func(tx *pg.BundleTx) map[int64][]uuid.UUID
 }
@@ -30,6 +32,7 @@ type waking struct {
 // wake needs a context that is bound to a history.
 func (s *Service) wake(ctx context.Context, w waking) error {
 	var locked []store.Locked
+	var jobs map[int64][]uuid.UUID
 	var woken []int64
 	err := s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) error {
 		batch := &pgx.Batch{}
@@ -39,7 +42,13 @@ func (s *Service) wake(ctx context.Context, w waking) error {
 			return err
 		}
 
-		jobs := w.found(tx)
+		if w.record != nil {
+			if err := w.record(ctx, tx.Tx()); err != nil {
+				return err
+			}
+		}
+
+		jobs = w.found(tx)
 		woken = make([]int64, len(locked))
 		for i, queue := range locked {
 			if len(jobs[queue.Queue]) > 0 {
@@ -53,6 +62,9 @@ func (s *Service) wake(ctx context.Context, w waking) error {
 	}
 
 	for i, count := range woken {
+		for _, key := range jobs[locked[i].Queue] {
+			s.watches.Notify(key)
+		}
 		if count == 0 {
 			continue
 		}

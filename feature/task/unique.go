@@ -87,20 +87,25 @@ func (u *submission) admit(ctx context.Context) error {
 		return job.Invalid("queue must be APP.high, APP.normal or APP.low")
 	case task == "":
 		return job.Invalid("headers must name the task in %s", taskinfo.TaskHeader)
-	case u.Value == "" || len(u.Value) > taskinfo.MaxUniqueBytes:
-		return job.Invalid("unique must have 1 to %d bytes", taskinfo.MaxUniqueBytes)
 	case u.Delay > 0 && len(u.Message.Payload) > timer.MaxPayloadBytes:
 		return feature.TooLarge("payload", timer.MaxPayloadBytes)
 	}
 
-	// Digests are stored, so this must not change.
-	digest := sha256.Sum256(fmt.Appendf(nil, "%d %d %s%s%s", len(app), len(task), app, task, u.Value))
-	u.digest = digest[:]
+	if err := checkUnique(u.Value); err != nil {
+		return err
+	}
+	u.digest = digestOf(app, task, u.Value)
 
 	if err := grant.Require(ctx, grant.ToProduce(u.Message.Queue)); err != nil {
 		return err
 	}
 	return u.route(ctx)
+}
+
+// digestOf must not change, because digests are stored.
+func digestOf(app, task, value string) []byte {
+	digest := sha256.Sum256(fmt.Appendf(nil, "%d %d %s%s%s", len(app), len(task), app, task, value))
+	return digest[:]
 }
 
 // route finds the partition of a key, so that the job can be named without storing its key, which may be secret.
@@ -141,7 +146,7 @@ func (u *submission) attempt(ctx context.Context) (_ store.Holder, err error) {
 		}
 	}
 
-	unfinished, err := u.unfinished(ctx)
+	unfinished, err := u.unfinished(ctx, u.Tenant, u.held)
 	if err != nil {
 		return store.Holder{}, err
 	}
@@ -154,10 +159,11 @@ func (u *submission) attempt(ctx context.Context) (_ store.Holder, err error) {
 	return u.push(ctx)
 }
 
-func (u *submission) unfinished(ctx context.Context) (holders []store.Holder, _ error) {
-	for _, holder := range u.held.Jobs {
-		unfinished, err := u.jobs.Unfinished(ctx, job.Name{
-			Tenant: u.Tenant, Queue: holder.Queue, Group: taskinfo.Group, Partition: holder.Partition,
+// unfinished returns those of a value's jobs that can still run, newest first.
+func (s *Service) unfinished(ctx context.Context, tenant uuid.UUID, of store.Value) (holders []store.Holder, _ error) {
+	for _, holder := range of.Jobs {
+		unfinished, err := s.jobs.Unfinished(ctx, job.Name{
+			Tenant: tenant, Queue: holder.Queue, Group: taskinfo.Group, Partition: holder.Partition,
 			TransactionID: &holder.TransactionID, MessageID: holder.MessageID,
 		})
 		if err != nil {

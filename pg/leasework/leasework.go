@@ -34,6 +34,8 @@ type Call struct {
 	Suspends bool
 	// StartsChild says that Write begins a wait for a flow. The group's cancellations then look for such waits.
 	StartsChild bool
+	// Bytes is the size of the value that Write stores.
+	Bytes int
 	// Write queues statements for the commit. It runs under the group's lock, once for each attempt of the round, and
 	// must not block. An error refuses only this call, so it must precede the first statement. A statement that fails
 	// fails the whole round.

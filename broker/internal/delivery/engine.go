@@ -16,6 +16,7 @@ import (
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/lib/chans"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
@@ -74,7 +75,7 @@ type Engine struct {
 	config Config
 	// servesTasks says that a group with the name of an app's has been loaded.
 	servesTasks atomic.Bool
-	watches     settleWatches
+	watches     chans.Watchers[watchedJob]
 
 	mu     sync.Mutex // guards the rest
 	groups map[groupKey]*Group

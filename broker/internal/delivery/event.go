@@ -71,7 +71,7 @@ func (t *Tx) event(written []int64) *Event {
 	event.Partitions = written
 	event.Woken = r.openedReplays && r.jobs.Suspends
 	event.Attempts = attemptsOf(r.attempts)
-	t.group.engine.watches.notify(t.group.ID, r.history.entries)
+	t.group.engine.notifyWatches(t.group.ID, r.history.entries)
 	if r.jobs.Flows {
 		event.Settled = r.history.settled(t.group.GroupRef)
 	}

@@ -18,7 +18,8 @@ import (
 // A suspended job is a replay that is not due, so it is no open message and holds nothing. Package step stores and
 // wakes it. Rounds only check its lease, settle it, and open it again like any other replay.
 
-// leasedWriteItems lets a round take 256 calls, each of which has statements of its own and up to 64 KiB.
+// leasedWriteItems lets a round take 256 calls, each of which has statements of its own. One with a large value
+// counts as several.
 const leasedWriteItems = roundItems / 256
 
 var (
@@ -39,7 +40,8 @@ func (g *Group) WithLease(ctx context.Context, at store.Place, app string, call 
 			refusal, err = g.applyLeased(r, at, app, call)
 			return err
 		}
-		pending := &request{items: leasedWriteItems, wait: wait, apply: apply}
+		items := leasedWriteItems * (1 + call.Bytes/jobinfo.LargeValueBytes)
+		pending := &request{items: items, wait: wait, apply: apply}
 		if call.Suspends {
 			pending.partition = at.Partition
 		}

@@ -31,6 +31,8 @@ type restart struct {
 	queues []int64
 	// jobs has the idempotency key for each dead letter's ID.
 	jobs map[int64]uuid.UUID
+	// hasMessages says that the database has the tables of messages to jobs.
+	hasMessages bool
 }
 
 // checkRestart refuses a restart until the database has the tables of steps.
@@ -53,6 +55,7 @@ func (svc *Service) planRestart(
 	}
 
 	plan := &restart{queues: []int64{queue}, jobs: map[int64]uuid.UUID{}}
+	plan.hasMessages = svc.db.HasStep(migration.Workflows)
 	for _, letter := range identities {
 		_, header := takeHeader(letters[letter.ID], jobinfo.FirstIDHeader)
 		key := jobinfo.FirstID(letter.MessageID.String(), letter.TransactionID, header)
@@ -110,7 +113,10 @@ func (r *restart) forgetSteps(ctx context.Context, tx pg.Tx, letters []int64) er
 	if len(jobs) == 0 {
 		return nil
 	}
-	return store.ForgetSteps(ctx, tx, r.queues, ofJobs, jobs)
+	if err := store.ForgetSteps(ctx, tx, r.queues, ofJobs, jobs); err != nil || !r.hasMessages {
+		return err
+	}
+	return store.ForgetMessages(ctx, tx, r.queues, ofJobs, jobs)
 }
 
 // noteRestart adds a restart to the audit entry of its replay.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/storage/migration"
@@ -74,6 +75,19 @@ type Letter struct {
 	Sealed bool
 	// ProducerSub is the subject that sent it.
 	ProducerSub string
+	// ID and TransactionID are those of the message.
+	ID            uuid.UUID
+	TransactionID string
+}
+
+// FindKey returns the idempotency key of a job that has had a step or a message at this place, or else the zero UUID.
+// It needs migration.Steps.
+func FindKey(ctx context.Context, db *pg.DB, job jobinfo.Place) (uuid.UUID, error) {
+	keys, err := pg.Read(ctx, db, pgx.RowTo[uuid.UUID], sql("find_key"), job.Queue, job.Partition, job.Offset)
+	if len(keys) == 0 {
+		return uuid.Nil, err
+	}
+	return keys[0], nil
 }
 
 // ReadLetter returns nil unless the job's group has a dead letter or a replay of it.

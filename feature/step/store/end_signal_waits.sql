@@ -17,7 +17,7 @@ with waits as materialized (
   ) s
 ), ended as (
   update waggle.job_step s
-  set state = case when w.in_time then 'completed' else 'timed_out' end, ended_at = least(statement_timestamp(), s.deadline),
+  set state = case when w.in_time then 'completed' else 'timed_out' end, ended_at = statement_timestamp(),
       sealed = w.in_time and w.sealed, body = case when w.in_time then w.body else '' end,
       ordinal = greatest(s.ordinal, (select j.steps from waggle.stepped_job j where j.queue_id = w.queue_id and j.job = w.job))
   from waits w where s.ctid = w.place

@@ -1,6 +1,6 @@
 -- QueueInsert, under the group's lock: the step $3 of job $2 in queue $1. Unless it is stored, it is inserted with kind $6, a body $7
 -- that $8 says is encrypted and that has $9 bytes as text, a duration $10, a timeout $11 (null for a step) and awaits $12. The job is
--- at offset $5 of partition $4. No row is returned if it would exceed $13 steps or $14 bytes.
+-- at offset $5 of partition $4. No row is returned if it would exceed $13 steps or $14 bytes. A body of over $15 bytes is left out.
 with stored as materialized (
   select s.name, s.kind, s.state, s.sealed, s.body, s.started_at, s.ended_at, s.deadline, s.awaits
   from waggle.job_step s where s.queue_id = $1 and s.job = $2 and s.name = $3
@@ -20,4 +20,5 @@ with stored as materialized (
   from counted c
   returning s.name, s.kind, s.state, s.sealed, s.body, s.started_at, s.ended_at, s.deadline, s.awaits
 )
-select * from stored union all select * from inserted
+select name, kind, state, sealed, case when octet_length(body) <= $15::int then body end, started_at, ended_at, deadline, awaits
+from (select * from stored union all select * from inserted) s

@@ -14,7 +14,7 @@ func HasSignal(ctx context.Context, db *pg.DB, app App, name string) (bool, erro
 	return pg.ReadValue[bool](ctx, db, sql("has_signal"), app.Tenant, app.Name, name, stepinfo.SignalKept)
 }
 
-// IsWaiting reports whether a job's named wait has begun and is not over.
-func IsWaiting(ctx context.Context, db *pg.DB, queue int64, job uuid.UUID, wait string) (bool, error) {
-	return pg.ReadValue[bool](ctx, db, sql("is_waiting"), queue, job, wait)
+// AreWaiting reports whether a job's named waits have begun, and none is over.
+func AreWaiting(ctx context.Context, db *pg.DB, queue int64, job uuid.UUID, waits []string) (bool, error) {
+	return pg.ReadValue[bool](ctx, db, sql("are_waiting"), queue, job, waits)
 }

@@ -50,6 +50,12 @@ func InsertSignal(
 	return stored, err
 }
 
+// ForgetSignal deletes a signal, and reports whether there was one.
+func ForgetSignal(ctx context.Context, tx pg.Tx, app App, name string) (bool, error) {
+	tag, err := tx.Exec(ctx, sql("forget_signal"), app.Tenant, app.Name, name)
+	return tag.RowsAffected() > 0, err
+}
+
 // SignalWaits selects the waits for one signal in one queue.
 type SignalWaits struct {
 	// Queue and Signal are names.

@@ -13,6 +13,9 @@ import (
 	"waggle/pg/leasework"
 )
 
+// maxReturnedBytes bounds the body that a round returns for a step.
+const maxReturnedBytes = jobinfo.LargeValueBytes
+
 // Step is a row of waggle.job_step.
 type Step struct {
 	// Name, Kind and State are as in stepinfo.Step.
@@ -24,7 +27,7 @@ type Step struct {
 	Body   []byte
 	// StartedAt is when it began.
 	StartedAt time.Time
-	// EndedAt is nil while it waits, and Deadline for a step.
+	// EndedAt is when it took its place in the order, and says nothing while it waits. Deadline is nil for a step.
 	EndedAt, Deadline *time.Time
 	// Awaits is nil for a step or a sleep.
 	Awaits *string
@@ -44,13 +47,15 @@ type NewStep struct {
 	Timeout *time.Duration
 	// Awaits is as in Step.
 	Awaits *string
+	// Pending names waits that come after it in the order.
+	Pending []string
 }
 
 // Inserted is the result of QueueInsert.
 type Inserted struct {
 	// Known is false if the connection broke during the commit.
 	Known bool
-	// Step is what is stored under the name. It is nil if the job has reached a limit.
+	// Step is what is stored under the name. It is nil if the job has reached a limit, and lacks a large body.
 	Step *Step
 }
 
@@ -67,21 +72,40 @@ func QueueInsert(tx *pg.BundleTx, job *leasework.Held, step *NewStep, result *In
 		return err
 	}
 
+	if step.Kind == stepinfo.KindRetry && step.Value.Size > 0 {
+		tx.Queue(sql("renew_retry"), job.Queue, step.Job, step.Name, step.Timeout, step.Value.Body, step.Value.Sealed)
+	}
 	tx.Batch().Queue(sql("insert_step"), job.Queue, step.Job, step.Name, job.Partition, job.Offset, string(step.Kind),
 		step.Value.Body, step.Value.Sealed, step.Value.Size, step.Duration, step.Timeout, step.Awaits,
-		stepinfo.MaxSteps, stepinfo.MaxBytes).Query(keep)
-	if step.Timeout != nil {
-		arguments := []any{job.Queue, step.Job, step.Name, step.Tenant, job.App, stepinfo.SignalKept}
+		stepinfo.MaxSteps, stepinfo.MaxBytes, maxReturnedBytes).Query(keep)
+
+	switch {
+	case step.Kind == stepinfo.KindReceive:
+		tx.Batch().Queue(sql("take_message"), job.Queue, step.Job, step.Name, maxReturnedBytes).Query(keep)
+	case step.Timeout != nil:
+		arguments := []any{job.Queue, step.Job, step.Name, step.Tenant, job.App, stepinfo.SignalKept, maxReturnedBytes}
 		tx.Batch().Queue(sql("end_wait"), arguments...).Query(keep)
+	}
+	if len(step.Pending) > 0 {
+		tx.Queue(sql("postpone_waits"), job.Queue, step.Job, step.Pending)
 	}
 }
 
-// QueueSuspend stores a job that its round suspends. The commit sets remaining to the time until the deadline of the
-// named wait. It leaves it nil if that wait is over, and the job is then due.
-func QueueSuspend(tx *pg.BundleTx, job *leasework.Held, key uuid.UUID, wait string, remaining **time.Duration) {
+// ReadBody returns the body that QueueInsert has left out. It is nil if the step has been forgotten since.
+func ReadBody(ctx context.Context, db *pg.DB, queue int64, job uuid.UUID, name string) ([]byte, error) {
+	bodies, err := pg.Read(ctx, db, pgx.RowTo[[]byte], sql("read_body"), queue, job, name)
+	if len(bodies) == 0 {
+		return nil, err
+	}
+	return bodies[0], nil
+}
+
+// QueueSuspend stores a job that its round suspends. The commit sets remaining to the time until the first deadline of
+// the named waits. It leaves it nil if one of them is over, and the job is then due.
+func QueueSuspend(tx *pg.BundleTx, job *leasework.Held, key uuid.UUID, waits []string, remaining **time.Duration) {
 	*remaining = nil
 	s, letter := job.Suspended, &job.Suspended.Letter
-	queued := tx.Batch().Queue(sql("suspend"), job.Queue, key, wait, job.Group, job.Partition, job.Offset,
+	queued := tx.Batch().Queue(sql("suspend"), job.Queue, key, waits, job.Group, job.Partition, job.Offset,
 		job.GroupName, letter.MessageID, letter.TransactionID, letter.ProducerSub, append([]byte{}, letter.Payload...),
 		letter.Sealed, letter.PushedAt, []byte(letter.Error), s.Task, s.KeyHash, s.TransactionHash,
 		s.Attempts, s.Failures)
@@ -92,6 +116,8 @@ func QueueSuspend(tx *pg.BundleTx, job *leasework.Held, key uuid.UUID, wait stri
 type QueueStep struct {
 	// Queue is the row ID.
 	Queue int64
+	// JobBytes is the size of the values of all steps of its job.
+	JobBytes int64
 	Step
 }
 

@@ -19,6 +19,9 @@ var files embed.FS
 
 var sql = sqlfs.MustLoad(files).Text
 
+// expiryBatch bounds the rows that one statement deletes.
+const expiryBatch = 2000
+
 // Value is JSON text as it is stored.
 type Value struct {
 	// Sealed says that Body is encrypted.
@@ -51,6 +54,5 @@ func MostSignals(ctx context.Context, db *pg.DB) (int64, error) {
 
 // Expire deletes a batch of old signals, and of the steps of jobs of which nothing else is kept.
 func Expire(ctx context.Context, db sweep.Transactor) (rows int64, more bool, err error) {
-	const batch = 2000
-	return sweep.Run(ctx, db, sql("expire"), batch, stepinfo.SignalKept)
+	return sweep.Run(ctx, db, sql("expire"), expiryBatch, stepinfo.SignalKept)
 }

@@ -1,8 +1,10 @@
--- QueueSuspend, under the lock of group $4: stores job $2 of queue $1 as a replay, which is suspended while its wait $3 lasts, and
--- otherwise due. It returns the time until that wait's deadline, or null. The poller of flows follows only jobs that are marked.
+-- QueueSuspend, under the lock of group $4: stores job $2 of queue $1 as a replay, which is suspended if all its waits $3 last, and
+-- otherwise due. It returns the time until their first deadline, or null. The poller of flows follows only jobs that are marked.
 with wait as materialized (
-  select (select s.deadline from waggle.job_step s where s.queue_id = $1 and s.job = $2 and s.name = $3
-            and (s.state = 'waiting' and s.deadline > statement_timestamp()) is true) as deadline
+  select case when count(*) = cardinality($3::text[]) then min(s.deadline) end as deadline
+  from unnest($3::text[]) as i (name)
+  cross join lateral (select s.* from waggle.job_step s where s.queue_id = $1 and s.job = $2 and s.name = i.name limit 1) s
+  where s.state = 'waiting' and s.ended_at is null and s.deadline > statement_timestamp()
 ), stored as (
   insert into waggle.replay (queue_id, job, partition_id, record_offset, group_name, message_id, transaction_id, producer_sub, payload,
                              sealed, pushed_at, error, retry_count, task, key_hash, transaction_hash, attempts, failures, expiries,

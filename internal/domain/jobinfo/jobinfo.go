@@ -11,7 +11,10 @@ import (
 // Limits of a job's history.
 const (
 	// MaxResultBytes is the size limit of a result's JSON text.
-	MaxResultBytes = 64 << 10
+	MaxResultBytes = 4 << 20
+	// LargeValueBytes is the size above which a result, a step, a signal or a message needs migration 35, and is loaded
+	// only by those who ask for it.
+	LargeValueBytes = 64 << 10
 	// MaxProgressBytes is the size limit of a progress value's JSON text.
 	MaxProgressBytes = 4 << 10
 	// MaxAttempts is how many of its latest attempts a status lists.

@@ -16,11 +16,15 @@ const (
 	// MaxSteps limits the steps and waits of one job.
 	MaxSteps = 1000
 	// MaxBytes limits their values together.
-	MaxBytes = 4 << 20
+	MaxBytes = 32 << 20
 	// MaxOutcomeBytes limits the results and errors in a FlowOutcome.
-	MaxOutcomeBytes = 1 << 20
+	MaxOutcomeBytes = 16 << 20
 	// MaxWait is the longest sleep or wait.
 	MaxWait = 90 * 24 * time.Hour
+	// MaxWatch is how long one request can wait for a wait to be over.
+	MaxWatch = 10 * time.Second
+	// MaxRetryBytes limits the value of KindRetry.
+	MaxRetryBytes = 8 << 10
 	// SignalKept is how long a signal reaches new waits.
 	SignalKept = 7 * 24 * time.Hour
 )
@@ -38,15 +42,27 @@ const (
 	KindRun    Kind = "run"
 )
 
+// The kinds that need migration 35.
+const (
+	// KindReceive is a wait for a Message.
+	KindReceive Kind = "receive"
+	// KindRetry is the pause before a step is repeated. It is no outcome, and its value is a Retry.
+	KindRetry Kind = "retry"
+	// KindPatch says whether the job takes a changed path. It is no outcome.
+	KindPatch Kind = "patch"
+	// KindUndo is the undoing of the step with the same name. Only a status has it.
+	KindUndo Kind = "undo"
+)
+
 // IsWait reports whether the kind has a deadline, and can suspend its job.
 func (k Kind) IsWait() bool {
-	return k != KindStep && k != KindError
+	return k == KindSleep || k == KindSignal || k == KindRun || k == KindReceive || k == KindRetry
 }
 
 // State is where a step or a wait stands. Only Waiting can change.
 type State string
 
-// The states. A sleep that is over is Completed. Only KindError is Failed.
+// The states. A sleep that is over is Completed. Only KindError and KindUndo can be Failed.
 const (
 	Completed State = "completed"
 	Failed    State = "failed"
@@ -56,13 +72,14 @@ const (
 
 // Step is a stored step or wait, in the form of the HTTP API.
 type Step struct {
-	// Name is unique within its job. For KindSignal it is the signal's.
+	// Name is unique within its job. For KindSignal it is the signal's, unless Signal is set.
 	Name string `json:"name"`
 	// Kind says what it is.
 	Kind Kind `json:"kind"`
 	// State says where it stands.
 	State State `json:"state"`
-	// Value is the result of a step, a Failure, the value of a signal or a FlowOutcome. Otherwise it is null.
+	// Value is the result of a step, a Failure, a Retry, a Message, a FlowOutcome, or the value of a signal or patch.
+	// Otherwise it is null.
 	Value json.RawMessage `json:"value"`
 	// ValueOmitted says that a status has left out a value that is large or cannot be decrypted.
 	ValueOmitted bool `json:"valueOmitted,omitempty"`
@@ -74,6 +91,38 @@ type Step struct {
 	DueAt time.Time `json:"dueAt,omitzero"`
 	// Flow is the ID under which the child of KindRun is submitted.
 	Flow string `json:"flow,omitempty"`
+	// Signal is the one that KindSignal waits for, if that has another name than the wait.
+	Signal string `json:"signal,omitempty"`
+	// Topics are those of KindReceive.
+	Topics []string `json:"topics,omitempty"`
+}
+
+// Waits says where some waits of a running job stand.
+type Waits struct {
+	// Over names those that may have an outcome, oldest first.
+	Over []string `json:"over"`
+	// Started names those of KindRun whose flow has been submitted.
+	Started []string `json:"started"`
+}
+
+// Undoing is what a worker needs to undo a job.
+type Undoing struct {
+	// Steps are the job's steps and waits, in order.
+	Steps []Step `json:"steps"`
+	// Undos names the steps that are still to be undone, latest first.
+	Undos []string `json:"undos"`
+	// Cancelled says that the job has been cancelled. Otherwise it has failed.
+	Cancelled bool `json:"cancelled"`
+}
+
+// Retry is the value of KindRetry.
+type Retry struct {
+	// Type and Message describe the step's last error, as in a Failure.
+	Type    string `json:"type"`
+	Message string `json:"message"`
+	// Attempt is that of the job, and Count says how often the step has failed in it.
+	Attempt int `json:"attempt"`
+	Count   int `json:"count"`
 }
 
 // Failure is the part of the value of KindError that all SDKs write. Each adds what it needs to rebuild the error.
@@ -119,10 +168,12 @@ type JobOutcome struct {
 }
 
 // CheckName refuses an invalid name of a step, a wait or a signal. The error begins with the field.
-func CheckName(field, name string) error {
-	isText := utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
-	if name == "" || len(name) > MaxNameBytes || !isText {
-		return fmt.Errorf("%s must have 1 to %d bytes, without control characters", field, MaxNameBytes)
+func CheckName(field, name string) error { return checkText(field, name, MaxNameBytes) }
+
+func checkText(field, text string, maxBytes int) error {
+	isText := utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
+	if text == "" || len(text) > maxBytes || !isText {
+		return fmt.Errorf("%s must have 1 to %d bytes, without control characters", field, maxBytes)
 	}
 	return nil
 }

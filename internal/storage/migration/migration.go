@@ -45,4 +45,6 @@ const (
 	DeclaredSchedules = 33
 	// ChildCancellations creates waggle.child_cancellation.
 	ChildCancellations = 34
+	// Workflows adds the messages to jobs, the undoing of steps, overlapping waits and large values.
+	Workflows = 35
 )

@@ -63,6 +63,6 @@ func newSteps(env feature.Env) *step.Service {
 	const quota = 1_000_000
 	env.Registerer = prometheus.NewRegistry()
 	timers := timer.New(env, quota)
-	flows := flow.New(env, job.New(env, timers), timers)
-	return step.New(env, flows, step.Quotas{SuspendedJobs: quota, Signals: quota})
+	jobs := job.New(env, timers)
+	return step.New(env, jobs, flow.New(env, jobs, timers), step.Quotas{SuspendedJobs: quota, Signals: quota})
 }

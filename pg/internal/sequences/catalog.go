@@ -46,6 +46,8 @@ var catalog = []sequence{
 		indexed("replayed_job", "queue_id"),
 		indexed("stepped_job", "queue_id"),
 		indexed("job_step", "queue_id"),
+		indexed("job_mailbox", "queue_id"),
+		indexed("job_message", "queue_id"),
 		indexed("task", "queue_id"),
 		indexed("task_worker", "queue_id"),
 		indexed("task_metric", "queue_id"),

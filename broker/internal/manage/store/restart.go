@@ -35,3 +35,9 @@ func ForgetSteps(ctx context.Context, tx pg.Tx, queues, letters []int64, jobs []
 	_, err := tx.Exec(ctx, sql("forget_steps"), queues, letters, jobs)
 	return err
 }
+
+// ForgetMessages follows ForgetSteps, and does the same for the messages to those jobs. It needs migration.Workflows.
+func ForgetMessages(ctx context.Context, tx pg.Tx, queues, letters []int64, jobs []uuid.UUID) error {
+	_, err := tx.Exec(ctx, sql("forget_messages"), queues, letters, jobs)
+	return err
+}

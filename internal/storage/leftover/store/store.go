@@ -70,6 +70,7 @@ var additions = []addition{
 	{migration.ReplayedJobs, "", []string{"replayed_job"}},
 	{migration.Steps, "consumer_group.suspends", []string{"stepped_job", "job_step", "signal"}},
 	{migration.ChildCancellations, "", []string{"child_cancellation"}},
+	{migration.Workflows, "consumer_group.undoes", []string{"job_mailbox", "job_message"}},
 }
 
 // FindNewer returns the tables of a migration that is not applied, if they have had rows of another log.
