@@ -12,7 +12,7 @@ from apps import chores
 from scripted import Server
 from tasks_support import ROOT, WAIT, python, until
 
-from waggle import Client, Message
+from waggle import Client, JobCancelledError, Message
 from waggle._tasks.command import _import_app, main
 from waggle._tasks.processes import _Child
 from waggle._testing.handler import as_popped
@@ -111,6 +111,20 @@ async def test_the_parent_knows_of_a_commit_before_it_ends_the_lease(monkeypatch
             await running
 
     assert (job._settlement.pending, job._settlement.settled) == (0, False)
+
+
+def test_a_cancellation_that_overtakes_its_job_reaches_only_that_job():
+    def job_of(task):
+        message = as_popped("chores.normal", Message({}, headers={"waggle-task": task}), attempt=1)
+        return make_job(Options("chores.normal", print), "lease", "tasks", message)
+
+    with contextlib.closing(_Child()) as child:
+        child._answers.send(("cancel", 1, JobCancelledError("the job was cancelled")))
+        child.load(partial(_import_app, "apps.chores:app"), threading.Event())
+        jobs = [job_of("is_cancelled") for _ in range(3)]
+        for job in jobs:
+            child.run(job)
+    assert [job._reports.result for job in jobs] == ["false", "true", "false"]
 
 
 def test_the_shop_example_is_short_and_runs(urls, capfd):

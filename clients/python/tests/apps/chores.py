@@ -25,6 +25,10 @@ def fork():
     return "original"
 
 
+def is_cancelled():
+    return current_job().cancelled.wait(0.2)
+
+
 def hang():
     time.sleep(3600)
 
@@ -67,7 +71,8 @@ def relay(remaining):
 
 
 def define(app):
-    tasks = {each.__name__: app.task(backoff=0)(each) for each in (pid, fork, hold, echo, tick, stumble, relay)}
+    functions = (pid, fork, is_cancelled, hold, echo, tick, stumble, relay)
+    tasks = {each.__name__: app.task(backoff=0)(each) for each in functions}
     return SimpleNamespace(**tasks, hang=app.task(timeout=0.05, retries=0)(hang))
 
 

@@ -4,7 +4,9 @@ The parent sends a Loader, and the child responds with "ready" or "failed". Each
 number of "progress", "settlement", "cancelled", "wait" and "waited". The parent responds to "wait" with "answer". It
 may send "cancel" during a job, and "brokers" and "exit" between jobs.
 
-The parent never writes to a second pipe, the lifeline. It closes when the parent ends, in whatever way.
+"answer" and "cancel" have a pipe of their own, which a thread reads. So a job wakes only the main thread.
+
+The parent never writes to a third pipe, the lifeline. It closes when the parent ends, in whatever way.
 """
 
 import asyncio
@@ -14,7 +16,6 @@ import dataclasses
 import fcntl
 import itertools
 import os
-import queue
 import resource
 import signal
 import sys
@@ -27,7 +28,7 @@ from .._json import loads
 from .._reports import Reports
 from .._signals import ignore_signal
 from .._steps.job import TaskJob
-from .._threads import new_queue, unpatched
+from .._threads import unpatched
 from .._waits import Loan, set_process_listener
 from .._worker.job import Job, JobCancelledError
 from .._worker.outcome import HandBack, LoggedFailure
@@ -43,10 +44,11 @@ _STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
 
 def main() -> None:
-    """Serve the parent, whose channel and lifeline are the first two arguments."""
-    descriptor, lifeline = map(int, sys.argv[1:3])
+    """Serve the parent, whose channel, pipe for answers and lifeline are the first three arguments."""
+    descriptor, answers, lifeline = map(int, sys.argv[1:4])
     del sys.argv[1:]
     os.set_inheritable(descriptor, False)
+    os.set_inheritable(answers, False)
     os.set_inheritable(lifeline, False)
     _end_with_parent(lifeline)
     _leave_signals_to_parent()
@@ -61,7 +63,7 @@ def main() -> None:
         raise
 
     configure_logging()
-    _Server(Channel(channel), apps_by_queue(apps)).serve()
+    _Server(Channel(channel), Channel(Connection(answers)), apps_by_queue(apps)).serve()
 
 
 def _end_with_parent(lifeline: int) -> None:
@@ -112,12 +114,12 @@ class _Memory:
 class _Server:
     """Runs the parent's jobs. It is also the Listener of their reports."""
 
-    def __init__(self, channel: Channel, apps: dict[str, App]) -> None:
+    def __init__(self, channel: Channel, answers: Channel, apps: dict[str, App]) -> None:
+        self._answers = answers
         self._channel = channel
         self._apps = apps
         self._pid = os.getpid()
         self._memory = _Memory()
-        self._jobs: queue.SimpleQueue[Job[Any] | None] = new_queue()
         # Guards writes to the channel: a handler may report progress from several threads.
         self._sending = threading.Lock()
         self._loop = asyncio.new_event_loop()
@@ -127,13 +129,17 @@ class _Server:
         self._loan_numbers = itertools.count()
         # The latest job from the parent.
         self._job: Job[Any] | None = None
+        # Guards what follows, and changes of the job. A cancellation names a job's number, and may arrive before it.
+        self._receiving = threading.Lock()
+        self._job_number = -1
+        self._cancellations: dict[int, WaggleError] = {}
 
     def serve(self) -> None:
-        threading.Thread(target=self._read, name="waggle-parent", daemon=True).start()
+        threading.Thread(target=self._read_answers, name="waggle-parent", daemon=True).start()
         set_process_listener(self._report_wait)
         self._send("ready")
         with contextlib.closing(self._loop):
-            while job := self._jobs.get():
+            while job := self._next_job():
                 verdict = contextvars.copy_context().run(self._run, job)
                 if os.getpid() != self._pid:  # The handler has forked. A second "done" would settle the next job.
                     os._exit(0 if verdict is None else 1)
@@ -182,28 +188,44 @@ class _Server:
         with self._sending:
             self._channel.send(message)
 
-    def _read(self) -> None:
-        try:
+    def _next_job(self) -> Job[Any] | None:
+        """Return None if the child must exit."""
+        with contextlib.suppress(EOFError, OSError):  # The parent has ended.
             while True:
                 match self._channel.receive():
                     case ("job", fields, is_object):
-                        data = loads(fields["bytes"]) if is_object else fields["bytes"]
-                        self._job = TaskJob(**fields, data=data, _reports=Reports(listener=self))
-                        self._job._settlement.on_change = partial(self._report_settlement, self._job)
-                        self._jobs.put(self._job)
+                        return self._accept(fields, is_object)
                     case ("brokers", known):
                         for app in self._apps.values():
                             app._connection.inherit(known)
+                    case ("exit",):
+                        break
+        return None
+
+    def _accept(self, fields: dict[str, Any], is_object: bool) -> Job[Any]:
+        data = loads(fields["bytes"]) if is_object else fields["bytes"]
+        job = TaskJob(**fields, data=data, _reports=Reports(listener=self))
+        job._settlement.on_change = partial(self._report_settlement, job)
+        with self._receiving:
+            self._job = job
+            self._job_number += 1
+            self._apply_cancellation()
+        return job
+
+    def _read_answers(self) -> None:
+        with contextlib.suppress(EOFError, OSError):  # The parent has ended.
+            while True:
+                match self._answers.receive():
                     case ("answer", number, deadlock):
                         self._answer(number, deadlock)
-                    case ("cancel", reason) if self._job is not None:
-                        self._cancel(self._job, reason)
-                    case ("exit",):
-                        return
-        except EOFError, OSError:  # The parent has ended.
-            return
-        finally:
-            self._jobs.put(None)
+                    case ("cancel", number, reason):
+                        with self._receiving:
+                            self._cancellations = {number: reason}
+                            self._apply_cancellation()
+
+    def _apply_cancellation(self) -> None:
+        if self._job is not None and self._job_number in self._cancellations:
+            self._cancel(self._job, self._cancellations[self._job_number])
 
     def _cancel(self, job: Job[Any], reason: WaggleError) -> None:
         if job.cancel_reason is not None:

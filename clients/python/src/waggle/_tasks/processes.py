@@ -54,7 +54,7 @@ _RESTART_ATTEMPTS = 10
 # The child parses `data` again, because pickle cannot nest as deeply as JSON.
 _LOCAL_FIELDS = ("data", "cancelled", "cancel_reason", "_settlement", "_reports")
 _SENT_FIELDS = [field.name for field in dataclasses.fields(Job) if field.name not in _LOCAL_FIELDS]
-_BOOTSTRAP = "import sys; sys.path[:] = sys.argv[3:]; from waggle._tasks.child import main; main()"
+_BOOTSTRAP = "import sys; sys.path[:] = sys.argv[4:]; from waggle._tasks.child import main; main()"
 
 _logger = logging.getLogger("waggle")
 
@@ -266,12 +266,14 @@ class _Child:
         own_end, channel = multiprocessing.Pipe()
         self._channel = Channel(own_end)
         lifeline, self._lifeline = multiprocessing.Pipe(duplex=False)
-        with channel, lifeline:
+        answers, own_answers = multiprocessing.Pipe(duplex=False)
+        self._answers = Channel(own_answers)
+        with channel, answers, lifeline:
             # gevent creates sockets that do not block.
             os.set_blocking(own_end.fileno(), True)
             os.set_blocking(channel.fileno(), True)
 
-            descriptors = [channel.fileno(), lifeline.fileno()]
+            descriptors = [channel.fileno(), answers.fileno(), lifeline.fileno()]
             flags = subprocess._args_from_interpreter_flags()  # type: ignore[attr-defined]  # as multiprocessing does
             self._process: subprocess.Popen[bytes] = subprocess_module().Popen(
                 [sys.executable, *flags, "-u", "-c", _BOOTSTRAP, *map(str, descriptors), *sys.path],
@@ -338,6 +340,7 @@ class _Child:
     def close(self) -> None:
         self.kill()
         self._channel.close()
+        self._answers.close()
         self._lifeline.close()
 
     def _follow(self, job: Job[Any], on_wait: WaitListener) -> Exception | None:
@@ -353,7 +356,7 @@ class _Child:
                     job._settlement = settlement
                 case ("wait", number, awaited):
                     loans[number] = Loan(awaited)
-                    self._channel.send(("answer", number, _ask(on_wait, loans[number])))
+                    self._answers.send(("answer", number, _ask(on_wait, loans[number])))
                 case ("waited", number):
                     loans.pop(number).end()
                 case ("done", verdict, result, resident_bytes):
@@ -368,7 +371,7 @@ class _Child:
 
             if kill_at is None and job.cancelled.is_set():
                 kill_at = time.monotonic() + _KILL_AFTER
-                self._channel.send(("cancel", job.cancel_reason))
+                self._answers.send(("cancel", self.jobs, job.cancel_reason))
 
         self.loss = ChildProcessError(self.kill())
         return LoggedFailure(str(self.loss))
