@@ -15,6 +15,7 @@ def test_a_sender_loads_no_worker_and_no_steps(urls, name):
     loaded = set(run_python(urls[0], "-c", SENDER, name).split())
     assert "waggle._producer" in loaded
     assert loaded.isdisjoint({"waggle._worker.engine", "waggle._steps.run", "waggle._tasks.flow", "waggle._kv"})
+    assert loaded.isdisjoint({"opentelemetry.trace", "encodings.idna"})
 
 
 def test_a_child_loads_no_worker():

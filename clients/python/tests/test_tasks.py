@@ -200,7 +200,7 @@ def test_a_trace_continues_into_the_handler(app, monkeypatch):
     provider = TracerProvider(shutdown_on_exit=False)
     provider.add_span_processor(SimpleSpanProcessor(exporter))
     tracer = provider.get_tracer("test")
-    monkeypatch.setattr("waggle._tasks.tracing._tracer", tracer)
+    monkeypatch.setattr("waggle._tasks.tracing._tracer", lambda: tracer)
 
     @app.task(retries=0)
     async def traced():

@@ -25,7 +25,7 @@ def spans(monkeypatch):
     exporter = InMemorySpanExporter()
     provider = sdk.TracerProvider(shutdown_on_exit=False)
     provider.add_span_processor(SimpleSpanProcessor(exporter))
-    monkeypatch.setattr("waggle._tasks.tracing._tracer", provider.get_tracer("test"))
+    monkeypatch.setattr("waggle._tasks.tracing._tracer", lambda: provider.get_tracer("test"))
     return lambda operation: [span for span in exporter.get_finished_spans() if span.name.startswith(operation)]
 
 

@@ -9,8 +9,8 @@ The pop's timeout parameter stays short, and the long one is in a header.
 
 import asyncio
 import math
+import os
 import re
-import secrets
 import time
 
 from ._broker import Broker
@@ -80,7 +80,7 @@ class LongPolls:
         """Make one attempt as Broker.send does, with the wait added to `limit`."""
         began = time.monotonic()
         wait = self._limit.wait
-        exchange.headers["waggle-wait-id"] = secrets.token_hex(16)
+        exchange.headers["waggle-wait-id"] = os.urandom(16).hex()
         exchange.headers["waggle-wait-timeout"] = str(round(wait * 1000))
 
         should_end = asyncio.Event()

@@ -1,7 +1,7 @@
 """Finds out whether a key-value write or a transaction was applied, although its response was lost."""
 
 import contextlib
-import secrets
+import os
 import time
 
 from ._exchange import Exchange, Response
@@ -17,7 +17,7 @@ class Receipt:
     """The ID of one attempt, under which a broker stores its response."""
 
     def __init__(self) -> None:
-        self._headers = {"waggle-request-id": secrets.token_hex(16)}
+        self._headers = {"waggle-request-id": os.urandom(16).hex()}
         # The monotonic clock may stand still while the machine sleeps, and the other may be set back.
         self._began = time.monotonic()
         self._began_by_wall = time.time()

@@ -22,7 +22,7 @@ def has_own_handlers() -> bool:
 
 
 def raise_if_from_handler(error: BaseException) -> None:
-    """Raise a caught error again if it comes from a signal handler, whose arguments are a number and the frame before."""
+    """Raise a caught error again if it comes from a signal handler, which gets the frame that it interrupts."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     for interrupted, frame in pairwise(frames):
         names, rest, _, values = inspect.getargvalues(frame)

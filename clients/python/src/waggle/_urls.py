@@ -57,7 +57,9 @@ def _parse_url(text: str, alias: str | None) -> Address:
     if parts.scheme not in _DEFAULT_PORTS or not parts.hostname or parts.port == 0 or "@" in parts.path:
         raise ValueError
 
-    host = parts.hostname.encode("idna").decode()
+    host = parts.hostname
+    if not host.isascii() or not all(0 < len(label) < 64 for label in host.split(".")):  # The codec's import is slow.
+        host = host.encode("idna").decode()
     if re.fullmatch(r"(\d+\.){3}\d+", host):
         ipaddress.IPv4Address(host)
 

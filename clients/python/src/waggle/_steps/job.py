@@ -8,10 +8,10 @@ from .._duration import Duration
 from .._tasks.api import Row
 from .._worker.job import Job
 from . import values
-from .child import Child
 from .rules import HandlerEnded
 lazy from .._tasks.flow import Flow
 lazy from .._tasks.task import FlowJob
+lazy from .child import Child
 lazy from .run import Steps
 
 

@@ -1,11 +1,11 @@
 """The worker command."""
 
-import argparse
 import importlib
 import logging
 import os
 import sys
 from functools import partial
+lazy import argparse
 
 from ..errors import InvalidRequestError, WaggleError
 from .app import App

@@ -4,9 +4,15 @@ The attributes are those of https://opentelemetry.io/docs/specs/semconv/messagin
 """
 
 import contextlib
+import os
+import sys
 from collections.abc import Iterator
 from contextvars import ContextVar
+from functools import cache
+from importlib.util import find_spec
 from typing import Any
+
+lazy from opentelemetry import context, propagate, trace
 
 from .._worker.job import Job
 from .connection import Connection
@@ -15,13 +21,7 @@ from .options import FLOW_HEADER, TASK_HEADER
 lazy from .ending import failure_of
 lazy from .stack import type_name
 
-try:
-    from opentelemetry import context, propagate, trace
-except ImportError:
-    IS_INSTALLED = False
-else:
-    IS_INSTALLED = True
-    _tracer = trace.get_tracer("waggle")  # It follows a provider that is set later.
+IS_INSTALLED = find_spec("opentelemetry") is not None and find_spec("opentelemetry.trace") is not None
 
 _OWN_HEADERS = frozenset({TASK_HEADER, FLOW_HEADER})
 _NO_SPAN = contextlib.nullcontext()
@@ -30,11 +30,29 @@ _NO_SPAN = contextlib.nullcontext()
 _send_span: ContextVar[trace.Span | None] = ContextVar("waggle.tasks.send_span", default=None)
 
 
-@contextlib.contextmanager
-def trace_send(connection: Connection, send: Send) -> Iterator[None]:
+@cache
+def _tracer() -> trace.Tracer:
+    return trace.get_tracer("waggle")  # It follows a provider that is set later.
+
+
+def _is_loaded() -> bool:
+    """Report whether there can be a provider, a span or baggage. The API's import is slow, and is avoided otherwise."""
+    return "opentelemetry.context" in sys.modules
+
+
+if IS_INSTALLED and "OTEL_PYTHON_TRACER_PROVIDER" in os.environ:
+    _tracer()  # This loads the provider.
+
+
+def trace_send(connection: Connection, send: Send) -> contextlib.AbstractContextManager[None]:
     """Send in a producer span, which the job's headers name."""
+    return _producer_span(connection, send) if _is_loaded() else _NO_SPAN
+
+
+@contextlib.contextmanager
+def _producer_span(connection: Connection, send: Send) -> Iterator[None]:
     attributes = _attributes(connection, "send", send.queue)
-    span = _tracer.start_span(f"send {send.task}", kind=trace.SpanKind.PRODUCER, attributes=attributes)
+    span = _tracer().start_span(f"send {send.task}", kind=trace.SpanKind.PRODUCER, attributes=attributes)
 
     token = _send_span.set(span)
     try:
@@ -62,7 +80,7 @@ def trace_handler(connection: Connection, job: Job[Any]) -> contextlib.AbstractC
     """Run the handler in a consumer span, with the sender's baggage."""
     # The API is often installed only as another library's dependency. Its get_tracer_provider would then read the
     # environment for every job. If this variable is renamed, each job gets a span that does nothing.
-    has_no_provider = getattr(trace, "_TRACER_PROVIDER", True) is None
+    has_no_provider = not _is_loaded() or getattr(trace, "_TRACER_PROVIDER", True) is None
     if has_no_provider and _OWN_HEADERS.issuperset(job.headers):
         return _NO_SPAN
     return _consumer_span(connection, job)
@@ -108,7 +126,7 @@ def _start_consumer_span(
     sender = trace.get_current_span(parent).get_span_context()
     links = [trace.Link(sender)] if sender.is_valid else []
     name = f"process {job.headers[TASK_HEADER]}"
-    return _tracer.start_span(name, parent, trace.SpanKind.CONSUMER, attributes, links, began_ns)
+    return _tracer().start_span(name, parent, trace.SpanKind.CONSUMER, attributes, links, began_ns)
 
 
 def _record_failure(span: trace.Span, error: BaseException) -> None:
