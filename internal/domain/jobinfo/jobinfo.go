@@ -109,6 +109,8 @@ type Standing struct {
 	Failures int
 	// Cancelling says that the job is leased and has been cancelled.
 	Cancelling bool
+	// Undoing says that the job has failed or has been cancelled, and that its steps are being undone.
+	Undoing bool
 	// Lease holds a Leased job.
 	Lease [16]byte
 	// Started is when a Leased job was delivered. It is zero for a redelivery in a group without history.
