@@ -22,7 +22,7 @@ const (
 	JobRetryWait  JobState = "retry_wait"
 	JobLeased     JobState = "leased"
 	JobCancelling JobState = "cancelling"
-	// JobSuspended is the state of a task's job that sleeps, or waits for a signal or a child.
+	// JobSuspended is the state of a task's job that sleeps, or waits for a signal, a message or a child.
 	JobSuspended JobState = "suspended"
 )
 
@@ -68,6 +68,8 @@ type JobStatus struct {
 	Reason string `json:"reason,omitempty"`
 	// Result is JSON null unless the job was settled with one.
 	Result json.RawMessage `json:"result"`
+	// ResultOmitted says that Result is null because it exceeds 64 KiB. AwaitJobStatus and JobHandle.Wait return it.
+	ResultOmitted bool `json:"resultOmitted,omitempty"`
 	// Progress is the last that a handler reported, or JSON null.
 	Progress json.RawMessage `json:"progress"`
 	// Attempts are the last 100 that have ended, oldest first.
@@ -80,6 +82,8 @@ type JobStatus struct {
 	Attempt int `json:"attempt,omitempty"`
 	// Cancelling says that a leased job has been cancelled.
 	Cancelling bool `json:"cancelling,omitempty"`
+	// Undoing says that a task's job has failed or been cancelled, and ends when its steps have been undone.
+	Undoing bool `json:"undoing,omitempty"`
 	// DueAt is the end of the delay, the lease or the retry delay, the deadline of a suspended job, or zero.
 	DueAt time.Time `json:"dueAt,omitzero"`
 	// LastError is from the last negative ack of an open job, the timer of a delayed one, or the dead letter.
@@ -88,7 +92,7 @@ type JobStatus struct {
 	DeadLetterID string `json:"deadLetterId,omitempty"`
 	// Details is set only by DescribeJob, for the job of a task whose message or dead letter is kept.
 	Details *JobDetails `json:"details,omitempty"`
-	// Steps are set only by DescribeJob, without values over 4 KiB. A suspended job waits for the last that is waiting.
+	// Steps are set only by DescribeJob, without values over 4 KiB.
 	Steps []JobStep `json:"steps,omitempty"`
 }
 
@@ -108,13 +112,14 @@ type JobAttempt struct {
 
 // JobStatus returns a job's status now. The error matches ErrNotFound if the job or its group does not exist.
 func (c *Client) JobStatus(ctx context.Context, job JobRef) (*JobStatus, error) {
-	return c.AwaitJobStatus(ctx, job, 0)
+	return c.readJobStatus(ctx, job, 0, url.Values{})
 }
 
 // AwaitJobStatus is JobStatus as one long poll of at most 5 minutes. It returns when the state is final, at the
-// timeout, or when the broker stops. JobHandle.Wait repeats it.
+// timeout, or when the broker stops. JobHandle.Wait repeats it. It includes a large result, also with a timeout of 0.
 func (c *Client) AwaitJobStatus(ctx context.Context, job JobRef, timeout time.Duration) (*JobStatus, error) {
-	return c.readJobStatus(ctx, job, timeout, url.Values{})
+	query := url.Values{"wait": {"true"}, "timeout": {strconv.FormatInt(max(timeout, 0).Milliseconds(), 10)}}
+	return c.readJobStatus(ctx, job, timeout, query)
 }
 
 // DescribeJob is JobStatus that also reads the job's message for JobStatus.Details, and its steps. Brokers before
@@ -137,8 +142,6 @@ func (c *Client) readJobStatus(
 
 	k := call{method: http.MethodGet, key: job.Queue}
 	if timeout > 0 {
-		query.Set("wait", "true")
-		query.Set("timeout", strconv.FormatInt(timeout.Milliseconds(), 10))
 		k.timeout = timeout + c.config.Timeout
 	}
 	k.path = openMessagesPath(job.Queue, job.Group) + "/status?" + query.Encode()

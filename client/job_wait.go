@@ -129,7 +129,7 @@ func (h *JobHandle) retryStatus(ctx context.Context, failure error) (*JobStatus,
 			return nil, endOfWait(ctx, failure)
 		}
 
-		status, err := h.client.JobStatus(ctx, h.Ref())
+		status, err := h.client.AwaitJobStatus(ctx, h.Ref(), 0)
 		if err == nil {
 			return status, nil
 		}
