@@ -29,14 +29,18 @@ func (s *consumerHandlers) ack(x *web.Exchange) {
 		x.Fail(http.StatusBadRequest, badBody(err).Error(), "")
 		return
 	}
-	s.acknowledge(x, group, []broker.AckItem{item})
+
+	items := []broker.AckItem{item}
+	if s.admitAcks(x, items) {
+		s.acknowledge(x, group, items)
+	}
 }
 
 // ackBatch is POST /api/v1/ack/batch: the group stands at the top level only.
 func (s *consumerHandlers) ackBatch(x *web.Exchange) {
 	batch, ok := readAckBatch(x)
 	switch {
-	case !ok:
+	case !ok, !s.admitAcks(x, batch.items):
 	case batch.pop != nil:
 		s.ackAndPop(x, &batch)
 	default:

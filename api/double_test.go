@@ -167,6 +167,8 @@ func (d *double) Cycle(context.Context, broker.Cycle) (broker.CycleAnswer, error
 	return broker.CycleAnswer{}, broker.ErrNotFound
 }
 
+func (d *double) AdmitLargeResults(context.Context) error { return nil }
+
 func (d *double) FilterVersion(*broker.PopRequest) string { return "" }
 
 func (d *double) SettleAfter(ctx context.Context) (context.Context, func() error) { return ctx, nil }

@@ -73,12 +73,13 @@ func (s *jobHandlers) showJob(x *web.Exchange) {
 	if parameters.flag("details") {
 		read = s.jobs.Describe
 	}
+	until := job.Wait{For: wait, Unless: x.Draining, LargeResult: parameters.flag("wait")}
 	if parameters.err != nil {
 		x.Fail(http.StatusBadRequest, parameters.err.Error(), "")
 		return
 	}
 
-	status, err := read(x.Context(), name, job.Wait{For: wait, Unless: x.Draining})
+	status, err := read(x.Context(), name, until)
 	if err != nil {
 		failJob(x, "read job status failed", err)
 		return

@@ -29,6 +29,8 @@ type DataPlane interface {
 	FilterVersion(request *broker.PopRequest) string
 	// Ack answers every item at its index.
 	Ack(ctx context.Context, tenant uuid.UUID, group string, items []broker.AckItem) []broker.AckResult
+	// AdmitLargeResults fails unless acks may have results over jobinfo.LargeValueBytes.
+	AdmitLargeResults(ctx context.Context) error
 	// AckAndPop lets acks and a pop share a transaction. Its results are valid whatever becomes of the pop.
 	AckAndPop(ctx context.Context, group string, items []broker.AckItem, request broker.PopRequest,
 	) ([]broker.AckResult, *broker.PopAnswer, error)

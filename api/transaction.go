@@ -49,6 +49,15 @@ func (s *pushHandlers) transaction(x *web.Exchange) {
 		answerRollback(x, http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
 		return
 	}
+	err = s.admitOperations(x.Context(), t.Operations)
+	if errors.Is(err, ErrLargeResult) {
+		answerRollback(x, http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
+		return
+	}
+	if err != nil {
+		x.FailBroker("transaction failed", err)
+		return
+	}
 	wanted, err := receiptOf(x)
 	if err != nil {
 		answerRollback(x, http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})

@@ -1,6 +1,8 @@
 package inprocess_test
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
@@ -8,7 +10,9 @@ import (
 
 	"waggle/api/inprocess"
 	"waggle/client"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/testkit/featuretest"
+	"waggle/pg/pgtest"
 )
 
 func TestDirectServesKeyDelivery(t *testing.T) {
@@ -45,6 +49,17 @@ func TestDirectServesKeyDelivery(t *testing.T) {
 	require.ErrorIs(t, err, client.ErrDeliveryMismatch)
 	require.NotErrorIs(t, err, client.ErrUnavailable)
 	require.True(t, results[0].Success)
+}
+
+func TestDirectRefusesLargeResultsBeforeTheMigration(t *testing.T) {
+	t.Parallel()
+	plane := featuretest.Open(t, pgtest.New(t).URL, nil)
+	direct := inprocess.Direct{Broker: plane.Env.Broker, Tenant: uuid.New(), Stopped: running}
+
+	result := json.RawMessage(strings.Repeat("1", jobinfo.LargeValueBytes+1))
+	_, err := direct.Ack(t.Context(), "g", []client.Ack{{Result: &result}})
+	require.ErrorIs(t, err, client.ErrInvalid)
+	require.ErrorContains(t, err, "waggle migrate finalize")
 }
 
 // The broker is nil, so a request that passed the checks would panic.

@@ -250,6 +250,9 @@ func (d Direct) Ack(ctx context.Context, group string, acks []client.Ack) ([]cli
 	if err := d.Stopped(); err != nil {
 		return nil, err
 	}
+	if err := d.admitResults(ctx, items); err != nil {
+		return nil, err
+	}
 	results := make([]client.AckResult, len(acks))
 	for i, r := range d.Broker.Ack(ctx, d.Tenant, cmp.Or(group, broker.QueueMode), items) {
 		results[i] = client.AckResult{

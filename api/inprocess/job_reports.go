@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/google/uuid"
 
+	"waggle/api"
+	"waggle/broker"
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/lib/jsonscan"
@@ -73,6 +76,17 @@ func convertResult(result *json.RawMessage) (string, error) {
 		return "", nil
 	}
 	return text, nil
+}
+
+func (d Direct) admitResults(ctx context.Context, acks []broker.AckItem) error {
+	err := api.AdmitResults(ctx, d.Broker, acks)
+	switch {
+	case errors.Is(err, api.ErrLargeResult):
+		return failure("ack", http.StatusBadRequest, err)
+	case err != nil:
+		return failure("ack", http.StatusInternalServerError, err)
+	}
+	return nil
 }
 
 // copyJSON takes nil for null, as encoding/json does.

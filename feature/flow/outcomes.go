@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"waggle/broker/segment"
@@ -14,8 +15,17 @@ import (
 	"waggle/pg"
 )
 
-// examineBatch bounds the outcomes in memory, each of which can have 65 KiB.
-const examineBatch = 512
+// batching bounds the outcomes in memory, and in one transaction.
+type batching struct {
+	// jobs is the size of a batch, and maxBody that of the largest outcome that it loads.
+	jobs, maxBody int
+}
+
+// A batch of small outcomes has at most 34 MiB, and one of large outcomes about 32 MiB.
+var (
+	smallBatches = batching{jobs: 512, maxBody: jobinfo.LargeBodyBytes}
+	largeBatches = batching{jobs: 8, maxBody: math.MaxInt32}
+)
 
 const unknownText = "the group has passed the job without an outcome: a filter, its start position or an ack skipped it"
 
@@ -30,16 +40,29 @@ func deletedText(queueExists bool) string {
 
 // examine records the outcomes of the running jobs at these places, and starts the stages that follow. It returns the
 // places whose jobs may still be running, also with an error.
-func (s *Service) examine(ctx context.Context, places []jobinfo.Place) (left []jobinfo.Place, failure error) {
-	for done := 0; done < len(places); done += examineBatch {
-		ended, running, err := s.findEnded(ctx, places[done:min(done+examineBatch, len(places))])
+func (s *Service) examine(ctx context.Context, places []jobinfo.Place) (left []jobinfo.Place, _ error) {
+	left, large, smallErr := s.examineIn(ctx, smallBatches, places)
+	largeLeft, _, largeErr := s.examineIn(ctx, largeBatches, large)
+	return append(left, largeLeft...), errors.Join(smallErr, largeErr)
+}
+
+// examineIn is examine that skips the jobs whose outcomes are too large for the batches, and returns their places.
+func (s *Service) examineIn(
+	ctx context.Context, batches batching, places []jobinfo.Place,
+) (left, skipped []jobinfo.Place, failure error) {
+	for done := 0; done < len(places); done += batches.jobs {
+		ended, running, err := s.findEnded(ctx, places[done:min(done+batches.jobs, len(places))], batches.maxBody)
 		if err != nil {
-			return append(left, places[done:]...), err
+			return append(left, places[done:]...), skipped, err
 		}
 		left = append(left, running...)
 
 		var outcomes []*store.Job
 		for _, found := range ended {
+			if found.IsOmitted {
+				skipped = append(skipped, found.Place())
+				continue
+			}
 			outcome, err := s.outcomeOf(found)
 			if err != nil { // a leader with the key records it
 				left = append(left, found.Place())
@@ -50,18 +73,18 @@ func (s *Service) examine(ctx context.Context, places []jobinfo.Place) (left []j
 		}
 
 		if err := s.record(ctx, outcomes); err != nil {
-			return append(left, places[done:]...), err
+			return append(left, places[done:]...), skipped, err
 		}
 	}
-	return left, failure
+	return left, skipped, failure
 }
 
 // findEnded takes a final state in the history for the outcome, unless a replay may have outdated it. For other jobs it
 // asks the group, and then reads the history again: a round writes both together.
 func (s *Service) findEnded(
-	ctx context.Context, places []jobinfo.Place,
+	ctx context.Context, places []jobinfo.Place, maxBody int,
 ) (ended []*store.Running, running []jobinfo.Place, _ error) {
-	jobs, err := store.FindRunning(ctx, s.env.DB, places)
+	jobs, err := store.FindRunning(ctx, s.env.DB, places, maxBody)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -81,7 +104,7 @@ func (s *Service) findEnded(
 	if err != nil || len(settled) == 0 {
 		return ended, running, err
 	}
-	jobs, err = store.FindRunning(ctx, s.env.DB, settled)
+	jobs, err = store.FindRunning(ctx, s.env.DB, settled, maxBody)
 	for _, found := range jobs {
 		found.Replays = replays[keyOf(found.Place())]
 	}

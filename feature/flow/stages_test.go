@@ -71,7 +71,7 @@ func TestAFlowIsSubmittedOnce(t *testing.T) {
 // readOutcomes reads the outcomes of the hinted jobs. The function that it returns records them, and starts nothing.
 func (f *fixture) readOutcomes() (record func()) {
 	f.awaitHints()
-	ended, _, err := f.findEnded(pg.OneHistory(f.t.Context()), f.hints.places)
+	ended, _, err := f.findEnded(pg.OneHistory(f.t.Context()), f.hints.places, smallBatches.maxBody)
 	require.NoError(f.t, err)
 	require.Len(f.t, ended, 1)
 	outcome, err := f.outcomeOf(ended[0])
@@ -311,7 +311,7 @@ func TestAWaitEndsWhenAnotherBrokerEndsTheFlow(t *testing.T) {
 
 func TestOutcomesComeInBoundedPages(t *testing.T) {
 	f := newFixture(t)
-	const jobs = examineBatch + 44
+	jobs := smallBatches.jobs + 44
 	result := `"` + strings.Repeat("x", 4<<10) + `"`
 	f.submit(planOf("a" + strings.Repeat(" 1", jobs)))
 	f.complete(result, f.pop("a", slices.Repeat([]string{"1"}, jobs)...)...)

@@ -31,6 +31,8 @@ type Status struct {
 	Reason jobinfo.Reason `json:"reason,omitempty"`
 	// Result is null unless the job was settled with one.
 	Result json.RawMessage `json:"result"`
+	// ResultOmitted says that Result is null because it is large, and Wait.LargeResult was not set.
+	ResultOmitted bool `json:"resultOmitted,omitempty"`
 	// Progress is the last that a handler reported, or null.
 	Progress json.RawMessage `json:"progress"`
 	// Attempts are the latest that have ended, oldest first.
@@ -43,6 +45,8 @@ type Status struct {
 	Attempt int `json:"attempt,omitempty"`
 	// Cancelling says that a leased job has been cancelled.
 	Cancelling bool `json:"cancelling,omitempty"`
+	// Undoing says that the job has failed or has been cancelled, and that its steps are being undone.
+	Undoing bool `json:"undoing,omitempty"`
 	// StartedAt is when the attempt of a leased job began, if that is known.
 	StartedAt time.Time `json:"startedAt,omitzero"`
 	// DueAt is the end of the delay, the lease or the retry delay, or the deadline of a suspended job.
@@ -78,6 +82,8 @@ type Wait struct {
 	For time.Duration
 	// Unless, if set, ends the wait once it reports true.
 	Unless func() bool
+	// LargeResult asks for the job's result even if it exceeds jobinfo.LargeValueBytes.
+	LargeResult bool
 }
 
 // Status returns the job's status once that is final, or at the end of the wait.
@@ -125,7 +131,7 @@ func (s *Service) await(ctx context.Context, name Name, wait Wait) (status *Stat
 			return nil, job, err
 		}
 
-		status, err = s.statusOf(ctx, job, standing)
+		status, err = s.statusOf(ctx, job, standing, wait.LargeResult)
 		if err != nil || job.timer != nil {
 			return status, job, err
 		}
@@ -147,18 +153,20 @@ func (s *Service) await(ctx context.Context, name Name, wait Wait) (status *Stat
 }
 
 // statusOf reads the history after the standing. A round writes both together, so a settled job has its result.
-func (s *Service) statusOf(ctx context.Context, job located, standing jobinfo.Standing) (*Status, error) {
+func (s *Service) statusOf(
+	ctx context.Context, job located, standing jobinfo.Standing, largeResult bool,
+) (*Status, error) {
 	status := &Status{
 		State: standing.State, Attempts: []Attempt{}, Attempt: standing.Attempt, Cancelling: standing.Cancelling,
 		StartedAt: standing.Started.UTC(), DueAt: standing.Due.UTC(),
-		LastError: standing.LastError, Reason: standing.Reason,
+		LastError: standing.LastError, Reason: standing.Reason, Undoing: standing.Undoing,
 	}
 	if job.timer != nil {
 		return status, nil
 	}
 
 	status.Partition, status.Offset = &job.partitionName, &job.Offset
-	if err := s.addHistory(ctx, job.Place, status); err != nil {
+	if err := s.addHistory(ctx, job.Place, status, largeResult); err != nil {
 		return nil, err
 	}
 	if err := s.addLetter(ctx, job.Place, status); err != nil {
@@ -184,8 +192,8 @@ func (s *Service) addLetter(ctx context.Context, job jobinfo.Place, status *Stat
 	return nil
 }
 
-func (s *Service) addHistory(ctx context.Context, job jobinfo.Place, status *Status) error {
-	rows, err := store.ReadHistory(ctx, s.env.DB, job)
+func (s *Service) addHistory(ctx context.Context, job jobinfo.Place, status *Status, largeResult bool) error {
+	rows, err := store.ReadHistory(ctx, s.env.DB, job, largeResult)
 	if err != nil {
 		return err
 	}
@@ -204,7 +212,11 @@ func (s *Service) addHistory(ctx context.Context, job jobinfo.Place, status *Sta
 			status.Attempts = append(status.Attempts, attemptOf(row, errorText))
 		}
 		if i == len(rows)-1 && status.State == jobinfo.Settled && row.State != "" {
-			status.State, status.Result = row.State, value
+			status.State = row.State
+			status.ResultOmitted = row.IsOmitted || !largeResult && len(value) > jobinfo.LargeValueBytes
+			if !status.ResultOmitted {
+				status.Result = value
+			}
 			if row.State == jobinfo.Dropped && row.Attempt == 0 && errorText == jobinfo.ReasonFiltered.Explain() {
 				status.Reason = jobinfo.ReasonFiltered
 			}
@@ -226,7 +238,7 @@ func attemptOf(row *store.HistoryRow, errorText string) Attempt {
 // open returns the job's error text and value in a row. The value is nil if there is none.
 func (s *Service) open(job jobinfo.Place, row *store.HistoryRow) (string, json.RawMessage, error) {
 	body := row.Body
-	if row.Sealed {
+	if row.Sealed && !row.IsOmitted {
 		cipher := s.env.Keys.JobHistory(job.Group, job.Partition, job.Offset-job.Offset%jobinfo.RowSpan, row.Members)
 		opened, err := segment.OpenPayload(body, cipher)
 		if err != nil {

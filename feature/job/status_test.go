@@ -103,6 +103,30 @@ func TestLargeResultsShareNoRow(t *testing.T) {
 	require.Equal(t, 2, f.count("message_history"))
 }
 
+func TestALargeResultIsLoadedOnlyOnRequest(t *testing.T) {
+	f := newFixture(t, withHistory)
+	f.push("fits", "over", "large", "failed")
+	jobs := f.pop("fits", "over", "large", "failed")
+	fits, large := strings.Repeat("1", jobinfo.LargeValueBytes), strings.Repeat("1", jobinfo.MaxResultBytes)
+	f.ack(with(jobs["fits"], fits), with(jobs["over"], fits+"1"), with(jobs["large"], large))
+	f.reject(with(jobs["failed"], large), broker.AckDLQ, "boom", 0)
+
+	require.Len(t, f.status("fits", jobinfo.Completed).Result, len(fits))
+	require.True(t, f.status("over", jobinfo.Completed).ResultOmitted)
+	require.Nil(t, f.status("over", jobinfo.Completed).Result)
+	require.True(t, f.status("large", jobinfo.Completed).ResultOmitted)
+	require.Equal(t, "boom", f.status("failed", jobinfo.DeadLettered).Attempts[0].Error)
+
+	status, err := f.Status(t.Context(), f.name("large"), Wait{LargeResult: true})
+	require.NoError(t, err)
+	require.False(t, status.ResultOmitted)
+	require.Len(t, status.Result, len(large))
+
+	// A status that loaded this body could not decrypt it.
+	f.exec("update waggle.message_history set sealed = true")
+	require.True(t, f.status("large", jobinfo.Completed).ResultOmitted)
+}
+
 func TestTheHistoryOfAnEncryptedQueueIsEncrypted(t *testing.T) {
 	keyless := newFixture(t, withHistory)
 	keys, err := seal.ParseKeys(strings.Repeat("ab", seal.KeySize))

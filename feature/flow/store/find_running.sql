@@ -1,5 +1,5 @@
 -- FindRunning: the running jobs of the groups $1 at offsets $3 of partitions $2, each with its last final row of history.
--- The rest is read only for jobs that need it. Locks nothing.
+-- The rest is read only for jobs that need it. A body over $4 bytes is not loaded. Locks nothing.
 select j.flow, j.position, j.replays,
        coalesce(case when h.state is distinct from 'completed' then (
          select g.queue_id from waggle.consumer_group g where g.id >= i.group_id and g.id <= i.group_id order by g.id desc limit 1) end, 0),
@@ -13,7 +13,8 @@ select j.flow, j.position, j.replays,
            order by d.first_offset desc limit 1
          ) d
          where i.record_offset < d.next_offset and (g.id <> 0 or d.for_all)) end, ''),
-       coalesce(h.state, ''), (h.attempt = 0) is true, coalesce(h.members, 0), h.sealed is true, h.body
+       coalesce(h.state, ''), (h.attempt = 0) is true, coalesce(h.members, 0), h.sealed is true,
+       (octet_length(h.body) > $4::int) is true, case when octet_length(h.body) <= $4::int then h.body end
 from unnest($1::bigint[], $2::bigint[], $3::bigint[]) as i (group_id, partition_id, record_offset)
 cross join lateral (
   select j.flow, j.position, j.replays, j.state, j.group_name, j.record_offset from waggle.flow_job j

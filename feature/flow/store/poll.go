@@ -36,6 +36,8 @@ type Running struct {
 	Members int64
 	// Sealed says that Body is encrypted.
 	Sealed bool
+	// IsOmitted says that Body is nil because of its size.
+	IsOmitted bool
 	// Body is that row's.
 	Body []byte
 }
@@ -47,12 +49,12 @@ func (r *Running) Place() jobinfo.Place {
 	}
 }
 
-// FindRunning returns the running jobs of flows among the places.
-func FindRunning(ctx context.Context, db *pg.DB, places []jobinfo.Place) ([]*Running, error) {
+// FindRunning returns the running jobs of flows among the places. It omits bodies over maxBody bytes.
+func FindRunning(ctx context.Context, db *pg.DB, places []jobinfo.Place, maxBody int) ([]*Running, error) {
 	return pg.ReadIndexed(ctx, db, pgx.RowToAddrOfStructByPos[Running], sql("find_running"),
 		column(places, func(p jobinfo.Place) int64 { return p.Group }),
 		column(places, func(p jobinfo.Place) int64 { return p.Partition }),
-		column(places, func(p jobinfo.Place) int64 { return p.Offset }))
+		column(places, func(p jobinfo.Place) int64 { return p.Offset }), maxBody)
 }
 
 // Cursor names a group in a partition.

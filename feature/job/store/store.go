@@ -119,15 +119,18 @@ type HistoryRow struct {
 	State jobinfo.State
 	// Sealed says that Body is encrypted.
 	Sealed bool
+	// IsOmitted says that Body is nil, because it has a large result.
+	IsOmitted bool
 	// Body is from jobinfo.EncodeBody.
 	Body []byte
 }
 
 // ReadHistory returns a job's progress and its latest rows, oldest first. It leaves out those that have expired.
-func ReadHistory(ctx context.Context, db *pg.DB, job jobinfo.Place) ([]HistoryRow, error) {
+// Only the last row can have a large body: if largeResult is set, or if it is a failure, whose error is in there.
+func ReadHistory(ctx context.Context, db *pg.DB, job jobinfo.Place, largeResult bool) ([]HistoryRow, error) {
 	bit := job.Offset % jobinfo.RowSpan
 	return pg.Read(ctx, db, pgx.RowToStructByPos[HistoryRow], sql("read_history"),
-		job.Group, job.Partition, job.Offset-bit, bit, jobinfo.MaxAttempts+1)
+		job.Group, job.Partition, job.Offset-bit, bit, jobinfo.MaxAttempts+1, jobinfo.LargeBodyBytes, largeResult)
 }
 
 // Expire deletes one batch each of history, cancelled messages and cancelled timers that are no longer needed.
