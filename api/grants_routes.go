@@ -139,6 +139,8 @@ var routeResources = map[string]routeResource{
 	"POST /api/v1/tasks/signal/forget": inHandler,
 	"POST /api/v1/tasks/send":          inHandler,
 	"POST /api/v1/tasks/find":          inHandler,
+	"GET /api/v1/tasks/undo":           inHandler,
+	"POST /api/v1/tasks/undo":          inHandler,
 	"POST /api/v1/tasks/waits":         inHandler,
 	"POST /api/v1/flows":               inHandler,
 	"GET /api/v1/flows":                filtered,

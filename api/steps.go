@@ -34,16 +34,15 @@ func (s *stepHandlers) stepRoutes() []*web.Route {
 		taskRoute("/api/v1/tasks/signal/forget", nil, s.forgetSignal),
 		taskRoute("/api/v1/tasks/send", nil, s.sendToJob),
 		taskRoute("/api/v1/tasks/waits", nil, s.watchWaits),
+		taskRoute("/api/v1/tasks/undo", s.listUndos, s.storeUndo),
 	}
 }
 
 // listSteps is GET /api/v1/tasks/steps.
 func (s *stepHandlers) listSteps(ctx context.Context, x *web.Exchange, _ []byte) (any, error) {
-	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
-	queue := parameters.text("queue")
-	key, err := parseIdempotencyKey(parameters.text("idempotencyKey"))
-	if err := errors.Join(parameters.err, checkName("queue", queue), err); err != nil {
-		return nil, job.Invalid("%v", err)
+	queue, key, err := readSteppedJob(x)
+	if err != nil {
+		return nil, err
 	}
 
 	steps, err := s.steps.Read(ctx, x.Tenant, queue, key)
@@ -51,6 +50,17 @@ func (s *stepHandlers) listSteps(ctx context.Context, x *web.Exchange, _ []byte)
 		Steps     []stepinfo.Step `json:"steps"`
 		Workflows bool            `json:"workflows,omitempty"`
 	}{steps, s.steps.HasWorkflows()}, err
+}
+
+// readSteppedJob reads the query that names a job by its queue and its idempotency key.
+func readSteppedJob(x *web.Exchange) (queue string, key uuid.UUID, _ error) {
+	parameters := typed{query: parseQuery(x.R.URL.RawQuery)}
+	queue = parameters.text("queue")
+	key, err := parseIdempotencyKey(parameters.text("idempotencyKey"))
+	if err := errors.Join(parameters.err, checkName("queue", queue), err); err != nil {
+		return "", uuid.Nil, job.Invalid("%v", err)
+	}
+	return queue, key, nil
 }
 
 // storeStep is POST /api/v1/tasks/steps.

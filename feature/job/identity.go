@@ -16,7 +16,7 @@ import (
 type Identity struct {
 	// Key is its idempotency key. It is zero if the job has ended and its message is gone.
 	Key uuid.UUID
-	// HasEnded says that only a seek or a replay can deliver it again.
+	// HasEnded says that only a seek or a replay can run its handler again. That includes a job that is undoing.
 	HasEnded bool
 	// TimerKey is set while it is delayed. Otherwise Partition and Offset are its place.
 	TimerKey          string
@@ -35,7 +35,8 @@ func (s *Service) Identify(ctx context.Context, name Name) (Identity, error) {
 	}
 
 	identity := Identity{
-		HasEnded: standing.State.Final(), TimerKey: job.timerKey, Partition: job.Partition, Offset: job.Offset,
+		HasEnded: standing.State.Final() || standing.Undoing,
+		TimerKey: job.timerKey, Partition: job.Partition, Offset: job.Offset,
 	}
 	switch {
 	case job.timerID != nil:

@@ -35,20 +35,34 @@ func (e *largeError) Error() string { return fmt.Sprintf("the job's steps have %
 // Read returns the steps and waits of the job with the idempotency key, in order. Large values count towards a limit
 // of this broker until the context ends, so that must be the request's.
 func (s *Service) Read(ctx context.Context, tenant uuid.UUID, queue string, key uuid.UUID) ([]stepinfo.Step, error) {
-	steps, err := s.ReadSmall(ctx, tenant, queue, key)
+	stored, err := s.readLarge(ctx, reading{tenant: tenant, queue: queue, key: key})
+	return stored.Steps, err
+}
+
+// reading is a worker's read of a job.
+type reading struct {
+	tenant uuid.UUID
+	queue  string
+	key    uuid.UUID
+	// undoing says that the job must be undoing. Otherwise it must not be.
+	undoing bool
+}
+
+func (s *Service) readLarge(ctx context.Context, r reading) (stepinfo.Undoing, error) {
+	stored, err := s.read(ctx, r, smallReadBytes)
 	large, isLarge := errors.AsType[*largeError](err)
 	if !isLarge {
-		return steps, err
+		return stored, err
 	}
 
 	if err := s.reserve(ctx, min(large.bytes, maxReadBytes)); err != nil {
-		return nil, err
+		return stepinfo.Undoing{}, err
 	}
-	steps, err = s.read(ctx, tenant, queue, key, maxReadBytes)
+	stored, err = s.read(ctx, r, maxReadBytes)
 	if errors.As(err, &large) {
-		return nil, ErrLimit
+		return stepinfo.Undoing{}, ErrLimit
 	}
-	return steps, err
+	return stored, err
 }
 
 // reserve waits for room among the large reads. A client that is slow to take its response keeps that for a bounded
@@ -72,38 +86,47 @@ func (s *Service) reserve(ctx context.Context, bytes int64) error {
 func (s *Service) ReadSmall(
 	ctx context.Context, tenant uuid.UUID, queue string, key uuid.UUID,
 ) ([]stepinfo.Step, error) {
-	return s.read(ctx, tenant, queue, key, smallReadBytes)
+	stored, err := s.read(ctx, reading{tenant: tenant, queue: queue, key: key}, smallReadBytes)
+	return stored.Steps, err
 }
 
-func (s *Service) read(
-	ctx context.Context, tenant uuid.UUID, queue string, key uuid.UUID, maxBytes int,
-) ([]stepinfo.Step, error) {
+// read sets only Steps unless the job is undoing.
+func (s *Service) read(ctx context.Context, r reading, maxBytes int) (stored stepinfo.Undoing, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	app, err := grantedApp(ctx, queue)
+	app, err := grantedApp(ctx, r.queue)
 	if err != nil {
-		return nil, err
+		return stored, err
 	}
-	if err := s.admit(ctx, tenant); err != nil {
-		return nil, err
+	if err := s.admitWorker(ctx, r.tenant, r.undoing); err != nil {
+		return stored, err
 	}
-	rows, err := store.Read(ctx, s.env.DB, tenant, queue, key, maxBytes)
+	rows, err := store.Read(ctx, s.env.DB, r.tenant, r.queue, r.key, maxBytes)
 	if err != nil {
-		return nil, err
-	}
-	if len(rows) > 0 && rows[0].Body == nil {
-		return nil, &largeError{bytes: rows[0].JobBytes}
+		return stored, err
 	}
 
-	steps := make([]stepinfo.Step, len(rows))
-	for i := range rows {
-		of := owner{app: store.App{Tenant: tenant, Name: app}, queue: rows[i].Queue, job: key}
-		if steps[i], err = s.decode(of, &rows[i].Step); err != nil {
-			return nil, err
-		}
+	if stored, err = readUndos(rows, r.undoing); err != nil {
+		return stored, err
 	}
-	return steps, nil
+	if len(rows) > 0 && rows[0].Body == nil {
+		return stored, &largeError{bytes: rows[0].JobBytes}
+	}
+
+	stored.Steps = make([]stepinfo.Step, 0, len(rows))
+	for i := range rows {
+		if isOfUndo(rows[i].Kind) {
+			continue
+		}
+		of := owner{app: store.App{Tenant: r.tenant, Name: app}, queue: rows[i].Queue, job: r.key}
+		step, err := s.decode(of, &rows[i].Step)
+		if err != nil {
+			return stepinfo.Undoing{}, err
+		}
+		stored.Steps = append(stored.Steps, step)
+	}
+	return stored, nil
 }
 
 func grantedApp(ctx context.Context, queue string) (string, error) {
@@ -150,6 +173,7 @@ func (s *Service) Timeline(ctx context.Context, name job.Name, place jobinfo.Pla
 
 	var steps []stepinfo.Step
 	for i := range rows {
+
 		of := owner{app: store.App{Tenant: name.Tenant, Name: app}, queue: place.Queue, job: rows[i].Job}
 		step, err := s.decode(of, &rows[i].Step)
 		if err != nil || rows[i].Body == nil || len(step.Value) > maxShownBytes {
@@ -157,5 +181,5 @@ func (s *Service) Timeline(ctx context.Context, name job.Name, place jobinfo.Pla
 		}
 		steps = append(steps, step)
 	}
-	return steps, nil
+	return showUndos(steps), nil
 }

@@ -79,9 +79,9 @@ func New(env feature.Env, jobs *job.Service, flows *flow.Service, quotas Quotas)
 
 	s.events = promauto.With(env.Registerer).NewCounterVec(prometheus.CounterOpts{
 		Name: "waggle_step_events_total",
-		Help: "Steps stored, jobs suspended and woken, signals stored and messages sent.",
+		Help: "Steps stored and undone, jobs suspended and woken, signals stored and messages sent.",
 	}, []string{"event"})
-	for _, event := range []string{"stored", "suspended", "woken", "signalled", "sent"} {
+	for _, event := range []string{"stored", "undone", "suspended", "woken", "signalled", "sent"} {
 		s.events.WithLabelValues(event)
 	}
 	return s

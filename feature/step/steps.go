@@ -105,7 +105,9 @@ func (s *Service) Store(ctx context.Context, holder Holder, request Request) (st
 		}
 		return err
 	}
-	call := leasework.Call{StartsChild: request.Kind == stepinfo.KindRun, Bytes: len(request.Value), Write: write}
+	call := leasework.Call{
+		StartsChild: request.Kind == stepinfo.KindRun, AddsUndo: request.Undo, Bytes: len(request.Value), Write: write,
+	}
 	for !stored.Known {
 		if err := s.withLease(ctx, holder, call); err != nil {
 			return stepinfo.Step{}, err
@@ -117,6 +119,8 @@ func (s *Service) Store(ctx context.Context, holder Holder, request Request) (st
 		return stepinfo.Step{}, ErrCancelled
 	case stored.Step == nil:
 		return stepinfo.Step{}, ErrLimit
+	case stored.Step.Kind == leasework.KindMark:
+		return stepinfo.Step{}, ErrUndoing
 	case stored.Step.Kind != request.Kind:
 		return stepinfo.Step{}, feature.Refuse(http.StatusConflict, "step_kind_mismatch",
 			"the job has stored %q with the kind %s, not %s; use another name, or replay the job with --restart",
@@ -145,7 +149,7 @@ func (s *Service) loadBody(ctx context.Context, of owner, row *store.Step) (err 
 func (r *Request) row(holder Holder, value store.Value) *store.NewStep {
 	row := &store.NewStep{
 		Tenant: holder.Tenant, Job: holder.Key, Name: r.Name, Kind: r.Kind, Value: value, Duration: r.Duration,
-		Pending: r.Pending,
+		Pending: r.Pending, Undo: r.Undo,
 	}
 	if r.Kind.IsWait() {
 		row.Timeout = &r.Timeout
@@ -220,6 +224,10 @@ func (s *Service) withLease(ctx context.Context, holder Holder, call leasework.C
 		return ErrLeaseLost
 	case errors.Is(err, leasework.ErrRemoved):
 		return errRemoved
+	case errors.Is(err, leasework.ErrUndoing):
+		return ErrUndoing
+	case errors.Is(err, leasework.ErrNotUndoing):
+		return ErrNotUndoing
 	case errors.Is(err, leasework.ErrNoTask):
 		return errNoTask
 	case errors.As(err, new(*seal.KeyError)):

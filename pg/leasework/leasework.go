@@ -34,6 +34,10 @@ type Call struct {
 	Suspends bool
 	// StartsChild says that Write begins a wait for a flow. The group's cancellations then look for such waits.
 	StartsChild bool
+	// AddsUndo says that Write stores a step with an undo. The group's endings then look for undos.
+	AddsUndo bool
+	// Undone, unless it is nil, is stored instead of calling Write.
+	Undone *Undone
 	// Bytes is the size of the value that Write stores.
 	Bytes int
 	// Write queues statements for the commit. It runs under the group's lock, once for each attempt of the round, and

@@ -127,11 +127,18 @@ func (r *rules) ack(acks []Ack) ([]Acked, error) {
 		return nil, err
 	}
 
-	var negative []int
 	for i := range acks {
 		if err := r.resolve(&acks[i], len(acks), &targets[i], &results[i]); err != nil {
 			return nil, err
 		}
+	}
+	acks, err := r.failCompletions(acks, targets, results)
+	if err != nil {
+		return nil, err
+	}
+
+	var negative []int
+	for i := range acks {
 		if results[i].Outcome == Applied && acks[i].Verdict != Completed {
 			negative = append(negative, i)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/download"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/storage/objectread"
@@ -43,7 +44,11 @@ func (g *Group) Adopt(ctx context.Context, partition int64, jobs []leasework.Ado
 		case refusal == nil, errors.Is(refusal, errDeferred):
 		case download.IsPending(refusal) && wait.Await():
 		case errors.Is(refusal, errCannotSuspend):
-			if err := g.enableSuspensions(ctx); err != nil {
+			if err := g.enable(ctx, store.EnableSuspensions); err != nil {
+				return err
+			}
+		case errors.Is(refusal, errCannotUndo):
+			if err := g.enable(ctx, store.EnableUndos); err != nil {
 				return err
 			}
 		default:
@@ -56,6 +61,8 @@ func (g *Group) Adopt(ctx context.Context, partition int64, jobs []leasework.Ado
 // adopt returns either why the adoption is refused, or an error that ends the transaction.
 func (g *Group) adopt(r *rules, partition int64, job *leasework.Adoption) (refusal, _ error) {
 	switch {
+	case job.Undoes && !r.jobs.Undoes:
+		return errCannotUndo, nil
 	case job.Suspend != nil && !r.jobs.Suspends:
 		return errCannotSuspend, nil
 	case r.log.exhausted():

@@ -6,22 +6,21 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/download"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/storage/migration"
-	"waggle/pg"
+	"waggle/internal/storage/objectread"
 )
 
 // A cancelled message is never delivered again. One that waits is settled at once, and a leased one when its lease
 // ends. An unread one gets a row, which makes the group pass it. The same commit asks for the cancellation of the
-// flows that the job runs.
+// flows that the job runs. A job with undos is the exception: see undo.go.
 
 // Inspect returns where a message stands, as of the group's next round.
 func (g *Group) Inspect(ctx context.Context, at store.Place) (standing jobinfo.Standing, err error) {
-	err = g.awaitAt(ctx, []store.Place{at}, func(r *rules) (err error) {
+	err = g.awaitAt(ctx, []store.Place{at}, nil, func(r *rules) (err error) {
 		standing, err = r.inspect(at)
 		return err
 	})
@@ -34,7 +33,7 @@ func (g *Group) InspectAll(ctx context.Context, places []store.Place) ([]jobinfo
 	for len(standings) < len(places) {
 		rest := places[len(standings):min(len(places), len(standings)+roundItems)]
 		var found []jobinfo.Standing
-		err := g.awaitAt(ctx, rest, func(r *rules) (err error) {
+		err := g.awaitAt(ctx, rest, nil, func(r *rules) (err error) {
 			found, err = r.inspectFirst(rest)
 			return err
 		})
@@ -73,39 +72,82 @@ func (r *rules) inspectFirst(places []store.Place) (standings []jobinfo.Standing
 
 // Cancel returns Cancelled, Cancelling, Settled, or nothing if there is no such message. The transaction ID may be
 // empty.
-func (g *Group) Cancel(ctx context.Context, at store.Place, transactionID string) (state jobinfo.State, err error) {
-	enable := &pg.Bundle{Locks: func(batch *pgx.Batch) { store.EnableCancels(batch, g.ID) }}
+func (g *Group) Cancel(ctx context.Context, at store.Place, transactionID string) (jobinfo.State, error) {
+	wait := g.engine.config.Downloads.NewWait(time.Now(), objectread.Random)
+	defer wait.Close()
+
 	for {
-		var enabled, changed, hasChildren bool
-		err = g.awaitAt(ctx, []store.Place{at}, func(r *rules) (err error) {
-			enabled = r.jobs.Cancels
-			if enabled {
-				state, changed, err = r.cancel(at, transactionID)
-			}
-			if changed && r.jobs.Suspends && g.engine.config.DB.HasStep(migration.ChildCancellations) {
-				store.QueueCancelChildren(r.tx, g.Queue, at, &hasChildren)
-			}
+		var c cancellation
+		err := g.awaitAt(ctx, []store.Place{at}, wait, func(r *rules) (err error) {
+			c, err = g.applyCancel(r, at, transactionID)
 			return err
 		})
-		if changed && err == nil {
-			audit.CountCommitted(ctx, "jobs", 1)
-		}
-		if hasChildren && err == nil {
-			g.engine.config.ParentCancelled()
-		}
-		if enabled || err != nil {
-			return state, err
-		}
 
-		err = g.engine.config.Run(ctx, enable, true)
-		if err != nil && !errors.Is(err, pg.ErrUnknownOutcome) {
+		switch {
+		case err != nil:
 			return "", err
+		case errors.Is(c.refusal, errCannotCancel):
+			if err := g.enable(ctx, store.EnableCancels); err != nil {
+				return "", err
+			}
+		case download.IsPending(c.refusal) && wait.Await():
+		case c.refusal != nil:
+			return "", c.refusal
+		default:
+			g.announce(ctx, c)
+			return c.state, nil
 		}
 	}
 }
 
-// awaitAt runs work on some messages, in the first round that has not read too much.
-func (g *Group) awaitAt(ctx context.Context, places []store.Place, work func(*rules) error) error {
+// errCannotCancel says that the group lacks JobSettings.Cancels.
+var errCannotCancel = errors.New("the group has had no cancellation")
+
+// cancellation is what a round has made of a call of Cancel.
+type cancellation struct {
+	state   jobinfo.State
+	refusal error
+	changed bool
+	// resumed says that a suspended job has become due for its undos.
+	resumed bool
+	// hasChildren is set by the commit.
+	hasChildren *bool
+}
+
+func (g *Group) applyCancel(r *rules, at store.Place, transactionID string) (c cancellation, err error) {
+	if !r.jobs.Cancels {
+		return cancellation{refusal: errCannotCancel}, nil
+	}
+
+	wasResumed := r.resumed
+	c.state, c.changed, err = r.cancel(at, transactionID)
+	if isUnreadable(err) {
+		return cancellation{refusal: err}, nil
+	}
+	c.resumed = r.resumed && !wasResumed
+
+	c.hasChildren = new(bool)
+	if c.changed && r.jobs.Suspends && g.engine.config.DB.HasStep(migration.ChildCancellations) {
+		store.QueueCancelChildren(r.tx, g.Queue, at, c.hasChildren)
+	}
+	return c, err
+}
+
+// announce follows the commit of a cancellation.
+func (g *Group) announce(ctx context.Context, c cancellation) {
+	if c.changed {
+		audit.CountCommitted(ctx, "jobs", 1)
+	}
+	if *c.hasChildren {
+		g.engine.config.ParentCancelled()
+	}
+	if c.resumed {
+		_ = g.OpenReplays() // otherwise the next poll finds the job
+	}
+}
+
+// awaitAt runs work on some messages, in the first round that has not read too much. The wait may be nil.
+func (g *Group) awaitAt(ctx context.Context, places []store.Place, wait *download.Wait, work func(*rules) error) error {
 	for ctx.Err() == nil {
 		var deferred bool
 		apply := func(r *rules) error {
@@ -115,7 +157,7 @@ func (g *Group) awaitAt(ctx context.Context, places []store.Place, work func(*ru
 			}
 			return work(r)
 		}
-		err := g.await(&request{items: 1, partition: places[0].Partition, inspects: places, apply: apply})
+		err := g.await(&request{items: 1, partition: places[0].Partition, inspects: places, wait: wait, apply: apply})
 		if err != nil || !deferred {
 			return err
 		}
@@ -124,6 +166,14 @@ func (g *Group) awaitAt(ctx context.Context, places []store.Place, work func(*ru
 }
 
 func (r *rules) inspect(at store.Place) (jobinfo.Standing, error) {
+	standing, err := r.standingAt(at)
+	if err != nil {
+		return standing, err
+	}
+	return r.addUndoing(at, standing)
+}
+
+func (r *rules) standingAt(at store.Place) (jobinfo.Standing, error) {
 	position, err := r.locate(at.Partition)
 	if err != nil {
 		return jobinfo.Standing{}, err
@@ -192,50 +242,69 @@ func (p *position) isUnread(offset int64) bool {
 	return offset >= p.next || p.noCursor && offset >= p.start
 }
 
+// cancel changes nothing if it returns an *UnreadableError.
 func (r *rules) cancel(at store.Place, transactionID string) (state jobinfo.State, changed bool, err error) {
 	standing, err := r.inspect(at)
 	if err != nil || standing.State == "" || standing.State.Final() {
 		return standing.State, false, err
 	}
-
-	// After a seek, a message can be both unread and open as a replay.
+	if standing.Undoing {
+		return jobinfo.Cancelling, false, nil
+	}
 	position, err := r.log.position(at.Partition)
 	if err != nil {
 		return "", false, err
 	}
-	if position.isUnread(at.Offset) {
+
+	if m := r.find(at.Partition, at.Offset); m != nil {
+		state, changed, err = r.cancelOpen(m)
+	} else {
+		state, err = r.cancelNotOpen(at, transactionID, standing.State)
+		changed = err == nil
+	}
+
+	// After a seek, a message can be both unread and a replay.
+	if err == nil && position.isUnread(at.Offset) {
 		r.log.cancel(at)
 	}
+	return state, changed, err
+}
 
-	// It can also be both open and suspended.
-	m := r.find(at.Partition, at.Offset)
-	if m != nil && !m.replayed && !m.cancelled && r.jobs.Suspends {
-		r.edits.settledReplays = append(r.edits.settledReplays, at)
-		r.cancelledSuspended = append(r.cancelledSuspended, at)
+func (r *rules) cancelOpen(m *message) (state jobinfo.State, changed bool, err error) {
+	if m.cancelled {
+		return jobinfo.Cancelling, false, nil
 	}
 
-	switch {
-	case m == nil:
-		r.cancelNotOpen(at, transactionID, standing.State)
-	case !m.leased:
-		r.endCancelled(m, "", "")
-	case !m.cancelled:
+	// After a seek, a message can be both open and suspended.
+	if !m.replayed && r.jobs.Suspends {
+		r.edits.settledReplays = append(r.edits.settledReplays, m.place())
+		r.flowMarks = append(r.flowMarks, m.place())
+	}
+
+	if m.leased {
 		next := m.status
 		next.cancelled = true
 		r.update(m, next)
 		return jobinfo.Cancelling, true, nil
-	default:
-		return jobinfo.Cancelling, false, nil
 	}
-	return jobinfo.Cancelled, true, nil
+
+	err = r.endCancelled(m, "", "")
+	if !m.settled {
+		return jobinfo.Cancelling, true, err
+	}
+	return jobinfo.Cancelled, true, err
 }
 
-func (r *rules) cancelNotOpen(at store.Place, transactionID string, state jobinfo.State) {
+func (r *rules) cancelNotOpen(at store.Place, transactionID string, state jobinfo.State) (jobinfo.State, error) {
+	if isUndoing, err := r.undoNotOpen(at, state); isUndoing || err != nil {
+		return jobinfo.Cancelling, err
+	}
+
 	if state == jobinfo.Ready || state == jobinfo.Suspended {
 		r.edits.settledReplays = append(r.edits.settledReplays, at)
 	}
 	if state == jobinfo.Suspended {
-		r.cancelledSuspended = append(r.cancelledSuspended, at)
+		r.flowMarks = append(r.flowMarks, at)
 	}
 	r.cursor(at.Partition) // makes the round commit
 	r.counts.Cancelled++
@@ -245,16 +314,23 @@ func (r *rules) cancelNotOpen(at store.Place, transactionID string, state jobinf
 		cancelled.id = hashID(transactionID)
 	}
 	r.record(cancelled)
+	return jobinfo.Cancelled, nil
 }
 
-// endCancelled settles a cancelled message. The outcome is empty if no handler has started on it.
-func (r *rules) endCancelled(m *message, outcome jobinfo.Outcome, errorText string) {
+// endCancelled settles a cancelled message, unless it has undos. The outcome is empty if no handler has started on it.
+func (r *rules) endCancelled(m *message, outcome jobinfo.Outcome, errorText string) error {
 	ended := r.ending(m, outcome)
-	ended.State = jobinfo.Cancelled
 	ended.errorText = shorten(errorText)
+	if isUndoing, err := r.undoCancelled(m); isUndoing || err != nil {
+		r.record(ended)
+		return err
+	}
+
+	ended.State = jobinfo.Cancelled
 	r.record(ended)
 
 	r.settle(m)
 	r.freed = true
 	r.counts.Cancelled++
+	return nil
 }

@@ -497,7 +497,7 @@ func (c *claimer) takeKey(m *message) error {
 			return nil
 		}
 		if c.awaitsLetter(m) {
-			return c.writeAwaitedLetter(m)
+			return c.endAtLimit(m, c.ending(m, ""))
 		}
 		_, wasClassified := c.gateOf(m.route)
 		c.classify(m, c.routeOf(record))

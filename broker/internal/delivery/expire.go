@@ -10,6 +10,10 @@ import (
 // expire ends the leases and retry delays that are over.
 func (r *rules) expire() error {
 	now := r.now.UnixMicro()
+	if r.undos != nil {
+		r.undos.expectCancelled(r.timers.leading(r.open, func(m *message) bool { return m.due <= now }))
+	}
+
 	for m := r.timers.first(); m != nil && m.due <= now; m = r.timers.first() {
 		r.freed = true
 		if m.delayed {
@@ -26,21 +30,24 @@ func (r *rules) expire() error {
 
 func (r *rules) expireLease(m *message) error {
 	if m.cancelled {
-		r.endCancelled(m, jobinfo.AttemptCancelled, "")
-		return nil
+		return r.endCancelled(m, jobinfo.AttemptCancelled, "")
 	}
 
 	r.counts.Failed++
 	ended := r.ending(m, jobinfo.AttemptExpired)
-	letters := r.counts.DeadLetters
-	err := r.countExpiry(m)
-	ended.State = finalState(m, r.counts.DeadLetters > letters)
+	if r.countExpiry(m) {
+		// After an unreadable one, a broker that has the key delivers it again; for a tiered body, see awaitsLetter.
+		if err := r.endAtLimit(m, ended); !isUnreadable(err) {
+			return err
+		}
+	}
 	r.record(ended)
-	return err
+	return nil
 }
 
-// countExpiry dead-letters a message only if it was leased alone: otherwise another message may have caused the expiry.
-func (r *rules) countExpiry(m *message) error {
+// countExpiry reports whether the message has reached the delivery limit. That needs it to have been leased alone:
+// otherwise another message may have caused the expiry.
+func (r *rules) countExpiry(m *message) (isAtLimit bool) {
 	wasAlone := m.class() == suspect
 	limit := r.policy.DeliveryLimit
 
@@ -51,16 +58,30 @@ func (r *rules) countExpiry(m *message) error {
 		next.expiries++
 	}
 	r.update(m, next)
-	if limit == 0 || !wasAlone || int(m.expiries) < limit {
-		return nil
+	return limit > 0 && wasAlone && int(m.expiries) >= limit
+}
+
+// endAtLimit gives up on a message that has reached the delivery limit, and records the entry. It changes nothing if
+// the message is unreadable.
+func (r *rules) endAtLimit(m *message, ended entry) error {
+	job, err := r.undos.find(m.place())
+	if err != nil {
+		return err
+	}
+	if needsUndo(job) {
+		return r.giveUp(m, job, ended, jobinfo.DeadLettered, failure{Error: limitReached(m), Failures: int(m.failures)})
 	}
 
-	err := r.deadLetter(m, limitReached(m))
-	if isUnreadable(err) {
-		return nil // a broker that has the key delivers it again; for a tiered body, see awaitsLetter
+	letters := r.counts.DeadLetters
+	if err := r.deadLetter(m, limitReached(m)); err != nil {
+		return err
 	}
+
+	ended.State = finalState(m, r.counts.DeadLetters > letters)
+	r.record(ended)
 	r.counts.Poisoned++
-	return err
+	r.freed = true
+	return nil
 }
 
 func limitReached(m *message) string {
@@ -74,28 +95,20 @@ func (r *rules) awaitsLetter(m *message) bool {
 	return r.policy.Tiered && limit > 0 && m.expiries > suspectAfter && int(m.expiries) >= limit
 }
 
-func (r *rules) writeAwaitedLetter(m *message) error {
-	ended := r.ending(m, "")
-	if err := r.deadLetter(m, limitReached(m)); err != nil {
-		return err
-	}
-
-	ended.State = jobinfo.DeadLettered
-	r.record(ended)
-	r.counts.Poisoned++
-	r.freed = true
-	return nil
-}
-
 // deadLetter settles a message and keeps a copy, unless it has been removed from the log.
 func (r *rules) deadLetter(m *message, cause string) error {
+	return r.deadLetterAfter(m, cause, int(m.failures))
+}
+
+// deadLetterAfter is deadLetter with another number of failures than the message's.
+func (r *rules) deadLetterAfter(m *message, cause string, failures int) error {
 	record, err := r.log.content(m)
 	if err != nil {
 		return err
 	}
 
 	if record != nil {
-		letter := Letter{Record: record, Cause: cause, Failures: int(m.failures), Sealed: r.policy.SealsLetters}
+		letter := Letter{Record: record, Cause: cause, Failures: failures, Sealed: r.policy.SealsLetters}
 		if err := r.log.deadLetter(letter); err != nil {
 			return err
 		}

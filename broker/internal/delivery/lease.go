@@ -9,10 +9,9 @@ import (
 )
 
 // giveBack ends a message's lease as if it had not been delivered.
-func (r *rules) giveBack(m *message) {
+func (r *rules) giveBack(m *message) error {
 	if m.cancelled {
-		r.endCancelled(m, "", "")
-		return
+		return r.endCancelled(m, "", "")
 	}
 
 	next := m.status
@@ -25,6 +24,17 @@ func (r *rules) giveBack(m *message) {
 	}
 	r.update(m, next)
 	r.freed = true
+	return nil
+}
+
+func (r *rules) giveBackAll(messages []*message) error {
+	r.undos.expectCancelled(messages)
+	for _, m := range messages {
+		if err := r.giveBack(m); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // held returns the messages of a lease in a slice, which stays valid while they change.
@@ -37,11 +47,7 @@ func (r *rules) held(lease uuid.UUID) []*message {
 }
 
 // release gives back everything that a lease holds.
-func (r *rules) release(lease uuid.UUID) {
-	for _, m := range r.held(lease) {
-		r.giveBack(m)
-	}
-}
+func (r *rules) release(lease uuid.UUID) error { return r.giveBackAll(r.held(lease)) }
 
 // Extended is the result of a lease extension.
 type Extended struct {

@@ -11,6 +11,9 @@ import (
 	"github.com/google/uuid"
 )
 
+// retriesExhausted is the error of a dead letter whose acks have had none.
+const retriesExhausted = "Retries exhausted"
+
 // rejectAll applies negative acks in offset order, so that only the first failure of a key is counted.
 func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, results []Acked) error {
 	slices.SortFunc(negative, func(a, b int) int {
@@ -64,8 +67,10 @@ func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, result
 
 		returned[m] = struct{}{}
 		for _, follower := range later {
-			r.giveBack(follower)
 			returned[follower] = struct{}{}
+		}
+		if err := r.giveBackAll(later); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -105,11 +110,17 @@ func (r *rules) exhausts(ack *Ack, m *message) bool {
 func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
 	switch {
 	case m.cancelled && ack.Verdict == NotStarted:
-		r.giveBack(m)
-		return nil
+		return r.giveBack(m)
 	case m.cancelled:
-		r.endCancelled(m, jobinfo.AttemptCancelled, ack.Error)
-		return nil
+		return r.endCancelled(m, jobinfo.AttemptCancelled, ack.Error)
+	case ack.Verdict == DeadLetter || r.exhausts(ack, m):
+		job, err := r.undos.find(m.place())
+		if err != nil {
+			return err
+		}
+		if needsUndo(job) {
+			return r.rejectUndoable(m, job, ack, result)
+		}
 	}
 
 	ended := r.ending(m, outcomes[ack.Verdict])
@@ -137,12 +148,12 @@ func (r *rules) retryOrGiveUp(m *message, ack *Ack, result *Acked) error {
 	exhausted := r.exhausts(ack, m)
 	switch {
 	case ack.Verdict == NotStarted && m.leased:
-		r.giveBack(m)
+		err := r.giveBack(m)
 		r.delay(m, m.status, ack.delayOr(0))
-		return nil
+		return err
 	case ack.Verdict != DeadLetter && !exhausted:
 		r.scheduleRetry(m, ack)
-		return nil
+		return r.keepForRetry(m)
 	case exhausted && !r.policy.KeepsLetters:
 		r.settle(m)
 		return nil
@@ -152,7 +163,7 @@ func (r *rules) retryOrGiveUp(m *message, ack *Ack, result *Acked) error {
 	}
 
 	letters := r.counts.DeadLetters
-	err := r.deadLetter(m, cmp.Or(r.storedError(ack.Error), m.lastError, "Retries exhausted"))
+	err := r.deadLetter(m, cmp.Or(r.storedError(ack.Error), m.lastError, retriesExhausted))
 	if isUnreadable(err) {
 		*result = Acked{Outcome: Unreadable, Err: err}
 		return nil

@@ -190,9 +190,6 @@ func (r *reader) readReplays(places []store.Place) error {
 		return err
 	}
 
-	if r.replays == nil {
-		r.replays = map[store.Place]*store.Replay{}
-	}
 	r.pendingReplays = nil
 	for i := range found {
 		replay := &found[i]
@@ -200,8 +197,15 @@ func (r *reader) readReplays(places []store.Place) error {
 			r.pendingReplays = append(r.pendingReplays, replay.Place)
 			continue
 		}
-		r.replays[replay.Place] = replay
-		r.bytes += len(replay.Payload)
+		r.keepReplay(replay)
 	}
 	return nil
+}
+
+func (r *reader) keepReplay(replay *store.Replay) {
+	if r.replays == nil {
+		r.replays = map[store.Place]*store.Replay{}
+	}
+	r.replays[replay.Place] = replay
+	r.bytes += len(replay.Payload)
 }

@@ -29,6 +29,8 @@ type request struct {
 	partition int64
 	// inspects are the places whose state apply reads.
 	inspects []store.Place
+	// holds are the places of leased jobs whose undos apply may read.
+	holds []store.Place
 	// claim is set for claims, which run after the other requests.
 	claim   *Claim
 	claimed Claimed
@@ -117,10 +119,7 @@ func (g *Group) Release(lease uuid.UUID) error { return g.await(newRelease(lease
 
 // newRelease returns a request that nobody has to wait for.
 func newRelease(lease uuid.UUID) *request {
-	release := func(r *rules) error {
-		r.release(lease)
-		return nil
-	}
+	release := func(r *rules) error { return r.release(lease) }
 	return &request{items: 1, apply: release, done: func(error) {}}
 }
 

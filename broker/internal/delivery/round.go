@@ -187,6 +187,11 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 		return err
 	}
 
+	for _, r := range requests {
+		t.rules.undos.expect(r.inspects...)
+		t.rules.undos.expect(r.holds...)
+	}
+
 	t.reader.maxQueries = t.reader.queries + maxRoundQueries
 	for _, r := range requests {
 		t.reader.wait = r.wait

@@ -44,6 +44,8 @@ type Policy struct {
 type rules struct {
 	*state
 	log messageLog
+	// undos is nil unless the group has JobSettings.Undoes, and the round is an ordinary one.
+	undos *undoLog
 	// tx is set only in an ordinary round.
 	tx     *pg.BundleTx
 	policy *Policy
@@ -88,9 +90,12 @@ type rules struct {
 	openedReplays bool
 	// wroteLeased says that a feature has queued statements.
 	wroteLeased bool
-	// suspended has the jobs that were suspended, and cancelledSuspended the suspended jobs that were cancelled.
-	suspended          map[store.Place]bool
-	cancelledSuspended []store.Place
+	// suspended has the jobs that were suspended.
+	suspended map[store.Place]bool
+	// resumed says that a suspended job has become due, which only a later round opens.
+	resumed bool
+	// flowMarks are the jobs that the poller of flows must follow: cancelled suspended ones, and new replays.
+	flowMarks []store.Place
 }
 
 // Counts are events for metrics.

@@ -27,6 +27,8 @@ var (
 	errDeferred = errors.New("deferred to the next round")
 	// errCannotSuspend says that the group lacks JobSettings.Suspends.
 	errCannotSuspend = errors.New("the group has had no suspended job")
+	// errCannotUndo says that the group lacks JobSettings.Undoes.
+	errCannotUndo = errors.New("the group has had no step with an undo")
 )
 
 // WithLease runs the call in the group's next round. The place is that of the call's job, and app that of its queue.
@@ -45,6 +47,9 @@ func (g *Group) WithLease(ctx context.Context, at store.Place, app string, call 
 		if call.Suspends {
 			pending.partition = at.Partition
 		}
+		if call.Suspends || call.Undone != nil {
+			pending.holds = []store.Place{at}
+		}
 		if err := g.await(pending); err != nil {
 			return err
 		}
@@ -53,7 +58,11 @@ func (g *Group) WithLease(ctx context.Context, at store.Place, app string, call 
 		case errors.Is(refusal, errDeferred):
 		case download.IsPending(refusal) && wait.Await():
 		case errors.Is(refusal, errCannotSuspend):
-			if err := g.enableSuspensions(ctx); err != nil {
+			if err := g.enable(ctx, store.EnableSuspensions); err != nil {
+				return err
+			}
+		case errors.Is(refusal, errCannotUndo):
+			if err := g.enable(ctx, store.EnableUndos); err != nil {
 				return err
 			}
 		default:
@@ -63,8 +72,9 @@ func (g *Group) WithLease(ctx context.Context, at store.Place, app string, call 
 	return context.Cause(ctx)
 }
 
-func (g *Group) enableSuspensions(ctx context.Context) error {
-	enable := &pg.Bundle{Locks: func(batch *pgx.Batch) { store.EnableSuspensions(batch, g.ID) }}
+// enable sets a flag of the group. The caller's next round finds out whether that has happened.
+func (g *Group) enable(ctx context.Context, set func(batch *pgx.Batch, group int64)) error {
+	enable := &pg.Bundle{Locks: func(batch *pgx.Batch) { set(batch, g.ID) }}
 	if err := g.engine.config.Run(ctx, enable, true); !errors.Is(err, pg.ErrUnknownOutcome) {
 		return err
 	}
@@ -84,17 +94,35 @@ func (g *Group) applyLeased(r *rules, at store.Place, app string, call *leasewor
 	job.Cancelled = m.cancelled
 
 	switch {
+	case call.Undone != nil:
+		return r.applyUndone(m, call.Undone)
 	case call.StartsChild && !r.jobs.Suspends:
 		return errCannotSuspend, nil
+	case call.AddsUndo && !r.jobs.Undoes:
+		return errCannotUndo, nil
+	case call.AddsUndo:
+		r.undos.noteWrite(at)
+		return r.writeLeased(call, job), nil
 	case !call.Suspends:
 		return r.writeLeased(call, job), nil
 	case m.cancelled:
-		r.endCancelled(m, jobinfo.AttemptCancelled, "")
-		return nil, nil
+		return nil, r.endCancelled(m, jobinfo.AttemptCancelled, "")
 	case !r.jobs.Suspends:
 		return errCannotSuspend, nil
 	case r.log.exhausted():
 		return errDeferred, nil
+	}
+	return g.applySuspension(r, m, call, job)
+}
+
+// applySuspension is the rest of applyLeased for a call that Suspends.
+func (g *Group) applySuspension(r *rules, m *message, call *leasework.Call, job *leasework.Held) (refusal, _ error) {
+	undoable, err := r.undos.find(m.place())
+	if err != nil {
+		return nil, err
+	}
+	if undoable.Ending != "" {
+		return leasework.ErrUndoing, nil
 	}
 
 	record, err := r.log.content(m)

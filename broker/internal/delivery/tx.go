@@ -109,6 +109,7 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 	g.settings = *locked
 	t.rules = t.newRules(t.reader)
 	t.rules.tx = tx
+	t.rules.undos = newUndoLog(g, t.reader, tx)
 	t.wasLimited = t.rules.reachesLimit(0)
 	t.rules.pruneBalances()
 	if err := t.openReplays(); err != nil {
@@ -217,8 +218,8 @@ func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
 	if len(t.change.settledReplays) > 0 {
 		store.QueueSettledReplays(tx, g.Name, t.change.settledReplays)
 	}
-	if len(t.rules.cancelledSuspended) > 0 && g.jobs.Flows {
-		store.QueueFlowMarks(tx, g.ID, t.rules.cancelledSuspended)
+	if len(t.rules.flowMarks) > 0 && g.jobs.Flows {
+		store.QueueFlowMarks(tx, g.ID, t.rules.flowMarks)
 	}
 
 	t.change.Version = g.head.Version + 1

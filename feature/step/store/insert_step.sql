@@ -1,9 +1,12 @@
 -- QueueInsert, under the group's lock: the step $3 of job $2 in queue $1. Unless it is stored, it is inserted with kind $6, a body $7
 -- that $8 says is encrypted and that has $9 bytes as text, a duration $10, a timeout $11 (null for a step) and awaits $12. The job is
 -- at offset $5 of partition $4. No row is returned if it would exceed $13 steps or $14 bytes. A body of over $15 bytes is left out.
+-- If the job has the mark $16, nothing is stored, and that is returned.
 with stored as materialized (
   select s.name, s.kind, s.state, s.sealed, s.body, s.started_at, s.ended_at, s.deadline, s.awaits
-  from waggle.job_step s where s.queue_id = $1 and s.job = $2 and s.name = $3
+  from (values (1, $16::text), (2, $3::text)) as i (turn, name)
+  cross join lateral (select s.* from waggle.job_step s where s.queue_id = $1 and s.job = $2 and s.name = i.name limit 1) s
+  order by i.turn limit 1
 ), counted as (
   insert into waggle.stepped_job as j (queue_id, job, partition_id, record_offset, check_at, steps, bytes)
   select $1, $2, $4::bigint, $5::bigint, now() + interval '1 day', 1, $9::int where not exists (select from stored)

@@ -49,6 +49,8 @@ type NewStep struct {
 	Awaits *string
 	// Pending names waits that come after it in the order.
 	Pending []string
+	// Undo says that the step has one.
+	Undo bool
 }
 
 // Inserted is the result of QueueInsert.
@@ -56,6 +58,7 @@ type Inserted struct {
 	// Known is false if the connection broke during the commit.
 	Known bool
 	// Step is what is stored under the name. It is nil if the job has reached a limit, and lacks a large body.
+	// For an undoing job it is the mark.
 	Step *Step
 }
 
@@ -65,7 +68,8 @@ func QueueInsert(tx *pg.BundleTx, job *leasework.Held, step *NewStep, result *In
 	*result = Inserted{}
 	keep := func(rows pgx.Rows) error {
 		found, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[Step])
-		if len(found) > 0 {
+		isUndoing := result.Step != nil && result.Step.Kind == leasework.KindMark
+		if len(found) > 0 && !isUndoing {
 			result.Step = found[0]
 		}
 		result.Known = err == nil
@@ -77,9 +81,11 @@ func QueueInsert(tx *pg.BundleTx, job *leasework.Held, step *NewStep, result *In
 	}
 	tx.Batch().Queue(sql("insert_step"), job.Queue, step.Job, step.Name, job.Partition, job.Offset, string(step.Kind),
 		step.Value.Body, step.Value.Sealed, step.Value.Size, step.Duration, step.Timeout, step.Awaits,
-		stepinfo.MaxSteps, stepinfo.MaxBytes, maxReturnedBytes).Query(keep)
+		stepinfo.MaxSteps, stepinfo.MaxBytes, maxReturnedBytes, leasework.MarkName).Query(keep)
 
 	switch {
+	case step.Undo:
+		tx.Queue(sql("insert_undo"), job.Queue, step.Job, step.Name, leasework.UndoPrefix, leasework.MarkName)
 	case step.Kind == stepinfo.KindReceive:
 		tx.Batch().Queue(sql("take_message"), job.Queue, step.Job, step.Name, maxReturnedBytes).Query(keep)
 	case step.Timeout != nil:
@@ -121,7 +127,8 @@ type QueueStep struct {
 	Step
 }
 
-// Read returns a job's steps in order, without their bodies if those exceed maxBytes together.
+// Read returns a job's steps and undos in order, after its mark. It leaves out their bodies if those exceed maxBytes
+// together.
 func Read(
 	ctx context.Context, db *pg.DB, tenant uuid.UUID, queue string, job uuid.UUID, maxBytes int,
 ) ([]QueueStep, error) {

@@ -28,6 +28,8 @@ type JobSettings struct {
 	Flows bool
 	// Suspends says that jobs may be suspended.
 	Suspends bool
+	// Undoes says that jobs may have steps to undo. It implies Suspends.
+	Undoes bool
 	// OfApp says that the group is that of an app's queue.
 	OfApp bool
 	// Routed says that it is, and that the schema has migration.TaskRouting. The migration leaves the generation alone.
@@ -97,7 +99,7 @@ func (l *Loaded) scanSettings(row pgx.Row) error {
 	var name, queue string
 	var hasRouting bool
 	err := row.Scan(&l.Topics, &l.Filter, &j.MaxOpen, &j.Fair, &j.MaxInFlightPerPartition, &j.History, &j.Cancels,
-		&j.Flows, &j.Suspends, &name, &queue, &hasRouting)
+		&j.Flows, &j.Suspends, &j.Undoes, &name, &queue, &hasRouting)
 
 	_, isOfApp := taskinfo.AppOf(queue)
 	j.OfApp = isOfApp && name == taskinfo.Group

@@ -5,7 +5,7 @@ select g.topics, g.filter, coalesce((s.row ->> 'max_open')::int, 0), coalesce((s
        coalesce((s.row ->> 'max_in_flight_per_partition')::int, 0),
        coalesce((s.row ->> 'history_seconds')::int > 0 or (s.row ->> 'flows')::boolean, false),
        coalesce((s.row ->> 'cancels')::boolean, false), coalesce((s.row ->> 'flows')::boolean, false),
-       coalesce((s.row ->> 'suspends')::boolean, false),
+       coalesce((s.row ->> 'suspends')::boolean, false), coalesce((s.row ->> 'undoes')::boolean, false),
        g.name, coalesce((select q.name from waggle.queue q where q.id = g.queue_id), ''),
        exists (select from waggle.schema_step m where m.scope = 'system' and m.version = $2::int)
 from waggle.consumer_group g
