@@ -185,6 +185,8 @@ type FlowJob struct {
 	State JobState `json:"state"`
 	// Result is JSON null unless the job has ended with one.
 	Result json.RawMessage `json:"result"`
+	// ResultOmitted says that a flow's status, or a list with Details, has left out a result over 64 KiB.
+	ResultOmitted bool `json:"resultOmitted,omitempty"`
 	// Error is the beginning of the handler's error, or why the job was dropped.
 	Error string `json:"error,omitempty"`
 	// DueAt is that of the JobStatus, in Flow.WaitingFor and with FlowJobQuery.Details.

@@ -90,6 +90,8 @@ type JobStatus struct {
 	LastError string `json:"lastError,omitempty"`
 	// DeadLetterID is set while the dead letter of a failed job is kept. Brokers before 0.8.0 omit it.
 	DeadLetterID string `json:"deadLetterId,omitempty"`
+	// Job is the string of its handle. It is set only by DescribeJob, for the job of a task.
+	Job string `json:"job,omitempty"`
 	// Details is set only by DescribeJob, for the job of a task whose message or dead letter is kept.
 	Details *JobDetails `json:"details,omitempty"`
 	// Steps are set only by DescribeJob, without values over 4 KiB.
