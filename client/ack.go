@@ -40,8 +40,9 @@ type Ack struct {
 	// Offset, if not nil, selects among messages with the same transaction ID. Message.Ack sets it with PerKey and
 	// PerMessage delivery. Partition delivery ignores it.
 	Offset *int64 `json:"offset,omitempty"`
-	// Result, if not nil, is JSON of at most 64 KiB for the job's status. It is stored if the ack has the LeaseID and
-	// settles the job, and the group has HistorySeconds. A larger one fails the whole request.
+	// Result, if not nil, is JSON of at most 4 MiB for the job's status. It is stored if the ack has the LeaseID and
+	// settles the job, and the group has HistorySeconds. A larger one fails the whole request. So does one over 64 KiB
+	// before release 0.8.0 and `waggle migrate finalize`.
 	Result *json.RawMessage `json:"result,omitempty"`
 
 	// base is the name of the link to the broker that gave the lease, if known.

@@ -13,7 +13,7 @@ import (
 
 var (
 	errChildTimeout  = errors.New("it has not ended within 90 days; check that its tasks have workers")
-	errChildTooLarge = errors.New("its results exceed 1 MiB; return references, or end the flow with a job that " +
+	errChildTooLarge = errors.New("its results exceed 16 MiB; return references, or end the flow with a job that " +
 		"combines them")
 )
 
@@ -38,7 +38,8 @@ func (*Flow[R]) resultType(R) {}
 //	tracking, err := task.Run(ctx, "ship", ship.Job(parcel))
 //
 // The child is a flow, with the limits and grants of flows. It takes every option but FlowID, and is submitted with the
-// client of the handler's app. Cancelling the handler's job cancels the child too, except with [Detach].
+// client of the handler's app. Cancelling the handler's job cancels the child too, except with [Detach]. A
+// child whose wait is abandoned, as in a [Race], goes on.
 //
 // If the child fails or is cancelled, the error wraps a *JobFailedError. If the handler returns that error, the job is
 // dead-lettered, because a retry would get the same outcome.
@@ -63,11 +64,11 @@ func Run[R any](ctx context.Context, name string, child Child[R], options ...Flo
 	}
 	defer use.end()
 
-	stored, err := use.await(client.StepRequest{Detach: o.detach})
-	if stored.State == stepinfo.Waiting && errors.Is(err, errSuspending) {
-		plan := client.FlowPlan{ID: stored.Flow, Name: o.name, OnFailure: o.onFailure, Awaited: true}
-		return result, submitChild(use, flow, plan)
+	submit := func(wait client.JobStep) error {
+		plan := client.FlowPlan{ID: wait.Flow, Name: o.name, OnFailure: o.onFailure, Awaited: true}
+		return submitChild(use, flow, plan)
 	}
+	stored, err := use.await(client.StepRequest{Detach: o.detach}, submit)
 	if err != nil {
 		return result, err
 	}
@@ -79,9 +80,9 @@ func Run[R any](ctx context.Context, name string, child Child[R], options ...Flo
 	return result, nil
 }
 
-// submitChild returns the run's interruption, which is the suspension unless the submit fails.
+// submitChild interrupts the run if it fails.
 func submitChild[R any](use *stepUse, flow *Flow[R], plan client.FlowPlan) error {
-	// The job is being suspended for this child, so only the end of the run's own context stops the submit.
+	// The job may be suspended for this child, so only the end of the run's own context stops the submit.
 	r := use.run
 	ctx, cancel := context.WithCancel(context.WithoutCancel(use.caller))
 	defer cancel()
@@ -95,7 +96,7 @@ func submitChild[R any](use *stepUse, flow *Flow[R], plan client.FlowPlan) error
 	if err != nil {
 		return r.interruptAfter(fmt.Errorf("run %q: %w", use.name, err))
 	}
-	return r.interrupted()
+	return nil
 }
 
 // childResult is FlowHandle.Result for a wait that has ended.

@@ -22,6 +22,10 @@
 // then holds no worker. [App.Signal] ends a wait. Every run sees the same results, the same [StepFailedError] for a
 // failure that the handler has acted on, and the same order.
 //
+// A step can be repeated with [StepRetries], and has an [Undo] that runs if its job fails or is cancelled. [Receive]
+// waits for what [Handle.Send] sends to one job, which [Task.Find] finds by its unique value. Waits may overlap, in an
+// errgroup or a [Race]. [Now] stores the time, and [Patched] keeps jobs on their old path after a deploy.
+//
 // A [Flow] runs stages of jobs one after another. Package outbox sends jobs in the application's transaction, and
 // package waggletest runs them without a broker.
 //

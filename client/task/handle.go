@@ -41,13 +41,30 @@ func (t *Task[A, R]) Restore(text string) (*Handle[R], error) {
 	return &Handle[R]{client: conn.client, job: job}, nil
 }
 
+// Find returns the handle of the task's unfinished job that holds a value of [WithUnique]. The error matches
+// client.ErrNotFound if there is none.
+func (t *Task[A, R]) Find(ctx context.Context, unique string) (*Handle[R], error) {
+	app := t.definition.app
+	conn, err := app.connect()
+	if err != nil {
+		return nil, err
+	}
+
+	job, err := conn.client.FindJob(ctx, app.name, t.Name(), unique)
+	if err != nil {
+		return nil, err
+	}
+	return &Handle[R]{client: conn.client, job: job}, nil
+}
+
 // String returns the text for Task.Restore and client.Client.Job. It is neither secret nor signed.
 func (h *Handle[R]) String() string { return h.job.String() }
 
 // MarshalText makes encoders write the handle as its string.
 func (h *Handle[R]) MarshalText() ([]byte, error) { return h.job.MarshalText() }
 
-// Status returns the job's status now, with its details and steps.
+// Status returns the job's status now, with its details and steps. It leaves out a result over 64 KiB, which Wait and
+// Result return.
 func (h *Handle[R]) Status(ctx context.Context) (*client.JobStatus, error) {
 	return h.job.Describe(ctx)
 }

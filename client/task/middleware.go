@@ -10,7 +10,8 @@ import (
 type SendMiddleware func(ctx context.Context, job *Outgoing, next func(context.Context) error) error
 
 // HandlerMiddleware wraps a handler call. Its error counts as the handler's. The context for next must derive from ctx.
-// An error of next that matches [ErrSuspended] is no failure.
+// An error of next that matches [ErrSuspended] is no failure. One that matches [ErrUndoing] ends a job that has failed
+// or been cancelled before.
 type HandlerMiddleware func(ctx context.Context, job *Delivery, next func(context.Context) error) error
 
 // Outgoing is a job that is being sent. Middleware may change only its headers.

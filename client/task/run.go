@@ -2,6 +2,7 @@ package task
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -36,6 +37,7 @@ func (a *App) Run(ctx context.Context) error {
 		return err
 	}
 	d := a.newDispatcher(conn.client)
+	d.stopping = ctx.Done()
 	if len(d.tasks) == 0 {
 		return fmt.Errorf("%w: app %q has no handler; call task.Define before Run", client.ErrInvalid, a.name)
 	}
@@ -86,6 +88,8 @@ type dispatcher struct {
 	middleware []HandlerMiddleware
 	tracer     trace.Tracer
 	unknown    *unknownTasks
+	// stopping is closed when the worker stops. It is nil in a test.
+	stopping <-chan struct{}
 }
 
 var _ jobrules.Source = (*dispatcher)(nil)
@@ -126,7 +130,7 @@ func (d *dispatcher) handler(queue string) worker.Handler {
 	return worker.HandleWithCodec(d, handle).OtherVersions()
 }
 
-func (d *dispatcher) dispatch(ctx context.Context, queue string, m *worker.Message[[]byte]) (err error) {
+func (d *dispatcher) dispatch(ctx context.Context, queue string, m *worker.Message[[]byte]) error {
 	name := m.Headers[taskinfo.TaskHeader]
 	if name == "" {
 		return worker.DeadLetter(errNoTaskHeader)
@@ -136,22 +140,36 @@ func (d *dispatcher) dispatch(ctx context.Context, queue string, m *worker.Messa
 		return d.unknown.verdict(ctx, name, &m.Message, time.Now())
 	}
 
-	job := &Delivery{
-		ID: m.ID, Task: name, Queue: queue, Key: m.Key, Args: m.Value, Headers: m.Headers, Attempt: m.DeliveryAttempt,
+	err := d.run(ctx, d.deliveryOf(task, queue, m), 0)
+	if rerun, ok := errors.AsType[rerunError](err); ok {
+		return d.run(ctx, d.deliveryOf(task, queue, m), rerun.patience)
+	}
+	return err
+}
+
+func (d *dispatcher) deliveryOf(task *definition, queue string, m *worker.Message[[]byte]) *Delivery {
+	return &Delivery{
+		ID: m.ID, Task: task.name, Queue: queue, Key: m.Key, Args: m.Value, Headers: m.Headers,
+		Attempt:        m.DeliveryAttempt,
 		IdempotencyKey: jobinfo.FirstID(m.ID, m.TransactionID, m.Headers[jobinfo.FirstIDHeader]),
 		Tags:           tagsOf(m.Headers),
 		client:         d.client, definition: task, message: *m, flowHeader: m.Headers[taskinfo.FlowHeader],
 	}
+}
+
+// run calls the handler once. The patience is 0 unless a rerunError has asked for this run.
+func (d *dispatcher) run(ctx context.Context, job *Delivery, patience time.Duration) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	ctx, span := startSpan(ctx, d.tracer, job)
-	job.steps = stepRun{job: job, ctx: ctx, cancel: cancel}
+	ctx = context.WithValue(ctx, deliveryKey{}, job)
+	job.steps = stepRun{job: job, ctx: ctx, cancel: cancel, stopping: d.stopping, waits: waits{rerunPatience: patience}}
 
 	defer func() {
 		err = job.steps.finish(err)
-		endSpan(ctx, span, err)
+		endSpan(ctx, span, job, err)
 	}()
 	defer catchPanic(&err)
 
-	return through(context.WithValue(ctx, deliveryKey{}, job), d.middleware, job, task.run)
+	return through(ctx, d.middleware, job, job.definition.run)
 }

@@ -2,17 +2,27 @@ package task
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
 	"waggle/client"
+	"waggle/client/internal/taskhook"
 	"waggle/client/internal/taskjson"
 	"waggle/client/worker"
-	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/stepinfo"
-	"waggle/internal/lib/jsonscan"
 )
+
+// StepOption configures a step with a result of type R: [Undo] or [StepRetries].
+type StepOption[R any] func(*stepOptions)
+
+// AnyStepOption is a [StepOption] for every type of result.
+type AnyStepOption = func(*stepOptions)
+
+type stepOptions struct {
+	retries int
+	// undo is nil for a step without one.
+	undo undoFunc
+}
 
 // Step calls run unless the handler's job has already stored an outcome under this name. It stores a result before it
 // returns, and always returns the stored value. The step runs again if the worker dies or loses its lease first, so
@@ -29,13 +39,24 @@ import (
 // running the step, and a handler that returns it dead-letters the job. A step that has failed may be tried again under
 // its name.
 //
-// The result follows the rules for a task's arguments, but may be any JSON value of up to 64 KiB. One that cannot be
+// The result follows the rules for a task's arguments, but may be any JSON value of up to 4 MiB. One that cannot be
 // stored or does not fit R dead-letters the job. So do any other second use of a name in one run of the handler, a step
-// or wait inside a step, and more than 1,000 steps and waits or 4 MiB of values.
+// or wait inside a step, and more than 1,000 steps and waits or 32 MiB of values.
 //
 // Every other error ends the run, whatever the handler does with it: see [ErrSuspended]. It matches
 // worker.ErrJobCancelled if the job has been cancelled, and client.ErrUnsupported before `waggle migrate finalize`.
-func Step[R any](ctx context.Context, name string, run func(context.Context) (R, error)) (result R, err error) {
+func Step[R any](
+	ctx context.Context, name string, run func(context.Context) (R, error), options ...StepOption[R],
+) (result R, err error) {
+	var o stepOptions
+	for _, option := range options {
+		option(&o)
+	}
+	if o.retries < 0 || o.retries > maxStepRetries {
+		return result, fmt.Errorf("%w: step %.256q: StepRetries must be between 0 and %d",
+			client.ErrInvalid, name, maxStepRetries)
+	}
+
 	use, err := begin(ctx, stepinfo.KindStep, name)
 	if err != nil {
 		return result, err
@@ -44,9 +65,12 @@ func Step[R any](ctx context.Context, name string, run func(context.Context) (R,
 
 	stored, found, err := use.replay()
 	if err == nil && !found {
-		stored, err = runStep(use, run)
+		stored, err = runStep(use, run, o)
 	}
 	if err != nil {
+		return result, err
+	}
+	if err := use.collectUndo(o.undo, stored.Value); err != nil {
 		return result, err
 	}
 
@@ -57,25 +81,41 @@ func Step[R any](ctx context.Context, name string, run func(context.Context) (R,
 	return result, nil
 }
 
+// Now is a [Step] that stores the current time, in UTC, so that every run of the job computes the same deadlines from
+// it. Under package waggletest it follows the simulated clock.
+func Now(ctx context.Context, name string) (time.Time, error) {
+	return Step(ctx, name, func(ctx context.Context) (time.Time, error) { return taskhook.Now(ctx).UTC(), nil })
+}
+
 // runStep calls the function of a step, and stores its result.
-func runStep[R any](use *stepUse, run func(context.Context) (R, error)) (client.JobStep, error) {
+func runStep[R any](use *stepUse, run func(context.Context) (R, error), o stepOptions) (client.JobStep, error) {
+	if o.undo != nil || o.retries > 0 {
+		if err := use.requireWorkflows("Undo and StepRetries are"); err != nil {
+			return client.JobStep{}, err
+		}
+	}
 	if err := use.start(); err != nil {
 		return client.JobStep{}, err
 	}
 
-	computed, err := callStep(use, run)
+	var computed R
+	err := use.repeat(o.retries, func() (err error) {
+		computed, err = callStep(use, run)
+		return err
+	})
 	if err != nil {
-		return client.JobStep{}, use.fail(use.newError(err))
+		return client.JobStep{}, err
 	}
 	if err := use.keepResult(); err != nil {
 		return client.JobStep{}, err
 	}
 
-	value, err := encodeValue(computed, taskjson.SameType)
+	value, err := encodeValue(computed, taskjson.SameType, use.history.maxValueBytes())
 	if err != nil { // a retry would repeat the step's effect, and fail in the same way
 		return client.JobStep{}, use.run.interrupt(worker.DeadLetter(fmt.Errorf("store step %q: %w", use.name, err)))
 	}
-	return use.storeResult(client.StepRequest{Value: value, DurationMs: time.Since(use.began).Milliseconds()})
+	took := time.Since(use.began)
+	return use.storeResult(client.StepRequest{Value: value, DurationMs: took.Milliseconds(), Undo: o.undo != nil})
 }
 
 // callStep makes a panic a pending error, because the handler may recover and go on.
@@ -92,38 +132,4 @@ func callStep[R any](use *stepUse, run func(context.Context) (R, error)) (R, err
 		}
 	}()
 	return run(ctx)
-}
-
-// encodeValue encodes the result of a step or the value of a signal, and refuses whatever a broker would.
-func encodeValue[V any](value V, receiver taskjson.Receiver) (json.RawMessage, error) {
-	if _, isNone := any(value).(None); isNone {
-		return nil, nil
-	}
-
-	encoded, err := taskjson.Encode(&value)
-	if err != nil {
-		return nil, fmt.Errorf("%w: encode the value: %w", client.ErrInvalid, err)
-	}
-	if err := checkValue(encoded); err != nil {
-		return nil, err
-	}
-	if err := taskjson.CheckArrival(&value, encoded, receiver); err != nil {
-		return nil, fmt.Errorf("%w: encode the value: %w", client.ErrInvalid, err)
-	}
-	return encoded, nil
-}
-
-// checkValue applies a broker's limits.
-func checkValue(encoded []byte) error {
-	if len(encoded) > jobinfo.MaxResultBytes {
-		return fmt.Errorf("%w: the value has %d bytes of JSON, and the limit is %d: "+
-			"store it elsewhere and pass a reference", client.ErrTooLarge, len(encoded), jobinfo.MaxResultBytes)
-	}
-	if err := jsonscan.Check(encoded); err != nil {
-		return fmt.Errorf("%w: encode the value: %w", client.ErrInvalid, err)
-	}
-	if err := jobinfo.CheckNesting(encoded); err != nil {
-		return fmt.Errorf("%w: the value %w", client.ErrInvalid, err)
-	}
-	return nil
 }

@@ -14,7 +14,8 @@ func enclosingStep(ctx context.Context) *stepUse {
 }
 
 // stepContext returns the context for the function of a step. It is the caller's, except that it ignores a cancellation
-// during a suspension, which comes from an errgroup or a deferred cancel. It then lasts as long as the handler's.
+// during a suspension, which comes from an errgroup or a deferred cancel. It then lasts as long as the handler's. Only
+// with brokers that lack overlapping waits does a suspension begin while a step runs.
 func (u *stepUse) stepContext(caller context.Context) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancel(context.WithValue(caller, enclosingStepKey{}, u))
 	done := make(chan struct{})

@@ -11,6 +11,7 @@ import (
 	"waggle/client"
 	"waggle/client/internal/steperr"
 	"waggle/client/worker"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/stepinfo"
 )
 
@@ -57,7 +58,7 @@ type failure struct {
 	IsPanic bool `json:"panic,omitempty"`
 	// HadExpired says that the caller's context had passed its deadline when the handler got the error.
 	HadExpired bool `json:"expired,omitempty"`
-	// WasRunning says that the handler went on while the step's function still ran, after RanMs.
+	// WasRunning says that the handler went on while the step or wait was still in progress, after RanMs.
 	WasRunning bool  `json:"running,omitempty"`
 	RanMs      int64 `json:"ranMs,omitempty"`
 }
@@ -105,7 +106,7 @@ func (e *StepFailedError) freeze(then string) (value json.RawMessage) {
 	e.matcher.Freeze(func(record steperr.Record) steperr.Record {
 		stored.Record = record
 		value, _ = json.Marshal(stored) // its raw parts come from json.Marshal
-		if checkValue(value) != nil {
+		if checkValue(value, jobinfo.LargeValueBytes) != nil {
 			stored.Record = record.WithoutData()
 			value, _ = json.Marshal(stored)
 		}
@@ -116,8 +117,7 @@ func (e *StepFailedError) freeze(then string) (value json.RawMessage) {
 
 // storeOldestError stores a pending error, if there still is one, because the handler goes on to the use.
 func (r *stepRun) storeOldestError(then *stepUse) error {
-	r.storing.Lock()
-	defer r.storing.Unlock()
+	defer then.history.lockStoring()()
 
 	r.mu.Lock()
 	pending, refusal := r.pending, r.refusal(then)
@@ -155,7 +155,7 @@ func (r *stepRun) otherBranch() error {
 
 	r.replayed = slices.DeleteFunc(r.replayed, func(e *StepFailedError) bool {
 		isRebuilt := !e.failure.IsPanic && !e.lacksExpiry && e.matcher.HasRepeatedMatches()
-		return isRebuilt || e.failure.Then == "" || r.asked[e.failure.Then]
+		return isRebuilt || e.failure.Then == "" || r.asked[e.failure.Then] != ""
 	})
 	if len(r.replayed) == 0 {
 		return nil

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"waggle/client"
 	"waggle/client/worker"
+	"waggle/internal/domain/stepinfo"
 )
 
 // lastTryTimeout bounds the request that saves a step or suspends a job after the handler's context has ended. It is
@@ -26,25 +29,83 @@ func (r *stepRun) load() (*history, error) {
 		return nil, err
 	}
 
-	steps, err := outlast(r.ctx, func() ([]client.JobStep, error) {
-		return r.job.client.JobSteps(r.ctx, r.job.Queue, r.job.IdempotencyKey)
-	})
+	began := time.Now()
+	h, err := r.readHistory()
 	if err != nil {
 		return nil, r.interruptAfter(fmt.Errorf("read the job's steps: %w", err))
 	}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.history = newHistory(steps, r.grace())
-	if r.interruption != nil || r.hasEnded {
-		r.history.order.Stop()
+	r.history = h
+	r.waits.replayBegan = began
+	r.waits.unseen = map[string]bool{}
+	for _, name := range h.openWaits() {
+		r.waits.unseen[name] = true
 	}
-	return r.history, nil
+	if r.interruption != nil || r.hasEnded {
+		h.order.Stop()
+	}
+	return h, nil
 }
 
-// store completes the request, and sends it. It needs the storing mutex. A failure interrupts the run.
+func (r *stepRun) readHistory() (*history, error) {
+	list, err := outlast(r.ctx, func() (client.StepList, error) {
+		return r.job.client.ReadSteps(r.ctx, r.job.Queue, r.job.IdempotencyKey)
+	})
+	if hasCode(err, codeUndoing) {
+		return r.readUndoing()
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	h := newHistory(list, r.grace())
+	h.watched, err = r.watchedWaits(h)
+	return h, err
+}
+
+// watchedWaits saves a run with several open waits a request and a submit for each.
+func (r *stepRun) watchedWaits(h *history) (map[string]bool, error) {
+	names := h.openWaits()
+	if len(names) < 2 || !h.hasWorkflows {
+		return nil, nil
+	}
+
+	watched := map[string]bool{}
+	var children []string
+	for _, name := range names {
+		if h.entries[name].Kind == stepinfo.KindRun {
+			children = append(children, name)
+		} else {
+			watched[name] = true
+		}
+	}
+	if len(children) == 0 {
+		return watched, nil
+	}
+
+	waits, err := r.readWaits(children)
+	for _, name := range waits.Started {
+		watched[name] = true
+	}
+	return watched, err
+}
+
+// readWaits says where waits stand now.
+func (r *stepRun) readWaits(names []string) (client.JobWaits, error) {
+	return outlast(r.ctx, func() (client.JobWaits, error) {
+		return r.job.client.WatchWaits(r.ctx, r.job.Queue, r.job.IdempotencyKey, names, 0)
+	})
+}
+
+// store completes the request, and sends it. An outcome needs the storing lock. A failure interrupts the run.
 func (r *stepRun) store(name string, request client.StepRequest) (client.JobStep, error) {
 	request.StepRef = r.refOf(name)
+	if hasOutcome(request.Kind) && r.history.hasWorkflows {
+		request.Pending = r.unseenWaits(name)
+	}
+
 	stored, err := persist(r, func(ctx context.Context) (client.JobStep, error) {
 		return r.job.client.StoreStep(ctx, r.job.Queue, request)
 	})
@@ -54,13 +115,19 @@ func (r *stepRun) store(name string, request client.StepRequest) (client.JobStep
 	return stored, nil
 }
 
+func (r *stepRun) unseenWaits(except string) []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.waits.unseen)), func(name string) bool { return name == except })
+}
+
 // interruptAfter ends the run after a failed request. The handler must not act on that, as another run would not.
 func (r *stepRun) interruptAfter(err error) error {
 	switch {
 	case errors.Is(err, client.ErrLeaseLost):
 		r.cancel(client.ErrLeaseLost)
 		return r.interrupt(errLeaseLost)
-	case hasCode(err, "job_cancelled"):
+	case hasCode(err, "job_cancelled"), hasCode(err, codeUndoing):
 		r.cancel(worker.ErrJobCancelled)
 		return r.interrupt(errCancelled)
 	case hasCode(err, "step_limit"):

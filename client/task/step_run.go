@@ -9,6 +9,7 @@ import (
 
 	"waggle/client"
 	"waggle/client/internal/jobrules"
+	"waggle/client/internal/steporder"
 	"waggle/client/worker"
 	"waggle/internal/domain/stepinfo"
 )
@@ -43,19 +44,21 @@ func (i *interruption) Unwrap() []error { return i.causes }
 //   - An error goes to the handler at once, and is pending. It is stored before any further step or wait begins. If the
 //     run ends first, the handler has not acted on it, and the next run tries the step again.
 //   - Whatever else can go wrong is no outcome, and interrupts the run: a failure to store, a misuse, a limit, a
-//     cancellation or the end of the run's context. So does a wait. From then on, new steps and waits return the
-//     interruption, and it replaces whatever the handler and its middleware return.
+//     cancellation or the end of the run's context. So does a suspension; see watcher. From then on, new steps and
+//     waits return the interruption, and it replaces whatever the handler and its middleware return.
 //
-// Locks are taken in this order: loading or storing, that of the history's order, and mu.
+// Locks are taken in this order: loading or the history's storing, that of the history's order, and mu.
 type stepRun struct {
 	job *Delivery
 	// ctx is the handler's. Requests use it, so that a step is stored even if its caller has given up.
 	ctx    context.Context //nolint:containedctx // it lives as long as the run
 	cancel context.CancelCauseFunc
 
-	// loading is held while the history is read. storing is held from a request until the run has taken in the
-	// response, so that outcomes have the same order here and in the broker.
-	loading, storing sync.Mutex
+	// stopping is closed when the worker stops. It is nil in a test.
+	stopping <-chan struct{}
+
+	// loading is held while the history is read.
+	loading sync.Mutex
 
 	// inProgress counts the uses. It does not grow after an interruption.
 	inProgress sync.WaitGroup
@@ -63,17 +66,22 @@ type stepRun struct {
 	mu sync.Mutex // guards what follows
 	// history is nil until the first step or wait.
 	history *history
-	// asked has the keys of the uses so far, and failures counts the failed uses of each name.
-	asked    map[string]bool
+	// asked has the kinds of the uses so far by key, and failures counts the failed uses of each name.
+	asked    map[string]stepinfo.Kind
 	failures map[string]int
-	// running has the steps whose functions have begun, until they have a result or the handler has their error.
+	// uses is the count of inProgress.
+	uses int
+	// position is the place in the history's read after the last entry whose outcome the handler has got.
+	position int
+	// patches has the answers of Patched.
+	patches map[string]bool
+	// running has the uses that have started, until they have a result or the handler has their error.
 	running []*stepUse
 	// pending has the errors to store, oldest first. replayed has those that the handler has got from earlier runs.
 	pending, replayed []*StepFailedError
-	// activeWait is the wait that has begun and not returned. suspendedFor is the one that has interrupted the run.
-	activeWait, suspendedFor string
-	interruption             error
-	hasEnded                 bool
+	waits             waits
+	interruption      error
+	hasEnded          bool
 }
 
 // begin reserves a name in the context's run. The caller must end the use.
@@ -84,30 +92,38 @@ func begin(ctx context.Context, kind stepinfo.Kind, name string) (*stepUse, erro
 	}
 
 	r := &job.steps
+	u := &stepUse{
+		run: r, caller: ctx, goroutine: steporder.Current(), kind: kind, name: name,
+		began: time.Now(), flowIDs: flowIDs{step: name},
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	u := &stepUse{run: r, caller: ctx, kind: kind, name: name, began: time.Now(), flowIDs: flowIDs{step: name}}
 	u.key = keyOfTry(name, r.failures[name]+1)
+	if enclosing := enclosingStep(ctx); enclosing != nil && !r.hasEnded {
+		return nil, r.misuse(u, fmt.Sprintf("it is inside %s %q; move it to the handler", enclosing.kind, enclosing.name))
+	}
 	if err := r.refusal(u); err != nil {
+		r.noteLate(u.goroutine)
 		return nil, err
 	}
 	if err := stepinfo.CheckName("the name of a step or wait", name); err != nil {
 		return nil, fmt.Errorf("%w: %w", client.ErrInvalid, err)
 	}
-	if enclosing := enclosingStep(ctx); enclosing != nil {
-		return nil, r.misuse(u, fmt.Sprintf("it is inside step %q; move it to the handler", enclosing.name))
-	}
-	if r.asked[u.key] {
+	if earlier, isAsked := r.asked[u.key]; isAsked && (kind != stepinfo.KindPatch || kind != earlier) {
 		return nil, r.misuse(u, "the name is used twice in one run; in a loop, add the index or an ID to it")
 	}
 
 	if r.asked == nil {
-		r.asked = map[string]bool{}
+		r.asked = map[string]stepinfo.Kind{}
+		r.patches = map[string]bool{}
 		r.failures = map[string]int{}
 	}
-	r.asked[u.key] = true
+	r.asked[u.key] = kind
 	r.inProgress.Add(1)
+	r.uses++
+	r.noteGoroutine(u.goroutine)
+	r.noteActivity()
 	return u, nil
 }
 
@@ -116,9 +132,8 @@ func (r *stepRun) refusal(u *stepUse) error {
 	switch {
 	case r.hasEnded:
 		return errNoHandler
-	case u.kind.IsWait() && r.activeWait != "" && !u.isActiveWait:
-		return r.misuse(u, fmt.Sprintf("the wait %q is still in progress; wait for one thing after the other",
-			r.activeWait))
+	case r.lacksOverlap(u):
+		return r.setInterruption(u.unsupported("waits that overlap are"))
 	case r.interruption == nil && r.isOver():
 		return r.setInterruption(r.endOfContext(r.ctx.Err()))
 	}
@@ -151,8 +166,8 @@ func (r *stepRun) endOfContext(err error) error {
 	return fmt.Errorf("%w: %w", cause, err)
 }
 
-// interrupt returns the run's interruption. The first counts, except that any other replaces a suspension, and that a
-// dead letter replaces a retry.
+// interrupt returns the run's interruption. The first counts, except that any other replaces a suspension or the
+// unwinding for an undo, and that a dead letter replaces a retry.
 func (r *stepRun) interrupt(cause error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -162,7 +177,8 @@ func (r *stepRun) interrupt(cause error) error {
 // setInterruption is interrupt with the mutex.
 func (r *stepRun) setInterruption(cause error) error {
 	outranks := isDeadLetter(cause) && !isDeadLetter(r.interruption)
-	if r.interruption == nil || errors.Is(r.interruption, errSuspending) || outranks {
+	isUnwinding := errors.Is(r.interruption, errSuspending) || errors.Is(r.interruption, ErrUndoing)
+	if r.interruption == nil || isUnwinding || outranks {
 		r.interruption = cause
 	}
 	if r.history != nil {
@@ -181,8 +197,26 @@ func (r *stepRun) interrupted() error {
 
 func (r *stepRun) isSuspending() bool { return errors.Is(r.interrupted(), errSuspending) }
 
-// outcome returns what counts as the handler's error. Before a suspension, it waits for the steps that are running.
-func (r *stepRun) outcome(returned error) error {
+// noteReturn keeps the waits that the handler has left behind from suspending the job.
+func (r *stepRun) noteReturn(returned error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, u := range r.running {
+		u.isLeft = true
+		r.noteActivity()
+	}
+	if returned == nil && r.waits.suspendedFor != nil {
+		r.noteLate(steporder.Current())
+	}
+}
+
+// outcome returns what counts as the handler's error. Before a suspension, it waits for the steps that are running. If
+// the job is being undone, it runs the undos with the context.
+func (r *stepRun) outcome(ctx context.Context, returned error) error {
+	if undoing := r.undoing(); undoing != nil {
+		return undoing.finish(ctx, r)
+	}
 	if r.isSuspending() {
 		r.inProgress.Wait()
 	}
@@ -207,18 +241,23 @@ func (r *stepRun) finish(returned error) error {
 		r.history.order.Stop()
 	}
 	r.mu.Unlock()
+	r.waits.watching.Wait()
 
-	outcome := r.outcome(returned)
+	outcome := r.outcome(r.ctx, returned)
 	if !r.isSuspending() {
 		return outcome
 	}
+	if patience := r.patienceForRerun(); patience > 0 {
+		return withCauses(outcome, rerunError{patience})
+	}
 
+	names := r.waits.suspendedFor
 	_, err := persist(r, func(ctx context.Context) (bool, error) {
-		return r.job.client.SuspendJob(ctx, r.job.Queue, r.refOf(r.suspendedFor))
+		return r.job.client.SuspendJob(ctx, r.job.Queue, r.refOf(names[0]), names[1:]...)
 	})
 	// A renewal finds the lease lost if the broker has already suspended the job.
 	if err == nil || errors.Is(err, client.ErrLeaseLost) || r.hasLostLease() {
 		return errReleased
 	}
-	return fmt.Errorf("suspend the job for %q: %w", r.suspendedFor, err)
+	return fmt.Errorf("suspend the job for %q: %w", names[0], err)
 }

@@ -16,11 +16,13 @@ import (
 // errGivenUp says that the caller's context has ended, but not the run's.
 var errGivenUp = errors.New("the caller has given up")
 
-// stepUse is one call of Step, Sleep, WaitFor or Run, from begin to end. It first tries replay. Without a stored
-// outcome it calls start, and then ends in a stored result, a wait or fail.
+// stepUse is one call of Step or of a wait, from begin to end. It first tries replay. Without a stored outcome it calls
+// start, and then ends in a stored outcome, in fail, or in the run's interruption.
 type stepUse struct {
 	run    *stepRun
 	caller context.Context //nolint:containedctx // it lives as long as the call
+	// goroutine is the caller's.
+	goroutine steporder.Goroutine
 	// began is the time of the call, and then that of the start.
 	began time.Time
 	kind  stepinfo.Kind
@@ -28,6 +30,8 @@ type stepUse struct {
 	name, key string
 	// history is set by replay.
 	history *history
+	// replayed is the entry whose outcome the use returns, or nil.
+	replayed *entry
 	// turn is that of the result, once there is one.
 	turn *steporder.Turn
 	// flowIDs counts the flows that a step submits.
@@ -35,7 +39,12 @@ type stepUse struct {
 
 	// The run's mutex guards what follows.
 
-	isActiveWait bool
+	// parking is nil unless the use waits for the watcher.
+	parking *parking
+	// isTaking says that a request may be taking a message for it, so that it cannot be abandoned.
+	isTaking bool
+	// isLeft says that the handler has returned without it.
+	isLeft bool
 	// abandoned is the step's outcome if the handler has gone on without it.
 	abandoned *StepFailedError
 }
@@ -50,18 +59,39 @@ func (u *stepUse) end() {
 	r.mu.Unlock()
 
 	if u.turn != nil {
-		u.turn.Await(nil)
+		u.turn.Await(u.goroutine, nil)
 	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if u.replayed != nil {
+		r.position = max(r.position, u.replayed.index+1)
+	}
+	r.uses--
+	r.noteUnwound(u.goroutine)
+	r.noteActivity()
 }
 
 // stopRunning needs the run's mutex.
 func (u *stepUse) stopRunning() {
 	r := u.run
 	r.running = slices.DeleteFunc(r.running, func(other *stepUse) bool { return other == u })
-	if u.isActiveWait {
-		u.isActiveWait = false
-		r.activeWait = ""
+	if u.kind.IsWait() {
+		delete(r.waits.unseen, u.name)
 	}
+}
+
+// requireWorkflows interrupts the run if the brokers lack a feature, such as "Undo is".
+func (u *stepUse) requireWorkflows(feature string) error {
+	if u.history.hasWorkflows {
+		return nil
+	}
+	return u.run.interrupt(u.unsupported(feature))
+}
+
+func (u *stepUse) unsupported(feature string) error {
+	return fmt.Errorf("%s %q: %s %w: upgrade all brokers to 0.8.0 or later, and run `waggle migrate finalize`",
+		u.kind, u.name, feature, client.ErrUnsupported)
 }
 
 func (u *stepUse) storedName() string {
@@ -84,7 +114,10 @@ func (u *stepUse) replay() (_ client.JobStep, found bool, err error) {
 	if err != nil {
 		return client.JobStep{}, false, err
 	}
+	u.noteAsked()
+
 	if failed := u.history.entries[u.errorKey()]; failed != nil && failed.Kind == stepinfo.KindError {
+		u.replayed = failed
 		return client.JobStep{}, false, u.replayError(failed)
 	}
 
@@ -99,7 +132,24 @@ func (u *stepUse) replay() (_ client.JobStep, found bool, err error) {
 	}
 
 	u.turn = stored.turn
+	if u.turn != nil {
+		u.replayed = stored
+	}
 	return stored.JobStep, stored.State != stepinfo.Waiting, nil
+}
+
+func (u *stepUse) noteAsked() {
+	if hasOutcome(u.kind) {
+		u.history.order.Asks(u.goroutine)
+	}
+
+	u.run.mu.Lock()
+	defer u.run.mu.Unlock()
+	for _, name := range []string{u.storedName(), u.errorKey(), u.retryName()} {
+		if e := u.history.entries[name]; e != nil {
+			e.isAsked = true
+		}
+	}
 }
 
 func (u *stepUse) replayError(stored *entry) error {
@@ -117,7 +167,7 @@ func (u *stepUse) replayError(stored *entry) error {
 	}
 
 	if stored.turn != nil {
-		stored.turn.Await(handOver)
+		stored.turn.Await(u.goroutine, handOver)
 	} else { // the handler saw the end of its context, and not this call's return
 		_ = retry.Sleep(u.caller, time.Duration(stored.failure.RanMs)*time.Millisecond+r.grace())
 		handOver("")
@@ -132,6 +182,9 @@ func (u *stepUse) replayError(stored *entry) error {
 // start returns nil if a use without a stored outcome may begin. The handler is then going on, so the pending errors
 // have been stored.
 func (u *stepUse) start() error {
+	if u.history.undoing != nil {
+		return u.awaitUnwinding()
+	}
 	if err := u.checkBranch(); err != nil {
 		return err
 	}
@@ -140,13 +193,11 @@ func (u *stepUse) start() error {
 	for {
 		newest, err := u.tryStart()
 		switch {
-		case errors.Is(err, errGivenUp):
-			return u.fail(u.newError(u.caller.Err()))
 		case newest == nil:
-			return err
+			return u.failIfGivenUp(err)
 		case newest != yieldedTo:
 			// The goroutine that has got the error may be about to examine it, or to cancel this use as errgroup does.
-			u.history.order.Yield(time.Now())
+			u.history.order.Yield(u.goroutine, time.Now())
 			yieldedTo = newest
 		default:
 			if err := u.run.storeOldestError(u); err != nil {
@@ -182,13 +233,10 @@ func (u *stepUse) tryStart() (newest *StepFailedError, _ error) {
 
 	// The others are examined first, because their context may be this use's too, and end meanwhile.
 	givenUp := slices.DeleteFunc(slices.Clone(r.running), func(other *stepUse) bool {
-		return other.abandoned != nil || other.caller.Err() == nil
+		return other.abandoned != nil || other.isTaking || other.caller.Err() == nil
 	})
-	if err := r.refusal(u); err != nil {
+	if err := u.obstacle(); err != nil {
 		return nil, err
-	}
-	if u.caller.Err() != nil {
-		return nil, errGivenUp
 	}
 
 	for _, other := range givenUp {
@@ -199,16 +247,33 @@ func (u *stepUse) tryStart() (newest *StepFailedError, _ error) {
 	}
 
 	u.began = time.Now()
-	if u.kind.IsWait() {
-		u.isActiveWait = true
-		r.activeWait = u.name
-	} else {
-		r.running = append(r.running, u)
-	}
+	r.running = append(r.running, u)
+	r.noteEndOfReplay()
+	r.noteActivity()
 	return nil, nil
 }
 
-// abandon makes the end of its caller's context the outcome of a running step. It needs the run's mutex.
+// obstacle returns why the use cannot go on, or nil. It needs the run's mutex.
+func (u *stepUse) obstacle() error {
+	isGivenUp := u.caller.Err() != nil // if the run's context is the cause, the refusal has it
+	if err := u.run.refusal(u); err != nil {
+		return err
+	}
+	if isGivenUp {
+		return errGivenUp
+	}
+	return nil
+}
+
+// failIfGivenUp replaces errGivenUp with the end of the caller's context as the use's outcome.
+func (u *stepUse) failIfGivenUp(err error) error {
+	if errors.Is(err, errGivenUp) {
+		return u.fail(u.newError(u.caller.Err()))
+	}
+	return err
+}
+
+// abandon makes the end of its caller's context the outcome of a use in progress. It needs the run's mutex.
 func (u *stepUse) abandon(after string) {
 	u.abandoned = u.newError(u.caller.Err())
 	u.abandoned.failure.After = after
@@ -242,9 +307,9 @@ func (u *stepUse) fail(e *StepFailedError) error {
 	}
 
 	// Steps that the handler has started together with this one must not count as going on after its error.
-	u.history.order.Yield(u.began)
+	u.history.order.Yield(u.goroutine, u.began)
 
-	u.history.order.Add(e.key).Await(func(after string) bool {
+	u.history.order.Add(e.key).Await(u.goroutine, func(after string) bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 
@@ -265,64 +330,12 @@ func (u *stepUse) fail(e *StepFailedError) error {
 
 // storeResult returns the stored step, which is an earlier one if another run of the job was faster.
 func (u *stepUse) storeResult(request client.StepRequest) (client.JobStep, error) {
-	r := u.run
-	r.storing.Lock()
-	defer r.storing.Unlock()
+	defer u.history.lockStoring()()
 
 	request.Kind = u.kind
-	stored, err := r.store(u.key, request)
+	stored, err := u.run.store(u.key, request)
 	if err == nil {
 		u.turn = u.history.order.Add(u.key)
 	}
 	return stored, err
-}
-
-// await returns a wait that has ended. Otherwise the error is the run's interruption, unless the caller has given up.
-// The wait is returned with errSuspending only if the job is to be suspended for it.
-func (u *stepUse) await(request client.StepRequest) (client.JobStep, error) {
-	stored, found, err := u.replay()
-	if found || err != nil {
-		return stored, err
-	}
-	if err := u.start(); err != nil {
-		return client.JobStep{}, err
-	}
-
-	stored, err = u.storeWait(request)
-	if err == nil && stored.State == stepinfo.Waiting {
-		return client.JobStep{}, u.fail(u.newError(u.caller.Err()))
-	}
-	return stored, err
-}
-
-// storeWait interrupts the run for a wait that has not ended, before any later outcome can reach the handler. It does
-// not if only the caller has given up, as an errgroup does when a step fails: that would hide the failure.
-func (u *stepUse) storeWait(request client.StepRequest) (client.JobStep, error) {
-	r := u.run
-	r.storing.Lock()
-	defer r.storing.Unlock()
-
-	r.mu.Lock()
-	refusal := r.refusal(u)
-	r.mu.Unlock()
-	if refusal != nil {
-		return client.JobStep{}, refusal
-	}
-
-	request.Kind = u.kind
-	stored, err := r.store(u.name, request)
-	switch {
-	case err != nil:
-		return stored, err
-	case stored.State != stepinfo.Waiting:
-		u.turn = u.history.order.Add(u.name)
-		return stored, nil
-	case u.caller.Err() != nil && !r.isOver():
-		return stored, nil
-	}
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.suspendedFor = u.name
-	return stored, r.setInterruption(errSuspending)
 }

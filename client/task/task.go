@@ -50,7 +50,7 @@ type definition struct {
 // Define adds a task to an app, before App.Run. It panics if the name is invalid or taken, or an option is invalid.
 //
 // An error or a panic of the handler retries the job; see also worker.RetryAfter, worker.Snooze and worker.DeadLetter.
-// A result that cannot be encoded or exceeds 64 KiB dead-letters it. The context is for [Current], [Previous] and
+// A result that cannot be encoded or exceeds 4 MiB dead-letters it. The context is for [Current], [Previous] and
 // [Step], and ends with the cause worker.ErrHandlerTimeout, worker.ErrJobCancelled or client.ErrLeaseLost.
 func Define[A, R any](
 	app *App, name string, handler func(context.Context, A) (R, error), options ...Option,
@@ -121,7 +121,7 @@ func (d *definition) check() error {
 func callHandler[A, R any](
 	ctx context.Context, task *definition, job *Delivery, handler func(context.Context, A) (R, error),
 ) (err error) {
-	defer func() { err = job.steps.outcome(err) }()
+	defer func() { err = job.steps.outcome(ctx, err) }()
 	defer catchPanic(&err)
 
 	args, err := decodeArgs[A](task, &job.message.Message)
@@ -130,7 +130,8 @@ func callHandler[A, R any](
 	}
 
 	result, err := handler(ctx, args)
-	if err := job.steps.outcome(err); err != nil {
+	job.steps.noteReturn(err)
+	if err := job.steps.outcome(ctx, err); err != nil {
 		return err
 	}
 	if _, isNone := any(result).(None); isNone {

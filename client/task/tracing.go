@@ -78,9 +78,12 @@ func serverAttributes(urls []string) []attribute.KeyValue {
 	}
 }
 
-func endSpan(ctx context.Context, span trace.Span, err error) {
+func endSpan(ctx context.Context, span trace.Span, job *Delivery, err error) {
 	defer span.End()
 
+	if job.steps.undoing() != nil {
+		span.SetAttributes(attribute.Bool("waggle.undoing", true))
+	}
 	if isFailure(ctx, err) {
 		span.SetAttributes(attribute.String("error.type", errorType(ctx, err)))
 		span.RecordError(err)
@@ -99,6 +102,9 @@ func isFailure(ctx context.Context, err error) bool {
 
 // errorType returns the type with which the failure is stored. _OTHER is OpenTelemetry's word for an unknown one.
 func errorType(ctx context.Context, err error) string {
+	if errors.Is(err, ErrUndoing) {
+		return "undone"
+	}
 	if _, isPanic := errors.AsType[*panicError](err); isPanic {
 		return "panic"
 	}

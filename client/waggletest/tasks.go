@@ -21,9 +21,10 @@ import (
 // with context.DeadlineExceeded after that much simulated time. Limits hold no job back. Schedules do not fire: submit
 // their tasks instead.
 //
-// Steps, sleeps, signals and children work as on a broker, also their errors, order and cancellation. Drain and a
-// handle's waits skip to the deadline of a wait, so a sleep passes at once and a signal that is not sent by then times
-// out. Send the signal first, or stop at the wait with Advance(0).
+// Steps, sleeps, signals, messages and children work as on a broker, also their errors, repeats, order, cancellation
+// and undo. Drain and a handle's waits skip to the deadline of a wait, so a sleep passes at once, and a signal or message
+// that is not sent by then times out. Send it first, or stop at the wait with Advance(0). task.Now follows the simulated
+// clock. While a step runs beside a wait, that clock keeps real time, so the one that ends sooner wins their race.
 type Tasks struct {
 	t      testing.TB
 	broker *memorybroker.Broker
@@ -44,11 +45,11 @@ type TaskJob struct {
 	State client.JobState
 	// Attempts counts the handler calls that have returned, except those that have suspended the job.
 	Attempts int
-	// Error is that of the last one.
+	// Error is that of the last one. After an undo, it is the one that ended the job, and names the undos that failed.
 	Error string
 	// Tags include inherited ones. The map is nil if there are none.
 	Tags map[string]string
-	// Steps are its stored steps and waits in order, with the times of the simulated clock.
+	// Steps are its stored steps, waits and undos in order, with the times of the simulated clock.
 	Steps []client.JobStep
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"waggle/client"
 	"waggle/fault"
+	"waggle/internal/domain/jobinfo"
 )
 
 const (
@@ -25,6 +26,23 @@ type pendingAck struct {
 	run *run
 	// covers is 1, plus the later messages of the key that a negative ack returns.
 	covers int
+}
+
+// isLarge reports whether some brokers would refuse the ack's result, and with it the whole request.
+func (a *pendingAck) isLarge() bool {
+	return a.ack.Result != nil && len(*a.ack.Result) > jobinfo.LargeValueBytes
+}
+
+// withoutResult replaces an ack whose result has been refused. A retry would only repeat the job's work.
+func (a *pendingAck) withoutResult(refusal error) pendingAck {
+	replaced := *a
+	replaced.ack.Result = nil
+	if a.ack.Status == client.Completed {
+		replaced.ack.Status = client.DeadLetter
+		replaced.ack.Error = shortenError("store the result: " + refusal.Error())
+		a.run.refused.Store(true) // a negative ack returns the later messages of its key
+	}
+	return replaced
 }
 
 // isAckDue allows one ack request at a time, which keeps the acks of a key in order.
@@ -80,9 +98,13 @@ func shortenError(text string) string {
 // handBack returns the run's unfinished messages without counting a failure.
 func (s *source) handBack(r *run) { s.reject(r, verdict{error: errHandedBack, status: client.Retry}) }
 
+// takeAcks returns the acks of one request. One with a large result is sent alone.
 func (s *source) takeAcks() []pendingAck {
 	n, size := 0, 0
 	for n < min(len(s.acks), maxAcksPerRequest) && size < maxAckBytes {
+		if n > 0 && (s.acks[0].isLarge() || s.acks[n].isLarge()) {
+			break
+		}
 		size += len(s.acks[n].ack.TransactionID) + len(s.acks[n].ack.Error)
 		if result := s.acks[n].ack.Result; result != nil {
 			size += len(*result)
@@ -109,6 +131,10 @@ func (s *source) finishAcks(work context.Context, e *exchange) {
 	done = e.acks[:0]
 	for i, a := range e.acks {
 		temporary, err := e.ackError(i)
+		if a.isLarge() && isRefusalOfValue(err) {
+			again, cause = append(again, a.withoutResult(err)), err
+			continue
+		}
 		if temporary && a.run.lease.ctx.Err() == nil {
 			again, cause = append(again, a), err
 			continue
@@ -154,6 +180,10 @@ func (s *source) finishAcks(work context.Context, e *exchange) {
 
 	s.acking = false
 	s.pool.advance()
+}
+
+func isRefusalOfValue(err error) bool {
+	return errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrUnsupported)
 }
 
 // showsDroppedResults ignores a warning that a failure explains: its result is dropped whenever the job is retried.

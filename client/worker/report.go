@@ -12,8 +12,9 @@ import (
 )
 
 // SetResult sets the job's result, which is stored with its ack: when it completes, or fails for the last time. The
-// value is encoded at once, as a payload is. The error matches client.ErrTooLarge above 64 KiB, and otherwise
-// client.ErrInvalid.
+// value is encoded at once, as a payload is. The error matches client.ErrTooLarge above 4 MiB, and otherwise
+// client.ErrInvalid. A result over 64 KiB dead-letters the job unless the brokers have release 0.8.0, and
+// `waggle migrate finalize` has run.
 //
 // Results and progress need PerKey or PerMessage delivery and a group with HistorySeconds. Without them they are
 // dropped, and the worker logs that once.
@@ -48,7 +49,7 @@ func placeOf(m *client.Message) client.JobPlace {
 	return client.JobPlace{PartitionID: m.PartitionID, Offset: m.Offset}
 }
 
-// encodeReport refuses whatever a broker would, because the value shares its request with other jobs.
+// encodeReport refuses whatever every broker would, because the value may share a request with other jobs.
 func encodeReport(name string, value any, limit int) (json.RawMessage, error) {
 	encoded, err := client.JSONCodec[any]{}.Encode(value)
 	if err != nil {

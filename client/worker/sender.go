@@ -60,7 +60,7 @@ func (s *source) awaitExchange() *exchange {
 		if s.isAckDue() {
 			e.acks = s.takeAcks()
 		}
-		if e.acks == nil || !s.idle {
+		if e.acks == nil || !s.idle && !e.acks[0].isLarge() {
 			s.preparePop(e)
 		}
 		if e.acks != nil || e.pop != nil {

@@ -1,7 +1,8 @@
 // Package memorybroker stands in for a broker and its workers in tests of tasks. It responds to the requests of a real
 // client, so arguments, results and errors are encoded as always.
 //
-// It starts no goroutine: handlers run on the goroutine that waits. Its clock moves only when nothing else is due.
+// It starts no goroutine: handlers run on the goroutine that waits. Its clock moves only when nothing else is due,
+// or with real time while a step runs beside a wait.
 package memorybroker
 
 import (
@@ -32,7 +33,7 @@ var (
 	errEndless = fmt.Errorf("jobs remain after %d deliveries; use Advance for tasks that never end", maxDeliveries)
 )
 
-// Broker holds jobs, flows, signals and a key-value store. It is safe for concurrent use.
+// Broker holds jobs, flows, signals, messages and a key-value store. It is safe for concurrent use.
 type Broker struct {
 	client *client.Client
 	// began is the real time at which the simulated clock stood at 0.
@@ -54,7 +55,7 @@ type Broker struct {
 	parents map[string]*step
 	kv      memorykv.Store
 	running int
-	// changed is closed and replaced when a job is sent or ends, or a handler returns.
+	// changed is closed and replaced when a job is sent or ends, a wait may be over, or a handler returns.
 	changed chan struct{}
 }
 
@@ -77,6 +78,13 @@ func New(handlerContext func() context.Context) *Broker {
 
 // Client returns a client that opens no connection.
 func (b *Broker) Client() *client.Client { return b.client }
+
+// clock returns the simulated time.
+func (b *Broker) clock() time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.began.Add(b.now)
+}
 
 // Serve adds an app's handlers.
 func (b *Broker) Serve(app taskhook.App) {

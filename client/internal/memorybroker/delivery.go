@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
+	"waggle/client/internal/taskhook"
 	"waggle/client/worker"
 	"waggle/internal/domain/taskinfo"
 )
@@ -105,9 +106,15 @@ func (b *Broker) deliver(j *job, callers int) {
 	if outcome.Progress != "" {
 		j.progress = json.RawMessage(outcome.Progress)
 	}
-	if j.wait != nil {
+	if j.hasEnded() { // with its last undo
+		return
+	}
+	if j.waits != nil {
 		b.suspend(j)
 		return
+	}
+	if j.undoing != nil && outcome.Status == client.Completed {
+		outcome = worker.OutcomeOf(errNotUndone)
 	}
 	j.record(outcome)
 
@@ -119,10 +126,10 @@ func (b *Broker) deliver(j *job, callers int) {
 	switch {
 	case outcome.Status == client.Completed:
 		b.end(j, client.JobCompleted)
-	case j.isCancelled:
-		b.end(j, client.JobCancelled)
+	case j.isCancelled && j.undoing == nil:
+		b.giveUp(j, client.JobCancelled)
 	case outcome.Status == client.DeadLetter, j.failures > retryLimit:
-		b.end(j, client.JobDeadLettered)
+		b.giveUp(j, client.JobDeadLettered)
 	case outcome.HasDelay:
 		j.due = b.now + max(outcome.Delay, time.Millisecond) // a job that polls must let others run
 	case j.rules.Backoff != nil:
@@ -134,7 +141,7 @@ func (b *Broker) deliver(j *job, callers int) {
 
 // callHandler releases the mutex meanwhile.
 func (b *Broker) callHandler(j *job, callers int) worker.Outcome {
-	j.wait = nil
+	b.wake(j)
 	j.lease = uuid.NewString()
 	message := client.Message{
 		ID: j.id, TransactionID: j.id, Group: taskinfo.Group, CreatedAt: time.Now(), Key: j.item.Key,
@@ -142,6 +149,7 @@ func (b *Broker) callHandler(j *job, callers int) worker.Outcome {
 		LeaseID: j.lease,
 	}
 	ctx := context.WithValue(b.handlerContext(), callersKey{}, callers+1)
+	ctx = taskhook.WithClock(ctx, b.clock)
 	ctx, cancel := context.WithTimeoutCause(ctx, j.rules.Timeout, worker.ErrHandlerTimeout)
 	defer cancel()
 	ctx, j.interrupt = context.WithCancelCause(ctx)

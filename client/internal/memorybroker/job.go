@@ -43,8 +43,13 @@ type job struct {
 	lease string
 
 	steps []*step
-	// wait is set from a suspension until the next delivery.
-	wait *step
+	// waits are set from a suspension until the next delivery.
+	waits []*step
+	// mailbox has the unread messages, oldest first. messageIDs has the IDs of all that were sent.
+	mailbox    []message
+	messageIDs map[string]bool
+	// undoing is nil until the job's steps are being undone.
+	undoing *undoing
 
 	failures         int
 	attempts         []client.JobAttempt
@@ -72,6 +77,9 @@ func (j *job) task() string { return j.item.Headers[taskinfo.TaskHeader] }
 func (j *job) hasEnded() bool { return j.ending != "" }
 
 func (j *job) lastError() string {
+	if j.undoing != nil && j.hasEnded() {
+		return j.undoing.summary()
+	}
 	if len(j.attempts) == 0 {
 		return ""
 	}
@@ -98,7 +106,8 @@ func (j *job) snapshot(now time.Duration) Snapshot {
 	return Snapshot{
 		Task: j.task(), Queue: j.item.Queue, Key: j.item.Key,
 		Args: bytes.Clone(j.item.Payload), Headers: maps.Clone(j.item.Headers),
-		State: j.state(now), Attempts: len(j.attempts), Error: j.lastError(), Tags: j.tags(), Steps: j.copySteps(),
+		State: j.state(now), Attempts: len(j.attempts), Error: j.lastError(), Tags: j.tags(),
+		Steps: append(j.copySteps(), j.undoSteps()...),
 	}
 }
 
@@ -151,7 +160,7 @@ func (b *Broker) submitUnique(request client.UniqueJob) (_ *job, duplicate bool)
 	case holder == nil, holder.hasEnded():
 	case request.DebounceMs == 0:
 		return holder, true
-	case holder.arrival <= b.now, holder.wait != nil: // the new job is its successor
+	case holder.arrival <= b.now, holder.waits != nil, holder.undoing != nil: // the new job is its successor
 	case holder.item.Queue != item.Queue, holder.item.Key != item.Key:
 		b.cancel(holder)
 	default:
@@ -169,6 +178,9 @@ func (b *Broker) cancel(j *job) client.JobState {
 	if j.hasEnded() {
 		return client.JobSettled
 	}
+	if j.undoing != nil {
+		return client.JobCancelling
+	}
 
 	j.isCancelled = true
 	defer b.cancelChildren(j)
@@ -177,13 +189,17 @@ func (b *Broker) cancel(j *job) client.JobState {
 		return client.JobCancelling
 	}
 
-	b.end(j, client.JobCancelled)
+	b.giveUp(j, client.JobCancelled)
+	if j.undoing != nil {
+		return client.JobCancelling
+	}
 	return client.JobCancelled
 }
 
 func (b *Broker) end(j *job, ending client.JobState) {
 	j.ending = ending
 	j.endedAt = time.Now()
+	j.mailbox = nil
 	at := slices.Index(b.open, j)
 	b.open = slices.Delete(b.open, at, at+1)
 

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/uuid"
-
 	"waggle/client"
 	"waggle/internal/domain/stepinfo"
 )
@@ -22,7 +20,7 @@ var (
 	errCancelled = &conflict{code: "job_cancelled", text: "the job has been cancelled"}
 	errStepLimit = &conflict{
 		code: "step_limit",
-		text: "a job may have at most 1,000 steps and waits, with 4 MiB of values; split it into several jobs",
+		text: "a job may have at most 1,000 steps and waits, with 32 MiB of values; split it into several jobs",
 	}
 )
 
@@ -32,6 +30,8 @@ type step struct {
 	job *job
 	// deadline is DueAt as the time since the start.
 	deadline time.Duration
+	// hasUndo is that of the request.
+	hasUndo bool
 	// isDetached says that the job's cancellation does not reach the child.
 	isDetached bool
 }
@@ -59,7 +59,7 @@ func (j *job) copySteps() (steps []client.JobStep) {
 
 // shownSteps returns the steps of a status.
 func (j *job) shownSteps() []client.JobStep {
-	steps := j.copySteps()
+	steps := append(j.copySteps(), j.undoSteps()...)
 	for i := range steps {
 		if len(steps[i].Value) > maxShownValue {
 			steps[i].Value = nil
@@ -69,20 +69,32 @@ func (j *job) shownSteps() []client.JobStep {
 	return steps
 }
 
-func (j *job) hasRoomFor(value json.RawMessage) bool {
-	size := len(value)
+// storedBytes returns the size of the job's values and unread messages.
+func (j *job) storedBytes() (size int) {
 	for _, s := range j.steps {
 		size += len(s.Value)
 	}
-	return len(j.steps) < stepinfo.MaxSteps && size <= stepinfo.MaxBytes
+	for _, m := range j.mailbox {
+		size += len(m.value)
+	}
+	return size
+}
+
+func (j *job) hasRoomFor(value json.RawMessage) bool {
+	return len(j.steps) < stepinfo.MaxSteps && j.storedBytes()+len(value) <= stepinfo.MaxBytes
 }
 
 func (b *Broker) serveSteps(r *http.Request) (any, error) {
-	var steps []client.JobStep
-	if j := b.byID[r.FormValue("idempotencyKey")]; j != nil {
-		steps = j.copySteps()
+	list := client.StepList{Workflows: true}
+	j := b.byID[r.FormValue("idempotencyKey")]
+	switch {
+	case j == nil:
+	case j.isUndoing():
+		return nil, errUndoing
+	default:
+		list.Steps = j.copySteps()
 	}
-	return map[string]any{"steps": steps}, nil
+	return list, nil
 }
 
 func (b *Broker) serveStep(request client.StepRequest) (any, error) {
@@ -93,6 +105,8 @@ func (b *Broker) serveStep(request client.StepRequest) (any, error) {
 
 	s := j.stepNamed(request.Name)
 	switch {
+	case j.isUndoing():
+		return nil, errUndoing
 	case j.isCancelled && (request.Kind.IsWait() || s != nil):
 		return nil, errCancelled
 	case s == nil && !j.hasRoomFor(request.Value):
@@ -102,20 +116,30 @@ func (b *Broker) serveStep(request client.StepRequest) (any, error) {
 	case s.Kind != request.Kind:
 		text := fmt.Sprintf("%q is stored with the kind %s; choose another name", s.Name, s.Kind)
 		return nil, &conflict{code: "step_kind_mismatch", text: text}
-	}
-
-	switch {
-	case j.isCancelled:
-		return nil, errCancelled
+	case s.Kind == stepinfo.KindRetry && request.Value != nil:
+		b.beginWait(s, request)
 	case !s.isWaiting() && s.Kind.IsWait():
 		s.moveToEnd() // the handler learns of its end only now
-	case !s.isWaiting(), s.deadline > b.now:
-	case s.Kind == stepinfo.KindSleep:
-		b.endStep(s, stepinfo.Completed, nil)
-	default:
-		b.endStep(s, stepinfo.TimedOut, nil)
+	}
+
+	b.takeMessage(s)
+	b.endIfOverdue(s)
+	if !s.isWaiting() {
+		j.moveEndedToEnd(request.Pending)
+	}
+	if j.isCancelled {
+		return nil, errCancelled
 	}
 	return s.JobStep, nil
+}
+
+// moveEndedToEnd lists the named waits that have ended after all other outcomes.
+func (j *job) moveEndedToEnd(names []string) {
+	for _, s := range slices.Clone(j.steps) {
+		if !s.isWaiting() && slices.Contains(names, s.Name) {
+			s.moveToEnd()
+		}
+	}
 }
 
 func (b *Broker) leasedJob(ref client.StepRef) (*job, error) {
@@ -128,33 +152,17 @@ func (b *Broker) leasedJob(ref client.StepRef) (*job, error) {
 
 func (b *Broker) addStep(j *job, request client.StepRequest) *step {
 	took := time.Duration(request.DurationMs) * time.Millisecond
-	s := &step{job: j}
-	s.JobStep = client.JobStep{
-		Name: request.Name, Kind: request.Kind, State: stepinfo.Waiting, StartedAt: b.began.Add(b.now - took),
-	}
+	s := &step{job: j, hasUndo: request.Undo}
+	s.JobStep = client.JobStep{Name: request.Name, Kind: request.Kind, StartedAt: b.began.Add(b.now - took)}
 	j.steps = append(j.steps, s)
-	switch s.Kind {
-	case stepinfo.KindStep:
-		b.endStep(s, stepinfo.Completed, request.Value)
-		return s
-	case stepinfo.KindError:
+
+	switch {
+	case s.Kind.IsWait():
+		b.beginWait(s, request)
+	case s.Kind == stepinfo.KindError:
 		b.endStep(s, stepinfo.Failed, request.Value)
-		return s
-	}
-
-	s.deadline = b.now + stepinfo.MaxWait
-	if request.TimeoutMs != nil {
-		s.deadline = b.now + time.Duration(*request.TimeoutMs)*time.Millisecond
-	}
-	s.DueAt = b.began.Add(s.deadline)
-
-	if s.Kind == stepinfo.KindRun {
-		s.Flow = uuid.NewString()
-		s.isDetached = request.Detach
-		b.parents[s.Flow] = s
-	}
-	if sent := b.keptSignal(signalOf(s)); s.Kind == stepinfo.KindSignal && sent != nil {
-		b.endStep(s, stepinfo.Completed, sent.value)
+	default:
+		b.endStep(s, stepinfo.Completed, request.Value)
 	}
 	return s
 }

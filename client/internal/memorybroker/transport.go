@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/domain/jobinfo"
 )
 
 var errNotFound = errors.New("this test has no such job or flow")
@@ -38,6 +39,12 @@ func newTransport(b *Broker) transport {
 		"POST /api/v1/tasks/steps":            withBody(b.serveStep),
 		"POST /api/v1/tasks/suspend":          withBody(b.serveSuspend),
 		"POST /api/v1/tasks/signal":           withBody(b.serveSignal),
+		"POST /api/v1/tasks/signal/forget":    withBody(b.serveForget),
+		"POST /api/v1/tasks/send":             withBody(b.serveSend),
+		"POST /api/v1/tasks/find":             withBody(b.serveFind),
+		"POST /api/v1/tasks/waits":            b.serveWatch,
+		"GET /api/v1/tasks/undo":              b.serveUndoing,
+		"POST /api/v1/tasks/undo":             withBody(b.serveUndo),
 		"POST /api/v1/kv":                     withBody(b.serveKV),
 		"POST /api/v1/resources/kv/list":      withBody(b.serveKVList),
 		"GET /api/v1/resources/kv/namespaces": b.serveKVNamespaces,
@@ -139,8 +146,24 @@ func (b *Broker) serveUnique(request client.UniqueJob) (any, error) {
 	return map[string]any{"job": j.handle(), "duplicate": duplicate}, nil
 }
 
+func (b *Broker) serveFind(request struct{ App, Task, Unique string }) (any, error) {
+	j := b.unique[uniqueValue{app: request.App, task: request.Task, value: request.Unique}]
+	if j == nil || j.hasEnded() {
+		return map[string]any{"job": nil}, nil
+	}
+	return map[string]any{"job": j.handle()}, nil
+}
+
 func (b *Broker) serveCancel(request struct{ Job string }) (any, error) {
-	handle, err := b.client.Job(request.Job)
+	j, err := b.jobOfHandle(request.Job)
+	if err != nil {
+		return nil, err
+	}
+	return client.JobStatus{State: b.cancel(j)}, nil
+}
+
+func (b *Broker) jobOfHandle(text string) (*job, error) {
+	handle, err := b.client.Job(text)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +172,7 @@ func (b *Broker) serveCancel(request struct{ Job string }) (any, error) {
 	if j == nil {
 		return nil, errNotFound
 	}
-	return client.JobStatus{State: b.cancel(j)}, nil
+	return j, nil
 }
 
 func (b *Broker) serveJobStatus(r *http.Request) (any, error) {
@@ -158,15 +181,24 @@ func (b *Broker) serveJobStatus(r *http.Request) (any, error) {
 		return nil, errNotFound
 	}
 
-	if r.FormValue("wait") == "true" {
+	waits := r.FormValue("wait") == "true"
+	if waits && r.FormValue("timeout") != "0" {
 		if err := b.await(r.Context(), j.hasEnded); err != nil {
 			return nil, fmt.Errorf("task %q: %w", j.task(), err)
 		}
 	}
 
 	status := client.JobStatus{State: j.state(b.now), Result: j.result, Progress: j.progress, Attempts: j.attempts}
+	status.Undoing = j.isUndoing()
 	if status.State == client.JobSuspended {
-		status.DueAt = j.wait.DueAt
+		status.DueAt = b.began.Add(j.due)
+	}
+	if status.State == client.JobDeadLettered && j.undoing != nil {
+		status.LastError = j.lastError()
+	}
+	if !waits && len(status.Result) > jobinfo.LargeValueBytes {
+		status.Result = nil
+		status.ResultOmitted = true
 	}
 	if r.FormValue("details") == "true" {
 		status.Steps = j.shownSteps()

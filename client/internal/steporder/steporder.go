@@ -3,7 +3,8 @@
 // Each outcome has a turn: first those that earlier runs have stored, then the new ones as they occur. A turn comes
 // when the earlier ones are over and the handler has had the chance to react to the last. Go cannot tell when a
 // goroutine has reacted, except that it asks for another outcome. Any other goroutine therefore gets its outcome only
-// after a short pause, and a handler that stays on one goroutine never pauses.
+// after a short pause, and a handler that stays on one goroutine never pauses. Nor do the branches of a race, which
+// say when they have reacted.
 //
 // A deploy may remove or reorder steps, so a turn waits only a grace period for earlier ones that the handler has not
 // asked for. Those it has skipped still keep their order among themselves. A step also waits for as long as it had run
@@ -11,9 +12,7 @@
 package steporder
 
 import (
-	"bytes"
 	"math"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +27,8 @@ const (
 	minPause   = time.Millisecond
 	// halvedAfter is the number of pauses after which one is half as long as the first.
 	halvedAfter = 4
+	// fullPause comes before something that cannot be taken back, and does not shrink.
+	fullPause = 50 * time.Millisecond
 )
 
 // Order holds the turns of one run. It is safe for concurrent use.
@@ -38,15 +39,23 @@ type Order struct {
 
 	mu    sync.Mutex // guards what follows, and the state of the turns
 	turns []*Turn
-	last  handover
+	// open is the index of the first turn that is not over.
+	open int
+	last handover
+	// parents has the goroutine that has started each branch of a race.
+	parents map[Goroutine]Goroutine
 	// switches counts the outcomes that went to another goroutine than the one before.
 	switches int
 }
 
 // handover says which outcome the handler has got, on which goroutine and when.
 type handover struct {
-	name, goroutine string
-	at              time.Time
+	name      string
+	goroutine Goroutine
+	at        time.Time
+	// reacted is nil unless the goroutine is a branch. It is closed when hasReacted is set.
+	reacted    chan struct{}
+	hasReacted bool
 }
 
 // Turn is the place of one outcome.
@@ -64,7 +73,9 @@ type Turn struct {
 }
 
 // New returns an order without turns.
-func New(grace time.Duration) *Order { return &Order{grace: grace, stopped: make(chan struct{})} }
+func New(grace time.Duration) *Order {
+	return &Order{grace: grace, stopped: make(chan struct{}), parents: map[Goroutine]Goroutine{}}
+}
 
 // Expect adds the turn of a stored outcome. Later turns do not wait for the handler to ask for an optional one.
 func (o *Order) Expect(stored client.JobStep, isOptional bool) *Turn {
@@ -75,7 +86,7 @@ func (o *Order) Expect(stored client.JobStep, isOptional bool) *Turn {
 	return o.add(t)
 }
 
-// Add adds the turn of a new outcome. The caller must await it.
+// Add adds the turn of a new outcome. The caller must await or withdraw it.
 func (o *Order) Add(name string) *Turn { return o.add(&Turn{name: name, isAsked: true}) }
 
 func (o *Order) add(t *Turn) *Turn {
@@ -92,6 +103,9 @@ func (o *Order) add(t *Turn) *Turn {
 // Stop ends all waiting, for a run in which nothing can begin any more. It does not block.
 func (o *Order) Stop() { o.stopOnce.Do(func() { close(o.stopped) }) }
 
+// Stopped returns a channel that Stop closes.
+func (o *Order) Stopped() <-chan struct{} { return o.stopped }
+
 // Last returns the name of the outcome that the handler has got last.
 func (o *Order) Last() string {
 	o.mu.Lock()
@@ -101,8 +115,7 @@ func (o *Order) Last() string {
 
 // Yield lets other goroutines act on an event: it returns a pause after that time. It returns at once on the goroutine
 // that has got the last outcome.
-func (o *Order) Yield(event time.Time) {
-	goroutine := currentGoroutine()
+func (o *Order) Yield(goroutine Goroutine, event time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -114,32 +127,58 @@ func (o *Order) Yield(event time.Time) {
 // Await returns when the turn has come, and the caller must then return the outcome to the handler. It can be called
 // once. If accept is not nil, it gets the name of the outcome before this one, and returns false to withdraw this one.
 // It must not use the order.
-func (t *Turn) Await(accept func(after string) bool) {
+func (t *Turn) Await(goroutine Goroutine, accept func(after string) bool) {
 	o := t.order
-	goroutine := currentGoroutine()
-	asked := time.Now()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	t.isAsked = true
-	for t.awaitOnce(goroutine, asked) {
-	}
-
+	t.reach(goroutine, o.pause())
 	if accept == nil || accept(o.last.name) {
 		if goroutine != o.last.goroutine {
 			o.switches++
 		}
-		o.last = handover{name: t.name, goroutine: goroutine, at: time.Now()}
+		o.handTo(goroutine, t.name)
 	}
-	t.isOver = true
-	close(t.over)
+	t.end()
 }
 
-// awaitOnce waits for one thing that holds the turn up. It returns false if there is none, or the order has stopped.
-func (t *Turn) awaitOnce(goroutine string, asked time.Time) bool {
+// Reach returns when the turn has come, and keeps later ones waiting until Await or Withdraw. It is for an outcome that
+// must not be fetched before the handler has reacted to all earlier ones.
+func (t *Turn) Reach(goroutine Goroutine) {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	t.reach(goroutine, fullPause)
+}
+
+// Withdraw ends a turn that has no outcome.
+func (t *Turn) Withdraw() {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	t.end()
+}
+
+func (t *Turn) reach(goroutine Goroutine, pause time.Duration) {
+	asked := time.Now()
+	t.isAsked = true
+	for t.awaitEarlier(asked) || t.order.awaitReaction(goroutine, pause) {
+	}
+}
+
+func (t *Turn) end() {
+	t.isOver = true
+	close(t.over)
+
+	o := t.order
+	for o.open < len(o.turns) && o.turns[o.open].isOver {
+		o.open++
+	}
+}
+
+// awaitEarlier waits for one turn that holds this one up. It returns false if there is none, or the order has stopped.
+func (t *Turn) awaitEarlier(asked time.Time) bool {
 	o := t.order
 	var missing []*Turn
-	for _, earlier := range slices.Backward(o.turns[:t.index]) {
+	for _, earlier := range slices.Backward(o.turns[min(o.open, t.index):t.index]) {
 		switch {
 		case earlier.isOver:
 		case earlier.isAsked:
@@ -156,9 +195,21 @@ func (t *Turn) awaitOnce(goroutine string, asked time.Time) bool {
 	for _, earlier := range missing {
 		earlier.skippedFrom = t.index
 	}
+	return false
+}
 
-	pauseLeft := o.pause() - time.Since(o.last.at)
-	return goroutine != o.last.goroutine && pauseLeft > 0 && o.sleep(nil, time.After(pauseLeft))
+// awaitReaction gives the handler time to react to the last outcome. It returns false if it needs no more, or the order
+// has stopped.
+func (o *Order) awaitReaction(goroutine Goroutine, pause time.Duration) bool {
+	if o.last.hasReacted || o.continuesLast(goroutine) {
+		return false
+	}
+	if o.last.reacted != nil {
+		pause = o.grace
+	}
+
+	left := pause - time.Since(o.last.at)
+	return left > 0 && o.sleep(o.last.reacted, time.After(left))
 }
 
 // headStart returns for how long a stored step had run when the earliest of the missing ones began.
@@ -186,12 +237,4 @@ func (o *Order) sleep(over <-chan struct{}, timeout <-chan time.Time) bool {
 		return false
 	}
 	return true
-}
-
-// currentGoroutine returns the start of a stack trace, such as "goroutine 7 ". Go has no other way to name one.
-func currentGoroutine() string {
-	var buffer [32]byte
-	trace := buffer[:runtime.Stack(buffer[:], false)]
-	name, _, _ := bytes.Cut(trace, []byte("["))
-	return string(name)
 }

@@ -4,6 +4,7 @@ package taskhook
 
 import (
 	"context"
+	"time"
 
 	"waggle/client"
 	"waggle/client/internal/jobrules"
@@ -35,4 +36,19 @@ type App interface {
 	Handler(queue, task string) (handler worker.Handler, rules jobrules.Rules, found bool)
 	// Detach gives the app its previous client back.
 	Detach()
+}
+
+type clockKey struct{}
+
+// WithClock gives a handler's context the simulated clock of a test.
+func WithClock(ctx context.Context, now func() time.Time) context.Context {
+	return context.WithValue(ctx, clockKey{}, now)
+}
+
+// Now returns the time of the context's simulated clock, or the real time if it has none.
+func Now(ctx context.Context) time.Time {
+	if now, ok := ctx.Value(clockKey{}).(func() time.Time); ok {
+		return now()
+	}
+	return time.Now()
 }
