@@ -14,6 +14,9 @@ import (
 	"waggle/internal/domain/stepinfo"
 )
 
+// errNoMessage matches ErrSignalTimeout, without its text.
+var errNoMessage = fmt.Errorf("no message was sent before the timeout%.0w", ErrSignalTimeout)
+
 // Message is what [Handle.Send] has sent to a job.
 type Message[V any] struct {
 	// Topic is the one that it was sent on.
@@ -61,7 +64,7 @@ func ReceiveUntil[V any](ctx context.Context, name string, deadline time.Time, t
 
 func messageOf[V any](stored client.JobStep) (Message[V], error) {
 	if stored.State == stepinfo.TimedOut {
-		return Message[V]{}, ErrSignalTimeout
+		return Message[V]{}, errNoMessage
 	}
 
 	var message stepinfo.Message

@@ -24,7 +24,10 @@ type stepWorld struct {
 	t   *testing.T
 	app *task.App
 	// start lets jobs run, and runDue runs those that are due in memory.
-	start, runDue func()
+	start  func() (stop func())
+	runDue func()
+	// serve runs a task of another app that doubles.
+	serve func(*task.App, *task.Task[number, int])
 }
 
 // stepsInBoth is inBoth for tests that act while a job is suspended.
@@ -32,12 +35,18 @@ func stepsInBoth(t *testing.T, test func(t *testing.T, w stepWorld)) {
 	config := task.Config{Client: broker.Client(), Concurrency: 1, Logger: silent}
 	t.Run("on a broker", func(t *testing.T) {
 		app := task.NewApp(uuid.NewString(), config)
-		test(t, stepWorld{t: t, app: app, start: func() { work(t, app) }, runDue: func() {}})
+		test(t, stepWorld{
+			t: t, app: app, start: func() func() { return work(t, app) }, runDue: func() {},
+			serve: func(other *task.App, _ *task.Task[number, int]) { work(t, other) },
+		})
 	})
 	t.Run("in memory", func(t *testing.T) {
 		app := task.NewApp(uuid.NewString(), config)
 		tasks := waggletest.NewTasks(t, app)
-		test(t, stepWorld{t: t, app: app, start: func() {}, runDue: func() { tasks.Advance(0) }})
+		test(t, stepWorld{
+			t: t, app: app, start: func() func() { return func() {} }, runDue: func() { tasks.Advance(0) },
+			serve: func(_ *task.App, doubler *task.Task[number, int]) { waggletest.Stub(tasks, doubler, double) },
+		})
 	})
 }
 
@@ -136,7 +145,7 @@ func TestAValueThatCannotBeStoredDeadLettersTheJobEvenIfTheHandlerIgnoresIt(t *t
 		deep = []any{deep}
 	}
 	values := map[string]any{
-		"store it elsewhere": strings.Repeat("x", 64<<10), "not valid UTF-8": "\xff", "nest": deep,
+		"store it elsewhere": strings.Repeat("x", 4<<20), "not valid UTF-8": "\xff", "nest": deep,
 		"NaN": math.NaN(), "encode the value": struct{ hidden int }{1},
 	}
 
@@ -186,6 +195,12 @@ func TestBadCallsAreRefusedAndStoreNothing(t *testing.T) {
 			errorOf(task.Run(ctx, "child", child.Job(number{1}, task.WithUnique("a")))),
 			errorOf(task.Run(ctx, "child", child.Job(number{1}), task.FlowID("a"))),
 			errorOf(app.Signal(ctx, "", nil)),
+			errorOf(task.Step(ctx, "often", returning(1), task.StepRetries(101))),
+			errorOf(task.Step(ctx, "never", returning(1), task.StepRetries(-1))),
+			errorOf(task.Receive[int](ctx, "nothing", time.Hour)),
+			errorOf(task.Receive[int](ctx, "long", task.MaxWait+1, "a")),
+			errorOf(task.WaitFor[int](ctx, "", time.Hour, task.WaitName("a"))),
+			errorOf(task.Race(ctx)),
 		}
 		for _, err := range errs {
 			if !errors.Is(err, client.ErrInvalid) {
@@ -249,31 +264,12 @@ func TestMisuseDeadLettersTheJobEvenIfTheHandlerIgnoresIt(t *testing.T) {
 	})
 }
 
-func TestAWaitBesideAnotherDeadLettersTheJob(t *testing.T) {
-	t.Parallel()
-	second := make(chan error, 1)
-	duringSubmit := func(ctx context.Context, job *task.Outgoing, next func(context.Context) error) error {
-		if job.Task == "double" {
-			second <- task.Sleep(ctx, "second", time.Hour)
-		}
-		return next(ctx)
-	}
-	app := task.NewApp("shop", task.Config{SendMiddleware: []task.SendMiddleware{duringSubmit}})
-	child := task.Define(app, "double", double)
-	job := submit(t, withHarness(t, app, func(ctx context.Context) (int, error) {
-		return task.Run(ctx, "first", child.Job(number{1}))
-	}))
-
-	require.Contains(t, failureOf(t, job).Cause, `the wait "first" is still in progress`)
-	require.NotErrorIs(t, <-second, task.ErrSuspended)
-}
-
 func TestAJobOverTheLimitOfItsStepsIsDeadLettered(t *testing.T) {
 	t.Parallel()
 	stepsInBoth(t, func(t *testing.T, w stepWorld) {
 		job := submit(t, define(w.app, "large", func(ctx context.Context) (int, error) {
-			for i := range 70 {
-				_, _ = task.Step(ctx, fmt.Sprint(i), returning(strings.Repeat("x", 64<<10-2)))
+			for i := range 9 {
+				_, _ = task.Step(ctx, fmt.Sprint(i), returning(strings.Repeat("x", 4<<20-2)))
 			}
 			return 1, nil
 		}))
@@ -281,7 +277,7 @@ func TestAJobOverTheLimitOfItsStepsIsDeadLettered(t *testing.T) {
 
 		require.Contains(t, failureOf(t, job).Cause, "step_limit")
 		require.Equal(t, 1, attemptsOf(t, job))
-		require.Len(t, describeSteps(t, w.app, job), 64)
+		require.Len(t, describeSteps(t, w.app, job), 8)
 	})
 }
 

@@ -33,7 +33,7 @@ var (
 
 	// ErrSignalTimeout matches the error of [WaitFor] and [Receive] if nothing was sent in time. If the handler returns
 	// that error, the job is dead-lettered, because a retry would get the same outcome.
-	ErrSignalTimeout = errors.New("nothing was sent before the timeout")
+	ErrSignalTimeout = errors.New("the signal was not sent before the timeout")
 )
 
 // Sleep suspends the handler's job for up to [MaxWait]; see [ErrSuspended]. The first call with a name fixes the time

@@ -111,48 +111,6 @@ func TestAJobIsSuspendedWhateverItsHandlerDoesWithTheError(t *testing.T) {
 	})
 }
 
-func TestRunningStepsFinishBeforeTheSuspension(t *testing.T) {
-	t.Parallel()
-	stepsInBoth(t, func(t *testing.T, w stepWorld) {
-		var calls atomic.Int32
-		job := submit(t, define(w.app, "group", func(ctx context.Context) (int, error) {
-			group, ctx := errgroup.WithContext(ctx)
-			started := make(chan struct{}, 2)
-			group.Go(func() error {
-				defer func() { started <- struct{}{} }()
-				return errorOf(task.Step(ctx, "slow", func(stepCtx context.Context) (int, error) {
-					calls.Add(1)
-					started <- struct{}{}
-					<-ctx.Done()
-					select {
-					case <-stepCtx.Done():
-						return 0, stepCtx.Err()
-					case <-time.After(50 * time.Millisecond): // time for a wrong cancellation or suspension
-						return 1, nil
-					}
-				}))
-			})
-			<-started
-
-			// The handler does not wait for the step.
-			waited := make(chan error)
-			group.Go(func() error {
-				err := errorOf(waitForGo(ctx))
-				waited <- err
-				return err
-			})
-			return 0, <-waited
-		}, task.Retries(0)))
-		w.start()
-
-		w.awaitSuspension(job)
-		require.ElementsMatch(t, []string{"go=waiting", "slow=completed"}, describeSteps(t, w.app, job))
-		must(w.app.Signal(t.Context(), "go", nil))
-		resultOf(t, job)
-		require.EqualValues(t, 1, calls.Load())
-	})
-}
-
 func TestAFailureInAnErrgroupCancelsTheOtherSteps(t *testing.T) {
 	t.Parallel()
 	cause := errors.New("declined")
@@ -249,14 +207,14 @@ func TestAChildWithTooLargeResultsDeadLettersItsParent(t *testing.T) {
 	t.Parallel()
 	stepsInBoth(t, func(t *testing.T, w stepWorld) {
 		large := task.Define(w.app, "large", func(context.Context, task.None) (string, error) {
-			return strings.Repeat("x", 60_000), nil
+			return strings.Repeat("x", 3_500_000), nil
 		})
 		job := submit(t, define(w.app, "parent", func(ctx context.Context) (int, error) {
-			return 0, errorOf(task.Run(ctx, "child", large.Jobs(make([]task.None, 20))))
+			return 0, errorOf(task.Run(ctx, "child", large.Jobs(make([]task.None, 5))))
 		}))
 		w.start()
 
-		require.Contains(t, failureOf(t, job).Cause, "exceed 1 MiB")
+		require.Contains(t, failureOf(t, job).Cause, "exceed 16 MiB")
 	})
 }
 

@@ -23,9 +23,13 @@ import (
 	"waggle/client"
 	"waggle/client/internal/taskhook"
 	"waggle/client/task"
+	"waggle/internal/domain/stepinfo"
 )
 
 var handlerCount = flag.Int("handlers", 60, "number of handlers that the property test generates")
+
+// length is the number of statements in a handler.
+const length = 5
 
 var (
 	errFlaky    = errors.New("flaky")
@@ -66,8 +70,10 @@ type simulation struct {
 
 	mu sync.Mutex // guards what follows
 	// history is the longest view that the handler has acted on.
-	history           []string
-	calls             map[string]int
+	history []string
+	calls   map[string]int
+	// undone has the steps whose undo has run, in that order. A crash can repeat one.
+	undone            []string
 	writes            int
 	isReached, isDown bool
 }
@@ -94,9 +100,15 @@ func simulate(t *testing.T, seed uint64, kind string, at int) bool {
 	j := b.push(client.Item{
 		Queue: "shop.normal", Payload: []byte("{}"), Headers: map[string]string{"waggle-task": parent.Name()},
 	})
+	for i := range length {
+		j.mailbox = append(j.mailbox, message{topic: "n", value: fmt.Appendf(nil, `{"topic":"n","value":%d}`, i)})
+	}
 	require.NoError(t, b.Drain(t.Context()))
 
-	if !strings.Contains(j.lastError(), errRefunded.Error()) {
+	if strings.Contains(j.lastError(), errRefunded.Error()) {
+		s.requireUndone(j)
+	} else {
+		require.Empty(t, s.undone)
 		require.Equal(t, client.JobCompleted, j.ending, "%s %d: %s", kind, at, j.lastError())
 		var result view
 		require.NoError(t, json.Unmarshal(j.result, &result))
@@ -107,11 +119,31 @@ func simulate(t *testing.T, seed uint64, kind string, at int) bool {
 	return s.isReached
 }
 
+// requireUndone checks that the undo of each finished step has run, latest first.
+func (s *simulation) requireUndone(j *job) {
+	var expected []string
+	for _, undo := range j.undoSteps() {
+		require.Equal(s.t, stepinfo.Completed, undo.State, "%s %d: %s", s.kind, s.at, j.lastError())
+		expected = append(expected, undo.Name)
+	}
+	require.Equal(s.t, expected, slices.Compact(s.undone), "%s %d", s.kind, s.at)
+}
+
+func (s *simulation) undo(name string) task.StepOption[int] {
+	return task.Undo(func(context.Context, int) error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.undone = append(s.undone, name)
+		return nil
+	})
+}
+
 // RoundTrip refuses all requests of a run from its crash on.
 func (s *simulation) RoundTrip(r *http.Request) (*http.Response, error) {
 	s.mu.Lock()
 	wasDown := s.isDown
-	if r.Method == http.MethodPost && !strings.HasSuffix(r.URL.Path, "/declare") {
+	onlyReads := strings.HasSuffix(r.URL.Path, "/declare") || strings.HasSuffix(r.URL.Path, "/waits")
+	if r.Method == http.MethodPost && !onlyReads {
 		s.writes++
 		if s.writes == s.at && (s.kind == crashBefore || s.kind == crashAfter) {
 			s.isReached, s.isDown = true, true
@@ -182,12 +214,15 @@ type handlerRun struct {
 	*simulation
 	view
 	goroutines sync.WaitGroup
+	// received counts the messages that the handler has acted on.
+	received int
 }
 
 var statements = []func(r *handlerRun, ctx context.Context, name string) error{
 	(*handlerRun).uncaught, (*handlerRun).fallback, (*handlerRun).retry, (*handlerRun).refund,
 	(*handlerRun).asCompleted, (*handlerRun).firstWins, (*handlerRun).timeout, (*handlerRun).gather,
 	(*handlerRun).sleep, (*handlerRun).signal, (*handlerRun).runChild,
+	(*handlerRun).repeated, (*handlerRun).race, (*handlerRun).children, (*handlerRun).receive, (*handlerRun).patched,
 }
 
 func (s *simulation) handle(ctx context.Context, _ task.None) (view, error) {
@@ -198,7 +233,6 @@ func (s *simulation) handle(ctx context.Context, _ task.None) (view, error) {
 	r := &handlerRun{simulation: s}
 	defer r.goroutines.Wait()
 
-	const length = 5
 	random := rand.New(rand.NewPCG(s.seed, 0))
 	for i := 1; i <= length; i++ {
 		if err := statements[random.IntN(len(statements))](r, ctx, fmt.Sprint(i)); err != nil {
@@ -251,7 +285,7 @@ func (r *handlerRun) spawn(ctx context.Context, name string) <-chan outcome {
 	for _, suffix := range []string{"a", "b", "c"} {
 		work := r.work(name+suffix, r.view)
 		r.goroutines.Go(func() {
-			value, err := task.Step(ctx, name+suffix, work)
+			value, err := task.Step(ctx, name+suffix, work, r.undo(name+suffix))
 			ended <- outcome{name + suffix, value, err}
 		})
 	}
@@ -354,4 +388,78 @@ func (r *handlerRun) runChild(ctx context.Context, name string) error {
 	value, err := task.Run(ctx, name, r.child.Job(r.view))
 	r.see(outcome{name, value, err})
 	return nil
+}
+
+func (r *handlerRun) repeated(ctx context.Context, name string) error {
+	value, err := task.Step(ctx, name, r.work(name, r.view), task.StepRetries(1), r.undo(name))
+	r.see(outcome{name, value, err})
+	return nil
+}
+
+// race has a receive that begins late, so that each branch can win.
+func (r *handlerRun) race(ctx context.Context, name string) error {
+	work, delay := r.work(name+"a", r.view), r.work(name+"b", r.view)
+	var message task.Message[int]
+	winner, err := task.Race(ctx,
+		func(ctx context.Context) error {
+			_, err := task.Step(ctx, name+"a", work, r.undo(name+"a"))
+			return err
+		},
+		func(ctx context.Context) error { return task.Sleep(ctx, name+" sleep", 30*time.Millisecond) },
+		func(ctx context.Context) (err error) {
+			_, _ = task.Step(ctx, name+"b", delay)
+			message, err = task.Receive[int](ctx, name+" receive", time.Hour, "n")
+			return err
+		},
+	)
+
+	r.see(outcome{name, winner, err})
+	if winner == 2 && err == nil {
+		r.requireNext(message)
+	}
+	return nil
+}
+
+func (r *handlerRun) receive(ctx context.Context, name string) error {
+	message, err := task.Receive[int](ctx, name, time.Hour, "n")
+	r.see(outcome{name, message.Value, err})
+	if err == nil {
+		r.requireNext(message)
+	}
+	return nil
+}
+
+func (r *handlerRun) requireNext(message task.Message[int]) {
+	if message.Value != r.received {
+		r.t.Errorf("%s %d: got message %d instead of %d", r.kind, r.at, message.Value, r.received)
+	}
+	r.received++
+}
+
+// children sees overlapping waits in the order in which they end.
+func (r *handlerRun) children(ctx context.Context, name string) error {
+	ended := make(chan outcome, 3)
+	for _, suffix := range []string{"a", "b"} {
+		child := r.child.Job(r.view)
+		r.goroutines.Go(func() {
+			value, err := task.Run(ctx, name+suffix, child)
+			ended <- outcome{name + suffix, value, err}
+		})
+	}
+	r.goroutines.Go(func() { ended <- outcome{name: name, err: task.Sleep(ctx, name, time.Minute)} })
+
+	for i := range 3 {
+		r.see(<-ended)
+		_ = r.step(ctx, fmt.Sprint(name, " book ", i))
+	}
+	return nil
+}
+
+// patched is true in every run, because no deploy has added it.
+func (r *handlerRun) patched(ctx context.Context, name string) error {
+	isPatched, err := task.Patched(ctx, name)
+	if err == nil && !isPatched {
+		r.t.Errorf("%s %d: the job is not patched", r.kind, r.at)
+	}
+	return err
 }

@@ -1,6 +1,7 @@
 package memorybroker
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -54,7 +55,8 @@ func (b *Broker) giveUp(j *job, ending client.JobState) {
 		name := j.undoing.pending()[0]
 		j.undoing.ending = client.JobDeadLettered
 		j.undoing.errors = append(j.undoing.errors, fmt.Sprintf("the undo of %q failed: %s", name, j.lastError()))
-		b.endUndo(j, name, stepinfo.Failed)
+		failure, _ := json.Marshal(stepinfo.Failure{Type: "error", Message: j.lastError()}) // only strings
+		b.endUndo(j, name, stepinfo.Failed, failure)
 		return
 	}
 
@@ -81,13 +83,14 @@ func (b *Broker) giveUp(j *job, ending client.JobState) {
 }
 
 // endUndo ends the job with its last undo, and then forgets the undone steps.
-func (b *Broker) endUndo(j *job, name string, state stepinfo.State) {
+func (b *Broker) endUndo(j *job, name string, state stepinfo.State, failure json.RawMessage) {
 	undone := map[string]bool{}
 	for i := range j.undoing.undos {
 		undo := &j.undoing.undos[i]
 		if undo.Name == name && undo.State == stepinfo.Waiting {
 			undo.State = state
 			undo.EndedAt = b.began.Add(b.now)
+			undo.Value = failure
 		}
 		undone[undo.Name] = undo.State == stepinfo.Completed
 	}
@@ -119,6 +122,6 @@ func (b *Broker) serveUndo(request client.UndoRequest) (any, error) {
 		return nil, errNotUndoing
 	}
 
-	b.endUndo(j, request.Name, stepinfo.Completed)
+	b.endUndo(j, request.Name, stepinfo.Completed, nil)
 	return map[string]int{"pending": len(j.undoing.pending())}, nil
 }
