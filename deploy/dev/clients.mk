@@ -4,7 +4,7 @@ PYTHON_TOOLS := $(CURDIR)/bin/clients/current/bin
 WITH_BROKERS := $(CURDIR)/deploy/test/with-brokers.sh
 # The example in both languages, as a path from either client's folder.
 EXAMPLE      := ../../examples/polyglot
-CHECKOUT     := ../../examples/checkout
+REVIEW       := ../../examples/review
 BENCHMARK    := ../../test/featurebench/program
 PEERS        := ../../test/peers
 
@@ -22,8 +22,8 @@ check-clients: client-tools ### Check the TypeScript client with tsc and Biome, 
 	cd clients/typescript && npm run --silent check
 	cd clients/python && $(PYTHON_TOOLS)/ruff format --check && $(PYTHON_TOOLS)/ruff check && $(PYTHON_TOOLS)/mypy
 	cd clients/typescript && npx tsc --project $(EXAMPLE) && npx biome ci --error-on-warnings --config-path . $(EXAMPLE)/*.mts
-	cd clients/typescript && npx tsc --project $(CHECKOUT) && npx biome ci --error-on-warnings --config-path . $(CHECKOUT)/*.mts
-	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(CHECKOUT) && $(PYTHON_TOOLS)/ruff check $(CHECKOUT)
+	cd clients/typescript && npx tsc --project $(REVIEW) && npx biome ci --error-on-warnings --config-path . $(REVIEW)/*.mts
+	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(REVIEW) && $(PYTHON_TOOLS)/ruff check $(REVIEW)
 	cd clients/python && $(PYTHON_TOOLS)/ruff format --check $(EXAMPLE) && $(PYTHON_TOOLS)/ruff check $(EXAMPLE) && \
 		MYPYPATH=src $(PYTHON_TOOLS)/mypy $(EXAMPLE)
 	cd clients/typescript && npx tsc --project $(BENCHMARK) && npx biome ci --error-on-warnings --config-path . $(BENCHMARK)/*.mts

@@ -1,5 +1,5 @@
-// Command checkout starts the checkout of an order, and sends the signal that a payment's webhook would. Run `make up`,
-// then `go run ./examples/checkout`. The job ships after 14 days, on any worker that runs then.
+// Command review starts the review of a document, and comments on it as a web server would. Run `make up`, then
+// `go run ./examples/review`. The job then waits 24 hours for a verdict.
 package main
 
 import (
@@ -9,16 +9,41 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+
+	"waggle/client/task"
 )
 
 // pay stands for a payment provider, which charges once for each idempotency key.
-func pay(_ context.Context, order int, _ string) (string, error) {
-	return fmt.Sprint("charge-", order), nil
+func pay(_ context.Context, doc int, _ string) (string, error) {
+	return fmt.Sprint("charge-", doc), nil
 }
 
-// shipParcel stands for a warehouse.
-func shipParcel(_ context.Context, p parcel) (string, error) {
-	return fmt.Sprintf("shipped order %d, paid %d with %s", p.Order, p.Amount, p.Charge), nil
+func refund(_ context.Context, charge string) error {
+	log.Print("refunded ", charge)
+	return nil
+}
+
+func notifyReviewers(_ context.Context, doc int) error {
+	log.Print("please review document ", doc)
+	return nil
+}
+
+func readPage(_ context.Context, p page) (string, error) {
+	return fmt.Sprintf("page %d of document %d", p.Page, p.Doc), nil
+}
+
+// open starts the review of a document, unless it has one.
+func open(ctx context.Context, d document) (*task.Handle[report], error) {
+	return review.Submit(ctx, d, task.WithUnique(fmt.Sprint("doc-", d.Doc)))
+}
+
+// tell sends a comment or the verdict to a document's review.
+func tell(ctx context.Context, doc int, topic, text string) error {
+	job, err := review.Find(ctx, fmt.Sprint("doc-", doc))
+	if err != nil {
+		return err
+	}
+	return job.Send(ctx, topic, text)
 }
 
 func main() {
@@ -31,12 +56,12 @@ func run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 
-	id := rand.N(1_000_000)
-	job, err := checkout.Submit(ctx, order{ID: id})
+	doc := rand.N(1_000_000)
+	job, err := open(ctx, document{Doc: doc, PageCount: 16})
 	if err != nil {
 		return err
 	}
-	if _, err := app.Signal(ctx, fmt.Sprint("paid:", id), payment{Amount: 30}); err != nil {
+	if err := tell(ctx, doc, "comment", "page 3 is upside down"); err != nil {
 		return err
 	}
 

@@ -8,41 +8,76 @@ import (
 	"waggle/client/task"
 )
 
-type order struct {
-	ID int `json:"id"`
+type document struct {
+	Doc       int `json:"doc"`
+	PageCount int `json:"page_count"`
 }
 
-type payment struct {
-	Amount int `json:"amount"`
+type page struct {
+	Doc  int `json:"doc"`
+	Page int `json:"page"`
 }
 
-type parcel struct {
-	Order  int    `json:"order"`
-	Charge string `json:"charge"`
-	Amount int    `json:"amount"`
+// report is what became of a document.
+type report struct {
+	Verdict  string   `json:"verdict"`
+	Pages    []string `json:"pages"`
+	Comments []string `json:"comments"`
 }
 
 var (
-	app      = task.NewApp("checkout", task.Config{})
-	checkout = task.Define(app, "checkout", checkOut)
-	ship     = task.Define(app, "ship", shipParcel)
+	app    = task.NewApp("docs", task.Config{})
+	review = task.Define(app, "review", reviewDocument)
+	ocr    = task.Define(app, "ocr", readPage)
 )
 
-// checkOut runs from its beginning after each wait. Steps and waits that have ended return what is stored.
-func checkOut(ctx context.Context, o order) (string, error) {
-	charge, err := task.Step(ctx, "charge", func(ctx context.Context) (string, error) {
-		return pay(ctx, o.ID, task.Current(ctx).IdempotencyKey)
-	})
-	if err != nil {
-		return "", err
+// reviewDocument fails without a verdict in 24 hours. That refunds the charge, as a cancellation does.
+func reviewDocument(ctx context.Context, d document) (r report, err error) {
+	charge := func(ctx context.Context) (string, error) { return pay(ctx, d.Doc, task.Current(ctx).IdempotencyKey) }
+	if _, err := task.Step(ctx, "charge", charge, task.StepRetries(3), task.Undo(refund)); err != nil {
+		return r, err
 	}
 
-	paid, err := task.WaitFor[payment](ctx, fmt.Sprint("paid:", o.ID), time.Hour)
+	var pages task.Jobs[string]
+	for n := range d.PageCount {
+		pages = append(pages, ocr.Job(page{Doc: d.Doc, Page: n}))
+	}
+	if r.Pages, err = task.Run(ctx, "pages", pages); err != nil {
+		return r, err
+	}
+
+	if err := announce(ctx, d.Doc); err != nil {
+		return r, err
+	}
+	r.Verdict, r.Comments, err = awaitVerdict(ctx)
+	return r, err
+}
+
+// announce was added by a deploy. Reviews that were already open skip it.
+func announce(ctx context.Context, doc int) error {
+	isPatched, err := task.Patched(ctx, "notifications")
+	if err != nil || !isPatched {
+		return err
+	}
+
+	_, err = task.Step(ctx, "notify", func(ctx context.Context) (task.None, error) {
+		return task.None{}, notifyReviewers(ctx, doc)
+	})
+	return err
+}
+
+func awaitVerdict(ctx context.Context) (verdict string, comments []string, _ error) {
+	opened, err := task.Now(ctx, "opened")
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
-	if err := task.Sleep(ctx, "cooling-off", 14*24*time.Hour); err != nil {
-		return "", err
+
+	deadline := opened.Add(24 * time.Hour)
+	for n := 0; ; n++ {
+		message, err := task.ReceiveUntil[string](ctx, fmt.Sprint("event-", n), deadline, "comment", "verdict")
+		if err != nil || message.Topic == "verdict" {
+			return message.Value, comments, err
+		}
+		comments = append(comments, message.Value)
 	}
-	return task.Run(ctx, "ship", ship.Job(parcel{Order: o.ID, Charge: charge, Amount: paid.Amount}))
 }

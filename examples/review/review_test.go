@@ -7,33 +7,63 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/client/task"
 	"waggle/client/waggletest"
 )
 
-func TestAPaidOrderShipsAfterTwoWeeks(t *testing.T) {
+// openReview returns once the review of document 7 waits for its verdict.
+func openReview(t *testing.T) (*waggletest.Tasks, *task.Handle[report]) {
 	tasks := waggletest.NewTasks(t, app)
-	job, err := checkout.Submit(t.Context(), order{ID: 1234})
+	job, err := open(t.Context(), document{Doc: 7, PageCount: 2})
 	require.NoError(t, err)
 
-	tasks.Advance(time.Minute)
-	_, err = app.Signal(t.Context(), "paid:1234", payment{Amount: 30})
-	require.NoError(t, err)
+	tasks.Advance(0)
+	return tasks, job
+}
 
-	tasks.Advance(13 * 24 * time.Hour)
-	require.Equal(t, client.JobSuspended, tasks.Jobs("checkout")[0].State)
-	require.Empty(t, tasks.Jobs("ship"))
+// undone returns the steps of the review whose undo has run.
+func undone(tasks *waggletest.Tasks) (names []string) {
+	for _, step := range tasks.Jobs("review")[0].Steps {
+		if step.Kind == "undo" && step.State == "completed" {
+			names = append(names, step.Name)
+		}
+	}
+	return names
+}
+
+func TestAReviewTakesCommentsUntilItsVerdict(t *testing.T) {
+	tasks, job := openReview(t)
+	require.NoError(t, tell(t.Context(), 7, "comment", "page 1 is upside down"))
+	tasks.Advance(23 * time.Hour)
+	require.NoError(t, tell(t.Context(), 7, "verdict", "approved"))
 
 	result, err := job.Result(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, "shipped order 1234, paid 30 with charge-1234", result)
+	require.Equal(t, report{
+		Verdict:  "approved",
+		Pages:    []string{"page 0 of document 7", "page 1 of document 7"},
+		Comments: []string{"page 1 is upside down"},
+	}, result)
+	require.Empty(t, undone(tasks))
 }
 
-func TestAnUnpaidOrderIsNotShipped(t *testing.T) {
-	tasks := waggletest.NewTasks(t, app)
-	job, err := checkout.Submit(t.Context(), order{ID: 1234})
-	require.NoError(t, err)
+func TestAReviewWithoutAVerdictIsRefundedAfterADay(t *testing.T) {
+	tasks, _ := openReview(t)
+	tasks.Advance(23 * time.Hour)
+	require.NoError(t, tell(t.Context(), 7, "comment", "a comment does not extend the deadline"))
+	tasks.Advance(time.Hour)
 
-	_, err = job.Result(t.Context())
-	require.ErrorContains(t, err, "the signal was not sent before the timeout")
-	require.Empty(t, tasks.Jobs("ship"))
+	require.Equal(t, client.JobDeadLettered, tasks.Jobs("review")[0].State)
+	require.Equal(t, []string{"charge"}, undone(tasks))
+	require.ErrorIs(t, tell(t.Context(), 7, "verdict", "too late"), client.ErrNotFound)
+}
+
+func TestACancelledReviewIsRefunded(t *testing.T) {
+	tasks, job := openReview(t)
+	_, err := job.Cancel(t.Context())
+	require.NoError(t, err)
+	tasks.Drain()
+
+	require.Equal(t, client.JobCancelled, tasks.Jobs("review")[0].State)
+	require.Equal(t, []string{"charge"}, undone(tasks))
 }

@@ -44,7 +44,7 @@ var subjects = []*subject{
 	},
 	{
 		name:        "typescript",
-		build:       []string{"node_modules/.bin/tsc"},
+		build:       []string{"npm", "run", "build"},
 		buildFolder: "clients/typescript",
 		command: func(path func(string) string) []string {
 			return []string{"node", path("clients/typescript/test/scenario.js")}

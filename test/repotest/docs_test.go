@@ -37,7 +37,7 @@ func documents(t *testing.T) []document {
 	t.Helper()
 	paths := []string{
 		"README.md", "CHANGELOG.md", "clients/typescript/README.md", "clients/python/README.md",
-		"examples/polyglot/README.md", "examples/checkout/README.md",
+		"examples/polyglot/README.md", "examples/review/README.md",
 	}
 	err := fs.WalkDir(os.DirFS("."), "docs", func(name string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(name, ".md") {
