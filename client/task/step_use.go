@@ -212,7 +212,7 @@ func (u *stepUse) checkBranch() error {
 	const polls = 20
 	r := u.run
 	for range polls {
-		if r.otherBranch() == nil {
+		if u.caller.Err() != nil || r.otherBranch() == nil { // tryStart refuses a use that has been given up
 			return nil
 		}
 		_ = retry.Sleep(r.ctx, r.grace()/polls)
@@ -267,7 +267,7 @@ func (u *stepUse) obstacle() error {
 
 // failIfGivenUp replaces errGivenUp with the end of the caller's context as the use's outcome.
 func (u *stepUse) failIfGivenUp(err error) error {
-	if errors.Is(err, errGivenUp) {
+	if err == errGivenUp { //nolint:errorlint // a step's error would store the question of errors.Is
 		return u.fail(u.newError(u.caller.Err()))
 	}
 	return err
