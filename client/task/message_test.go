@@ -84,7 +84,7 @@ func TestNowAndDeadlinesFollowTheSimulatedClock(t *testing.T) {
 		return int(closed.Sub(opened) / time.Minute), err
 	}))
 
-	require.Equal(t, 24*60, resultOf(t, job))
+	require.Equal(t, 24*60, must(job.Result(t.Context())))
 }
 
 func TestAJobHoldsAThousandUnreadMessages(t *testing.T) {

@@ -277,7 +277,7 @@ func TestAnAbandonedWaitDoesNotWakeTheJob(t *testing.T) {
 		return int(run), task.Sleep(ctx, "long", 2*time.Hour)
 	}))
 
-	require.Equal(t, 3, resultOf(t, job))
+	require.Equal(t, 3, must(job.Result(t.Context())))
 }
 
 func TestThePanicOfABranchFailsTheAttempt(t *testing.T) {

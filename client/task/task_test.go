@@ -92,7 +92,7 @@ func TestFailuresFollowTheTasksRules(t *testing.T) {
 		{returning(nil, fmt.Errorf("parse: %w", typed)), task.Retries(0), 1, `^strconv.NumError: parse: `},
 		{returning(nil, worker.DeadLetter(typed)), atOnce, 1, `^strconv.NumError: `},
 		{returning(make(chan int), nil), atOnce, 1, `encode the result`},
-		{returning(strings.Repeat("x", 1<<16), nil), atOnce, 1, `the limit is 65536`},
+		{returning(strings.Repeat("x", 4<<20), nil), atOnce, 1, `the limit is 4194304`},
 		{panicking, atOnce, 2, `^panic: boom` + frame},
 		{hanging, task.Timeout(time.Millisecond), 2, `^timeout: handler timeout exceeded`},
 		{snoozing, atOnce, 3, `^error: busy`},

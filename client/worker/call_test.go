@@ -203,7 +203,7 @@ func TestValuesThatABrokerWouldRefuseFailInTheHandler(t *testing.T) {
 	t.Parallel()
 	var m message
 	require.NoError(t, m.SetResult(1))
-	require.ErrorIs(t, m.SetResult(strings.Repeat("x", 64<<10-1)), client.ErrTooLarge)
+	require.ErrorIs(t, m.SetResult(strings.Repeat("x", 4<<20-1)), client.ErrTooLarge)
 	require.ErrorIs(t, m.Progress(strings.Repeat("x", 4<<10-1)), client.ErrTooLarge)
 	require.ErrorIs(t, m.SetResult(make(chan int)), client.ErrInvalid)
 

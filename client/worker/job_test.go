@@ -155,7 +155,7 @@ func theLargestValuesArrive(f *fixture) {
 
 func invalidReportsAreRefused(f *fixture) {
 	id := uuid.NewString()
-	for _, result := range []string{"{", strings.Repeat("1", 64<<10+1)} {
+	for _, result := range []string{"{", strings.Repeat("1", 4<<20+1)} {
 		ack := client.Ack{TransactionID: "t", PartitionID: id, Result: new(json.RawMessage(result))}
 		_, err := f.client.Ack(f.Context(), "g", ack)
 		require.ErrorIs(f, err, client.ErrInvalid)
