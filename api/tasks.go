@@ -3,9 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"encoding/json"
-	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"net/http"
@@ -233,14 +231,10 @@ func (s *taskHandlers) findUnique(ctx context.Context, x *web.Exchange, body []b
 }
 
 func handleOf(holder *task.Holder) (string, error) {
-	name, err := jsonv2.Marshal(struct {
-		Queue         string    `json:"queue"`
-		Group         string    `json:"group"`
-		Partition     string    `json:"partition"`
-		TransactionID string    `json:"transactionId"`
-		MessageID     uuid.UUID `json:"messageId"`
-	}{holder.Queue, taskinfo.Group, holder.Partition, holder.TransactionID, holder.MessageID})
-	return "wj1." + base64.RawURLEncoding.EncodeToString(name), err
+	return job.Handle{
+		Queue: holder.Queue, Group: taskinfo.Group, Partition: holder.Partition,
+		TransactionID: holder.TransactionID, MessageID: holder.MessageID,
+	}.Encode()
 }
 
 func readUnique(body []byte) (task.Unique, error) {

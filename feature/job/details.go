@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/google/uuid"
@@ -48,9 +49,10 @@ type Message struct {
 	Payload []byte
 	// ProducerSub is the subject that sent it.
 	ProducerSub string
-	// ID and TransactionID are set only by the reads of this package, for a job that has reached the log.
+	// ID, TransactionID and PushedAt are set only by the reads of this package, for a job that has reached the log.
 	ID            uuid.UUID
 	TransactionID string
+	PushedAt      time.Time
 }
 
 // Details returns a description that shares no memory with the message. It omits arguments above maxArguments bytes.
@@ -106,20 +108,23 @@ func MessageOfLetter(keys *seal.Keyring, job jobinfo.Place, content []byte, seal
 	return Message{Metadata: metadata, Payload: plain}, nil
 }
 
-// describe returns nil for a job whose message is gone or names no task. An unreadable one does not hide the status.
-func (s *Service) describe(ctx context.Context, name Name, job located) (*Details, error) {
-	var details Details
-	err := s.readMessage(ctx, name, job, func(message Message) { details = message.Details(maxStatusArguments) })
+// addDetails adds nothing for a job whose message is gone or names no task. An unreadable one does not hide the status.
+func (s *Service) addDetails(ctx context.Context, name Name, job located, status *Status) error {
+	err := s.readMessage(ctx, name, job, func(message Message) {
+		if details := message.Details(maxStatusArguments); details.Task != "" {
+			status.Details, status.Job = &details, handleOf(name, job, message)
+		}
+	})
+
 	reason := broker.CauseOf(err).Reason
 	switch {
 	case reason == fault.Encryption || objectread.IsReason(reason):
-		return new(Message{}.Details(0)), nil
+		status.Details = new(Message{}.Details(0))
+		return nil
 	case errors.Is(err, ErrNoMessage) || errors.Is(err, errMoved):
-		return nil, nil
-	case err != nil || details.Task == "":
-		return nil, err
+		return nil
 	}
-	return &details, nil
+	return err
 }
 
 // readMessage calls use, which must not keep the message. The error is ErrNoMessage if nothing holds the message any
@@ -149,7 +154,7 @@ func (s *Service) readMessage(ctx context.Context, name Name, job located, use f
 	record := &fetched.Records[0]
 	use(Message{
 		Metadata: record.Metadata, Payload: record.Payload, ProducerSub: record.ProducerSub,
-		ID: record.ID, TransactionID: record.TransactionID,
+		ID: record.ID, TransactionID: record.TransactionID, PushedAt: record.CreatedAt,
 	})
 	return nil
 }
@@ -216,6 +221,7 @@ func (s *Service) readLetter(ctx context.Context, job jobinfo.Place, use func(Me
 		return err
 	}
 	message.ProducerSub, message.ID, message.TransactionID = letter.ProducerSub, letter.ID, letter.TransactionID
+	message.PushedAt = letter.PushedAt
 	use(message)
 	return nil
 }

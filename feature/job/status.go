@@ -58,6 +58,8 @@ type Status struct {
 	DeadLetterID string `json:"deadLetterId,omitempty"`
 	// Details is set only by Describe, for the job of a task whose message or dead letter is kept.
 	Details *Details `json:"details,omitempty"`
+	// Job is the string of a handle. It is set with Details, unless the message cannot be read.
+	Job string `json:"job,omitempty"`
 	// Steps is set only by Describe, for a job that has steps or waits.
 	Steps []stepinfo.Step `json:"steps,omitempty"`
 }
@@ -104,7 +106,7 @@ func (s *Service) Describe(ctx context.Context, name Name, wait Wait) (*Status, 
 	if err != nil {
 		return nil, err
 	}
-	status.Details, err = s.describe(ctx, name, job)
+	err = s.addDetails(ctx, name, job, status)
 	if err == nil && s.Timeline != nil && job.timer == nil {
 		status.Steps, err = s.Timeline(ctx, name, job.Place)
 	}

@@ -3,8 +3,6 @@ package joblist
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
-	"encoding/json/v2"
 	"errors"
 	"slices"
 	"strings"
@@ -58,24 +56,8 @@ type match struct {
 	position
 	queue   *store.Queue
 	row     Row
-	handle  handle
+	handle  job.Handle
 	summary job.Summary
-}
-
-// handle is the content of a handle's string, with the fields in the order of the SDKs.
-type handle struct {
-	Queue         string    `json:"queue"`
-	Group         string    `json:"group"`
-	ID            uuid.UUID `json:"id,omitzero"`
-	Partition     string    `json:"partition,omitzero"`
-	Key           string    `json:"key,omitzero"`
-	TransactionID string    `json:"transactionId,omitzero"`
-	MessageID     uuid.UUID `json:"messageId,omitzero"`
-}
-
-func (h *handle) encode() (string, error) {
-	content, err := json.Marshal(h)
-	return "wj1." + base64.RawURLEncoding.EncodeToString(content), err
 }
 
 // addMatch keeps what a row needs of an entry. States are read in batches that grow while few matches have the wanted
@@ -115,7 +97,7 @@ func (s *scan) addMatch(ctx context.Context, e *entry) error {
 
 func newMatch(e *entry) *match {
 	key, _ := e.message.Metadata.Key()
-	m := &match{position: e.position, queue: e.queue, handle: handle{Queue: e.queue.Name, Group: taskinfo.Group}}
+	m := &match{position: e.position, queue: e.queue, handle: job.Handle{Queue: e.queue.Name, Group: taskinfo.Group}}
 	m.row = Row{
 		Queue: e.queue.Name, Priority: e.queue.Name[strings.LastIndexByte(e.queue.Name, '.')+1:],
 		CreatedAt: e.time(), Details: e.message.Details(maxArguments), Key: string(key),
@@ -221,6 +203,6 @@ func (m *match) completeRow() (err error) {
 	lastError := m.summary.LastError
 	m.row.LastError = strings.ToValidUTF8(lastError[:min(len(lastError), maxErrorBytes)], "\ufffd")
 	m.row.State, m.row.Attempt, m.row.DueAt = m.summary.State, m.summary.Attempt, m.summary.Due.UTC()
-	m.row.Job, err = m.handle.encode()
+	m.row.Job, err = m.handle.Encode()
 	return err
 }

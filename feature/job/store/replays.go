@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -78,6 +79,8 @@ type Letter struct {
 	// ID and TransactionID are those of the message.
 	ID            uuid.UUID
 	TransactionID string
+	// PushedAt is when it was appended.
+	PushedAt time.Time
 }
 
 // FindKey returns the idempotency key of a job that has had a step or a message at this place, or else the zero UUID.
