@@ -31,7 +31,7 @@ var (
 // JobPage is a part of a stage.
 type JobPage = client.Page[client.FlowJob]
 
-// Jobs returns a page of one stage. The query's Limit must be positive.
+// Jobs returns a page of one stage. With Details, it omits large results. The query's Limit must be positive.
 func (s *Service) Jobs(ctx context.Context, tenant uuid.UUID, id string, query client.FlowJobQuery) (JobPage, error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
@@ -99,7 +99,7 @@ func (s *Service) checkLease(ctx context.Context, held *store.Listed, lease uuid
 }
 
 func (s *Service) page(ctx context.Context, flow *store.Flow, query client.FlowJobQuery) (JobPage, error) {
-	selection := store.Selection{Flow: flow.Ref, Limit: query.Limit + 1, MaxBytes: pageBytes}
+	selection := store.Selection{Flow: flow.Ref, Limit: query.Limit + 1, MaxBytes: pageBytes, OmitsLarge: query.Details}
 	selection.First, selection.End = flow.Positions(query.Stage)
 	if query.Failed {
 		selection.States = store.FailedStates
@@ -127,6 +127,9 @@ func (s *Service) page(ctx context.Context, flow *store.Flow, query client.FlowJ
 		if err != nil {
 			return JobPage{}, err
 		}
+		if query.Details {
+			omitLargeResult(described)
+		}
 		page.Rows = append(page.Rows, *described)
 		bytes += max(len(row.Body), len(described.Result)) // an encrypted body is compressed
 	}
@@ -142,7 +145,9 @@ func (s *Service) jobAt(ctx context.Context, flow *store.Flow, position int) (*s
 		return nil, job.Invalid("position must be that in the job's header waggle-flow")
 	}
 
-	selection := store.Selection{Flow: flow.Ref, First: position, End: position + 1, Limit: 1, MaxBytes: pageBytes}
+	selection := store.Selection{
+		Flow: flow.Ref, First: position, End: position + 1, Limit: 1, MaxBytes: pageBytes, OmitsLarge: true,
+	}
 	rows, err := store.ListJobs(ctx, s.env.DB, selection)
 	if err != nil {
 		return nil, err
@@ -158,13 +163,26 @@ func (s *Service) describeAt(ctx context.Context, flow *store.Flow, position int
 	if err != nil {
 		return nil, err
 	}
-	return s.describe(row)
+
+	described, err := s.describe(row)
+	if err != nil {
+		return nil, err
+	}
+	omitLargeResult(described)
+	return described, nil
+}
+
+// omitLargeResult removes those that the statement has loaded all the same: a failure's, or a compressed one.
+func omitLargeResult(described *client.FlowJob) {
+	if len(described.Result) > jobinfo.LargeValueBytes {
+		described.Result, described.ResultOmitted = nil, true
+	}
 }
 
 func (s *Service) describe(row *store.Listed) (_ *client.FlowJob, err error) {
 	described := &client.FlowJob{
 		Position: row.Position, Stage: row.Stage, Task: row.Task, Queue: row.Queue, Group: row.GroupName,
-		State: row.State,
+		State: row.State, ResultOmitted: row.IsOmitted,
 	}
 	if row.State == store.Replayed {
 		described.State = client.JobRunning

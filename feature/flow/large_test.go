@@ -37,6 +37,30 @@ func TestLargeOutcomesAreCopiedAFewAtATime(t *testing.T) {
 	})
 }
 
+func TestStatusesAndDetailedListsOmitLargeResults(t *testing.T) {
+	f := newFixture(t)
+	f.submit(planOf("a 1 2 3"))
+	jobs := f.pop("a", "1", "2", "3")
+	f.complete(largeResult, jobs[0])
+	f.complete("7", jobs[1])
+	jobs[2].Result = largeResult
+	f.deadLetter(jobs[2])
+	f.follow()
+
+	failure := f.status(client.FlowFailed).Failure
+	require.True(t, failure.ResultOmitted)
+	require.Equal(t, "boom", failure.Error+string(failure.Result))
+
+	// A list that loaded this body could not decrypt it.
+	f.exec("update waggle.flow_job set sealed = true where position = 0")
+	page, err := f.Jobs(t.Context(), tenant, "f", client.FlowJobQuery{Details: true, Limit: 10})
+	require.NoError(t, err)
+	for i, want := range []string{"", "7", ""} {
+		require.Equal(t, want, string(page.Rows[i].Result))
+		require.Equal(t, want == "", page.Rows[i].ResultOmitted)
+	}
+}
+
 func TestAParentGetsLargeResultsUpToALimit(t *testing.T) {
 	t.Parallel()
 	result := strings.Repeat("1", jobinfo.MaxResultBytes)

@@ -71,6 +71,8 @@ type Selection struct {
 	States []string
 	// Limit bounds the jobs. Those that follow MaxBytes of bodies have none.
 	Limit, MaxBytes int
+	// OmitsLarge leaves out the large bodies of completed jobs. That of a failure is needed for its error.
+	OmitsLarge bool
 }
 
 // Listed is a job with the name of the partition that holds it, and without a waiting message.
@@ -78,6 +80,8 @@ type Listed struct {
 	Job
 	// QueueID is 0 unless that partition exists.
 	QueueID int64
+	// IsOmitted says that Selection.OmitsLarge has left out the body.
+	IsOmitted bool
 }
 
 // Place returns where the job is.
@@ -90,7 +94,7 @@ func (l *Listed) Place() jobinfo.Place {
 // ListJobs returns jobs by position.
 func ListJobs(ctx context.Context, db *pg.DB, s Selection) ([]*Listed, error) {
 	return pg.ReadIndexed(ctx, db, pgx.RowToAddrOfStructByPos[Listed], sql("list_jobs"),
-		s.Flow, s.First, s.End, s.States, s.Limit, s.MaxBytes)
+		s.Flow, s.First, s.End, s.States, s.Limit, s.MaxBytes, s.OmitsLarge, jobinfo.LargeBodyBytes)
 }
 
 // NextJobs returns the jobs of the flows' next stages, in order.
