@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"waggle/cli/internal/declared"
@@ -67,19 +66,13 @@ func (c *applyCmd) read(stdin io.Reader) (*declared.File, error) {
 		return nil, errors.New("give one --file, and run the command again for each other file")
 	}
 
-	name, in := "stdin", stdin
-	if c.File[0] != "-" {
-		file, err := os.Open(c.File[0])
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = file.Close() }()
-		name, in = c.File[0], file
-	}
-
-	content, err := io.ReadAll(io.LimitReader(in, declared.MaxFileBytes+1))
+	name := c.File[0]
+	content, err := readInput(name, stdin, declared.MaxFileBytes+1)
 	if err != nil {
 		return nil, err
+	}
+	if name == "-" {
+		name = "stdin"
 	}
 	return declared.Parse(name, content), nil
 }

@@ -24,7 +24,7 @@ type CLI struct {
 	Task      taskCmd      `cmd:"" help:"List, pause and resume tasks."`
 	Job       jobCmd       `cmd:"" help:"List, show, wait for and cancel jobs."`
 	Flow      flowCmd      `cmd:"" help:"List, show and cancel flows."`
-	Signal    signalCmd    `cmd:"" help:"Send a signal to the jobs of an app that wait for it."`
+	Signal    signalCmd    `cmd:"" help:"Send a signal to the jobs of an app that wait for it, or forget one."`
 	Seek      SeekCmd      `cmd:"" help:"Move a consumer group backwards or forwards in a queue."`
 	DLQ       DLQCmd       `cmd:"" name:"dlq" help:"List, replay and delete dead letters."`
 	Timer     timerCmd     `cmd:"" help:"Inspect and cancel delayed messages."`

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"waggle/client"
+	"waggle/internal/domain/taskinfo"
 	"waggle/pg/pgtest"
 )
 
@@ -147,6 +148,25 @@ func TestPendingReplaysAreCountedBeforeTheyBecomeDeadLetters(t *testing.T) {
 	}
 	require.Contains(t, q.inTerminal(ExitRefused, "n\n", seek+"beginning"), replay)
 	require.Contains(t, q.run(ExitDone, "", seek+"beginning").stderr, "dead-lettered "+replay)
+}
+
+func TestCancellingByFilterAsksAndKeepsLaterJobs(t *testing.T) {
+	t.Parallel()
+	q := serveEngine(t, pgtest.Finalized())
+	_, err := q.client.DeclareApp(t.Context(), "shop")
+	require.NoError(t, err)
+	submit := func() {
+		item := client.Item{Queue: "shop.normal", Headers: map[string]string{taskinfo.TaskHeader: "mail"}}
+		_, err := q.client.Push(t.Context(), []client.Item{item})
+		require.NoError(t, err)
+	}
+
+	const cancel = "job cancel --app shop"
+	require.NotContains(t, q.inTerminal(ExitDone, "n\n", cancel), "[y/N]")
+	submit()
+	require.Regexp(t, `1 unfinished job of task shop.mail\s+Cancel 1 job\?`, q.inTerminal(ExitRefused, "n\n", cancel))
+	require.Contains(t, q.inTerminal(ExitDone, "y\n", cancel, submit), "cancelled 1 job")
+	require.Contains(t, q.inTerminal(ExitDone, "n\n", cancel+" --yes"), "cancelled 1 job")
 }
 
 func TestDeletingAGroupThatIsGoneSaysSo(t *testing.T) {

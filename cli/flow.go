@@ -90,8 +90,8 @@ type flowShowCmd struct {
 type shownFlow struct {
 	*client.Flow
 	Failures []client.FlowJob `json:"failures"`
-	// Wait is what the job in WaitingFor waits for, if that is suspended.
-	Wait *client.JobStep `json:"wait,omitempty"`
+	// Waits are those of the job in WaitingFor, if that is suspended.
+	Waits []*client.JobStep `json:"waits,omitempty"`
 	// unfinished is the table of the jobs that have not ended, without its heading.
 	unfinished [][]string
 }
@@ -109,14 +109,14 @@ func (c *flowShowCmd) read(ctx context.Context, cl *client.Client) (shownFlow, e
 
 	shown := shownFlow{Flow: flow, Failures: []client.FlowJob{}, unfinished: unfinishedRows(flow, holdsOf(ctx, cl))}
 	if status := why.SuspendedJob(ctx, cl, flow); status != nil {
-		shown.Wait = timeline.Awaited(status.Steps)
+		shown.Waits = awaitedWaits(status)
 	}
 	for i, stage := range flow.Stages {
 		limit := shownFailures - len(shown.Failures)
 		if stage.Failed == 0 || limit <= 0 {
 			continue
 		}
-		page, err := cl.FlowJobs(ctx, c.ID, client.FlowJobQuery{Stage: i, Failed: true, Limit: limit})
+		page, err := cl.FlowJobs(ctx, c.ID, client.FlowJobQuery{Stage: i, Failed: true, Details: true, Limit: limit})
 		if err != nil {
 			return shown, named("list failed jobs", err)
 		}
@@ -153,7 +153,7 @@ func writeFlow(w io.Writer, flow shownFlow) {
 	if job := flow.WaitingFor; job != nil {
 		fields = append(fields, []string{"waiting for", show.FlowJob(job) + ": " + string(job.State)})
 	}
-	if wait := flow.Wait; wait != nil {
+	for _, wait := range flow.Waits {
 		fields = append(fields, []string{"which waits for", timeline.Subject(wait) + " until " + show.Time(wait.DueAt)})
 	}
 	if flow.Failure != nil {

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"waggle/client"
@@ -17,7 +16,8 @@ const jobPoll, jobPause = 30 * time.Second, 250 * time.Millisecond
 type jobCmd struct {
 	List   jobListCmd   `cmd:"" help:"List and search the jobs of an app's tasks."`
 	Status jobStatusCmd `cmd:"" help:"Show a job's state, arguments, steps, attempts and result, or wait for them."`
-	Cancel jobCancelCmd `cmd:"" help:"Cancel a waiting, suspended or running job."`
+	Send   jobSendCmd   `cmd:"" help:"Send a message to a job of a task."`
+	Cancel jobCancelCmd `cmd:"" help:"Cancel a waiting, suspended or running job, or all that match some filters."`
 }
 
 // jobName holds the argument or the flags that name a job.
@@ -98,7 +98,7 @@ func (j jobByRef) Cancel(ctx context.Context) (client.JobState, error) {
 
 // Wait implements namedJob. It outlasts outages once it has found the job, but a mistyped name or URL fails at once.
 func (j jobByRef) Wait(ctx context.Context) (*client.JobStatus, error) {
-	if status, err := j.Status(ctx); err != nil || status.State.Final() {
+	if status, err := j.client.AwaitJobStatus(ctx, j.ref, 0); err != nil || status.State.Final() {
 		return status, err
 	}
 
@@ -115,34 +115,4 @@ func (j jobByRef) Wait(ctx context.Context) (*client.JobStatus, error) {
 			return nil, err
 		}
 	}
-}
-
-// jobCancelCmd cancels a job.
-type jobCancelCmd struct {
-	Remote
-	Name jobName `embed:""`
-}
-
-var cancelOutcomes = map[client.JobState]string{
-	client.JobCancelled:  "the job will not be delivered",
-	client.JobCancelling: "its handler is told at the next lease renewal, and may still complete the job",
-	client.JobSettled:    "the job had already ended",
-}
-
-// Run implements the command.
-func (c *jobCancelCmd) Run(ctx context.Context, s *Session) error {
-	type result struct {
-		State client.JobState `json:"state"`
-	}
-	send := func(cl *client.Client) (result, error) {
-		job, err := c.Name.resolve(cl)
-		if err != nil {
-			return result{}, err
-		}
-		state, err := job.Cancel(ctx)
-		return result{state}, withSettingsExitCode(named("cancel job", err))
-	}
-	return request(c, s, send, func(w io.Writer, r result) {
-		printf(w, "%s: %s\n", r.State, cancelOutcomes[r.State])
-	})
 }

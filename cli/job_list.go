@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/api/frontend/exists"
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
@@ -25,15 +24,11 @@ const (
 // jobListCmd lists and searches the jobs of tasks.
 type jobListCmd struct {
 	Remote
-	App      string   `env:"-" help:"List only jobs of this app."`
-	Task     string   `env:"-" help:"List only jobs of this task."`
-	State    string   `env:"-" help:"Filter by state: queued, running, failing, failed, or one of job status."`
-	Tag      []string `env:"-" sep:"none" placeholder:"NAME=VALUE" help:"List only jobs with this tag. Repeatable."`
-	Contains string   `env:"-" placeholder:"TEXT" help:"List only jobs with this text in their arguments."`
-	Since    string   `env:"-" help:"List only jobs since a date such as 2031-04-05, or an age such as 2h."`
-	Limit    int      `env:"-" default:"100" help:"Maximum number of jobs to list, up to 100000."`
-	After    string   `env:"-" help:"Continue a list. The previous page prints the value."`
-	Handles  bool     `env:"-" help:"Add each job's handle, for job status and job cancel."`
+	Filter jobFilter `embed:""`
+
+	Limit   int    `env:"-" default:"100" help:"Maximum number of jobs to list, up to 100000."`
+	After   string `env:"-" help:"Continue a list. The previous page prints the value."`
+	Handles bool   `env:"-" help:"Add each job's handle, for job status, job send and job cancel."`
 }
 
 // Help implements kong.HelpProvider.
@@ -51,58 +46,23 @@ A filter reads the jobs one by one. --task, --state and --since make a search in
 
 // Run implements the command.
 func (c *jobListCmd) Run(ctx context.Context, s *Session) error {
-	query, err := c.query()
+	if c.Limit < 1 || c.Limit > maxListedJobs {
+		return usageError("--limit must be from 1 to %d; use --after to list more", maxListedJobs)
+	}
+	query, err := c.Filter.query()
 	if err != nil {
 		return err
 	}
+	query.After = c.After
 
 	send := func(cl *client.Client) (client.Page[client.ListedJob], error) {
 		page, err := c.list(ctx, cl, query)
-		if page.Unreadable > 0 {
-			printf(s.Stderr, "waggle: warning: %d jobs could not be compared with the filters; "+
-				"check the brokers' encryption keys and object store\n", page.Unreadable)
-		}
-		if err == nil && len(page.Rows) == 0 {
-			noteMissing(s, exists.Task(ctx, cl, c.App, c.Task))
+		if err == nil {
+			noteSearch(ctx, s, cl, query, len(page.Rows), page.Unreadable)
 		}
 		return page, withSettingsExitCode(named("list jobs", err))
 	}
 	return request(c, s, send, c.write)
-}
-
-func (c *jobListCmd) query() (client.JobQuery, error) {
-	query := client.JobQuery{
-		App: c.App, Task: c.Task, State: client.JobState(c.State), Contains: c.Contains, After: c.After,
-		Tags: map[string]string{},
-	}
-	if c.Limit < 1 || c.Limit > maxListedJobs {
-		return query, usageError("--limit must be from 1 to %d; use --after to list more", maxListedJobs)
-	}
-
-	for _, tag := range c.Tag {
-		name, value, hasValue := strings.Cut(tag, "=")
-		if !hasValue {
-			return query, usageError("--tag %q: must have the form NAME=VALUE, such as order=1234", tag)
-		}
-		if err := taskinfo.CheckTag(name, value); err != nil {
-			return query, usageError("--%w", err)
-		}
-		if earlier, found := query.Tags[name]; found && earlier != value {
-			return query, usageError("--tag %q has two values, and a job must match both: list each on its own", name)
-		}
-		query.Tags[name] = value
-	}
-	if c.Since == "" {
-		return query, nil
-	}
-
-	since, err := parsePosition("--since", c.Since)
-	if err != nil || since.end {
-		const format = "--since %q: must be a date such as 2031-04-05 or 2031-04-05T06:07:08Z, or an age such as 2h"
-		return query, usageError(format, c.Since)
-	}
-	query.Since = since.localTime()
-	return query, nil
 }
 
 // list joins pages until it has enough jobs, or the scan has ended.
@@ -139,7 +99,7 @@ func (c *jobListCmd) write(w io.Writer, page client.Page[client.ListedJob]) {
 	}
 	pageTable(w, page, heading, func(job client.ListedJob) []string {
 		task := show.OrDash(job.Task)
-		if app, _ := taskinfo.AppOf(job.Queue); c.App == "" {
+		if app, _ := taskinfo.AppOf(job.Queue); textOrEmpty(c.Filter.App) == "" {
 			task = app + "." + task
 		}
 
@@ -158,12 +118,12 @@ func (c *jobListCmd) write(w io.Writer, page client.Page[client.ListedJob]) {
 
 func (c *jobListCmd) writeNone(w io.Writer) {
 	ofApp := ""
-	if c.App != "" {
-		ofApp = " of app " + show.EscapeValue(c.App)
+	if app := textOrEmpty(c.Filter.App); app != "" {
+		ofApp = " of app " + show.EscapeValue(app)
 	}
 
 	hint := "`waggle task list` has the names of apps and tasks"
-	if client.JobState(c.State) == client.JobsFailed {
+	if client.JobState(textOrEmpty(c.Filter.State)) == client.JobsFailed {
 		hint = "--state failing lists those that have failed and will be tried again"
 	}
 	printf(w, "no job%s matches; %s\n", ofApp, hint)

@@ -10,6 +10,7 @@ import (
 
 	"waggle/api/frontend/taskhold"
 	"waggle/cli/internal/show"
+	"waggle/cli/internal/why"
 	"waggle/client"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/lib/readable"
@@ -36,7 +37,7 @@ func (c *jobStatusCmd) Help() string {
     waggle job status --queue mails --group mailer --key ann --transaction-id welcome-ann
 
 With --wait, the exit code is 1 at the timeout, and for a job that was dead-lettered, dropped or cancelled.
-It is 7 for a "settled" job, whose outcome is unknown.`
+It is 7 for a "settled" job, whose outcome is unknown. A result over 64 KiB is printed only with --wait.`
 }
 
 // Run implements the command.
@@ -62,7 +63,7 @@ func (c *jobStatusCmd) Run(ctx context.Context, s *Session) error {
 	// This is a request of its own, so that the polls of a wait do not read the message.
 	described, err := cl.DescribeJob(ctx, job.Ref())
 	if err == nil {
-		status.Details, status.Steps = described.Details, described.Steps
+		status.Details, status.Job, status.Steps = described.Details, described.Job, described.Steps
 	} else if !errors.Is(err, client.ErrNotFound) {
 		printf(s.Stderr, "waggle: warning: read the job's arguments and steps: %s\n", show.EscapeValue(err.Error()))
 	}
@@ -72,7 +73,8 @@ func (c *jobStatusCmd) Run(ctx context.Context, s *Session) error {
 		queued := taskhold.Job{Queue: ref.Queue, Group: ref.Group, Task: details.Task, State: status.State}
 		held = holdsOf(ctx, cl).Of(queued)
 	}
-	if err := c.print(s.Stdout, status, func(w io.Writer) { writeJobStatus(w, status, held) }); err != nil {
+	commands := why.WaitCommands(job.Ref().Queue, status, c.words(cl))
+	if err := c.print(s.Stdout, status, func(w io.Writer) { writeJobStatus(w, status, held, commands) }); err != nil {
 		return err
 	}
 
@@ -118,7 +120,7 @@ func holdsOf(ctx context.Context, cl *client.Client) *taskhold.Finder {
 	})
 }
 
-func writeJobStatus(w io.Writer, status *client.JobStatus, held client.TaskHold) {
+func writeJobStatus(w io.Writer, status *client.JobStatus, held client.TaskHold, commands []why.WaitCommand) {
 	fields := [][]string{{"state", string(status.State)}}
 	add := func(present bool, name, value string) {
 		if present {
@@ -138,14 +140,16 @@ func writeJobStatus(w io.Writer, status *client.JobStatus, held client.TaskHold)
 		fields = append(fields, []string{"partition", status.Partition}, []string{"offset", number(*status.Offset)})
 	}
 	add(status.Attempt > 0, "attempt", strconv.Itoa(status.Attempt))
-	add(awaitedText(status) != "", "waits for", awaitedText(status))
+	fields = append(fields, stepFields(status)...)
 	add(!status.DueAt.IsZero(), "until", show.Time(status.DueAt))
 	add(status.DeadLetterID != "", "dead letter", status.DeadLetterID)
 	fields = append(fields, errorRows("last error", status.LastError)...)
 	add(string(status.Progress) != "null", "progress", readable.JSON(string(status.Progress)))
 	add(string(status.Result) != "null", "result", readable.JSON(string(status.Result)))
+	add(status.ResultOmitted, "result", "(over 64 KiB; add --wait to print it)")
 	table(w, fields)
 	writeSteps(w, status)
+	writeWaitCommands(w, commands)
 	if len(status.Attempts) == 0 {
 		return
 	}

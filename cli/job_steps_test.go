@@ -122,7 +122,7 @@ func sendsSignals(a taskApp) {
 
 	require.Contains(a, a.run(0, "signal singals go"), "warning: app singals does not exist")
 	require.Contains(a, a.run(2, "signal signals other text"), "VALUE is not valid JSON")
-	require.Contains(a, a.run(2, "signal signals other "+strings.Repeat("1", 65537)), "VALUE exceeds 64 KiB")
+	require.Contains(a, a.Run(2, strings.Repeat("1", 5<<20), "signal signals other -f -"), "exceeds 4 MiB")
 	require.Contains(a, a.run(2, "signal signals "+strings.Repeat("n", 257)), "NAME must have")
 	require.Contains(a, a.run(2, "signal "+strings.Repeat("a", 121)+" go"), "APP must")
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/stepinfo"
 	"waggle/internal/domain/taskinfo"
 )
@@ -15,9 +14,11 @@ import (
 // signalCmd sends a signal to the waits of an app's jobs.
 type signalCmd struct {
 	Remote
-	App   string `arg:"" help:"App name."`
-	Name  string `arg:"" help:"Signal name, as in the wait of the job."`
-	Value string `arg:"" optional:"" default:"null" help:"JSON value of up to 64 KiB, which the wait returns."`
+	ValueFile
+	App    string  `arg:"" help:"App name."`
+	Name   string  `arg:"" help:"Signal name, as in the wait of the job."`
+	Value  *string `arg:"" optional:"" help:"JSON value, which the wait returns. The default is null."`
+	Forget bool    `env:"-" help:"Remove the signal's value, so that it can be sent again."`
 }
 
 // Help implements kong.HelpProvider.
@@ -25,8 +26,10 @@ func (c *signalCmd) Help() string {
 	return `A signal reaches every wait for its name that is pending, or begins within seven days.
 
     waggle signal shop paid:1234 '{"ok":true}'
+    waggle signal --forget shop paid:1234
 
-The first value wins. A later one changes nothing: the command says so, and still exits with 0.`
+The first value wins. A later one changes nothing: the command says so, and still exits with 0.
+To correct a value, forget it and send another. Waits that have ended keep the one that they got.`
 }
 
 type signalResult struct {
@@ -42,9 +45,16 @@ func (c *signalCmd) Run(ctx context.Context, s *Session) error {
 	if err := c.check(); err != nil {
 		return err
 	}
+	if c.Forget {
+		return c.forget(ctx, s)
+	}
+	value, err := c.value(c.Value, s.Stdin)
+	if err != nil {
+		return err
+	}
 
 	send := func(cl *client.Client) (signalResult, error) {
-		stored, err := cl.Signal(ctx, c.App, c.Name, []byte(c.Value))
+		stored, err := cl.Signal(ctx, c.App, c.Name, value)
 		if err != nil {
 			return signalResult{}, named("send signal", err)
 		}
@@ -53,11 +63,36 @@ func (c *signalCmd) Run(ctx context.Context, s *Session) error {
 	return request(c, s, send, func(w io.Writer, got signalResult) {
 		printOptionWarnings(s.Stderr, got.Warnings)
 		if got.Duplicate {
-			printf(w, "nothing was changed: signal %q of app %s already has a value, and the first one wins\n",
+			printf(w, "nothing was changed: signal %q of app %s already has a value, and the first one wins; "+
+				"--forget removes it\n",
 				got.Name, got.App)
 			return
 		}
 		printf(w, "sent signal %q to app %s\n", got.Name, got.App)
+	})
+}
+
+func (c *signalCmd) forget(ctx context.Context, s *Session) error {
+	type result struct {
+		App       string   `json:"app"`
+		Name      string   `json:"name"`
+		Forgotten bool     `json:"forgotten"`
+		Warnings  []string `json:"warnings"`
+	}
+	send := func(cl *client.Client) (result, error) {
+		forgotten, err := cl.ForgetSignal(ctx, c.App, c.Name)
+		if err != nil {
+			return result{}, named("forget signal", err)
+		}
+		return result{App: c.App, Name: c.Name, Forgotten: forgotten, Warnings: c.checkApp(ctx, cl)}, nil
+	}
+	return request(c, s, send, func(w io.Writer, got result) {
+		printOptionWarnings(s.Stderr, got.Warnings)
+		if !got.Forgotten {
+			printf(w, "nothing was changed: signal %q of app %s has no value\n", got.Name, got.App)
+			return
+		}
+		printf(w, "forgot signal %q of app %s; waits that have ended keep its value\n", got.Name, got.App)
 	})
 }
 
@@ -68,10 +103,10 @@ func (c *signalCmd) check() error {
 	if err := stepinfo.CheckName("NAME", c.Name); err != nil {
 		return usageError("%w", err)
 	}
-	if len(c.Value) > jobinfo.MaxResultBytes {
-		return usageError("VALUE exceeds 64 KiB; store the data elsewhere, and send a reference to it")
+	if c.Forget && (c.Value != nil || c.File != nil) {
+		return usageError("--forget takes no value; send the new one with a second command")
 	}
-	return checkJSONArgument("VALUE", c.Value)
+	return nil
 }
 
 // checkApp warns of an app that does not exist. A credential without the inspect grant cannot tell.

@@ -107,6 +107,7 @@ var actions = map[string]action{
 	"pause-task":     pauseTaskAction,
 	"resume-task":    resumeTaskAction,
 	"send-signal":    sendSignalAction,
+	"send-message":   sendMessageAction,
 	"create-api-key": createAPIKeyAction,
 	"rotate-api-key": rotateAPIKeyAction,
 	"revoke-api-key": revokeAPIKeyAction,
@@ -121,9 +122,10 @@ var actions = map[string]action{
 		run: func(v *visit) error { return v.actOnMessage(v.client.Admin().DeadLetterOpenMessage) },
 	},
 	"cancel-job": {
-		label: "Cancel job", done: "The job will not be delivered again.", destructive: true,
-		note: "This group will not receive the job again. A running handler is told at its next lease renewal, " +
-			"and may still complete it. A child that the job waits for continues.",
+		label: "Cancel job", destructive: true,
+		done: "The job will not be delivered again, except to undo its steps.",
+		note: "The job will not continue in this group. A running handler is told at its next lease renewal, " +
+			"and may still complete it. Its children are cancelled too, and its steps are undone.",
 		fields: (*visit).nameJob, run: (*visit).cancelJob,
 	},
 	"cancel-flow": {
@@ -218,7 +220,7 @@ func (v *visit) target() string {
 	var parts []string
 	names := []string{
 		"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time", "tenant",
-		"app", "task", "flow", "search", "error",
+		"app", "task", "topic", "flow", "search", "error",
 	}
 	for _, name := range names {
 		if value := v.param(name); value != "" {

@@ -193,6 +193,10 @@ func (d *dashboard) servePage(w http.ResponseWriter, r *http.Request, name strin
 		redirect(w, v.next)
 		return
 	}
+	if v.download != nil {
+		d.sendResult(w, v.download)
+		return
+	}
 	v.withdrawForbidden()
 	v.markPausedLinks()
 	d.render(w, cmp.Or(v.status, http.StatusOK), &v.page)

@@ -96,7 +96,7 @@ func (v *visit) showFlowObstacles(flow *client.Flow, states jobStates) {
 	if job.State == client.JobSuspended {
 		ref := client.JobRef{Queue: job.Queue, Group: job.Group, Partition: job.Partition, Offset: job.Offset}
 		if status, err := v.client.DescribeJob(v.ctx, ref); v.permitted(err) {
-			v.showWait(job.Queue, status)
+			v.showWaits(job.Queue, status)
 		}
 		return
 	}
@@ -131,6 +131,9 @@ func (v *visit) flowJobs(flow *client.Flow, stage int, states jobStates) {
 		outcome := text(errorLine(job.Error))
 		if job.State == client.JobCompleted && string(job.Result) != "null" {
 			outcome = jsonPreview(job.Result)
+		}
+		if job.State == client.JobCompleted && job.ResultOmitted {
+			outcome = cell{Text: "over 64 KiB; see the job", Class: "muted"}
 		}
 		s.add(number(job.Position), text(visible(job.Task)), queueLink(job.Queue), states.ofFlowJob(job), outcome,
 			cell{Cells: flowJobLinks(flow, job)})

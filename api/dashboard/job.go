@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"waggle/api/frontend/taskhold"
@@ -55,7 +56,8 @@ func (v *visit) showJob(job client.JobRef, status *client.JobStatus) {
 	}
 
 	v.showJobReasons(job, status)
-	v.showWait(job.Queue, status)
+	v.showUndos(status)
+	v.showWaits(job.Queue, status)
 	v.showJobDetails(job.Queue, status.Details)
 	v.showJobState(job, status)
 	v.showSteps(status)
@@ -135,6 +137,9 @@ func (v *visit) showJobState(job client.JobRef, status *client.JobStatus) {
 	}
 
 	v.Stats = []stat{{"State", choose(status.Cancelling, "Cancelling", v.jobStates().badge(shown).Text)}}
+	if status.Undoing {
+		v.Stats[0].Value = "Undoing (" + strings.ToLower(v.Stats[0].Value) + ")"
+	}
 	if status.Attempt > 0 {
 		v.Stats = append(v.Stats, stat{"Deliveries", number(status.Attempt).Text})
 	}
@@ -158,15 +163,14 @@ func (v *visit) showJobState(job client.JobRef, status *client.JobStatus) {
 	if status.State == client.JobRetryWait {
 		v.Buttons = append(v.Buttons, v.button("retry-message", target...))
 	}
-	if !status.State.Final() && !status.Cancelling {
+	v.Buttons = append(v.Buttons, v.messageButtons(status, "")...)
+	if !status.State.Final() && !status.Cancelling && !status.Undoing {
 		v.Buttons = append(v.Buttons, v.button("cancel-job", target...))
 	}
 }
 
 func (v *visit) showJobHistory(job client.JobRef, status *client.JobStatus, recorded bool) {
-	if string(status.Result) != "null" {
-		v.section("Result").Code = visible(indented(status.Result))
-	}
+	v.showResult(job, status)
 	if string(status.Progress) != "null" {
 		v.section("Progress").Code = visible(indented(status.Progress))
 	}

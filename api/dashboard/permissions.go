@@ -58,10 +58,11 @@ var permissions = map[string]permission{
 	"delete-letters":     {http.MethodDelete, "dlq/", grant.Manage},
 	"delete-all-letters": {http.MethodDelete, "dlq", grant.Manage},
 
-	"pause-task":  toPauseTask,
-	"resume-task": toPauseTask,
-	"send-signal": {http.MethodPost, "tasks/signal", grant.Produce},
-	"cancel-flow": {http.MethodPost, "flows", grant.Manage},
+	"pause-task":   toPauseTask,
+	"resume-task":  toPauseTask,
+	"send-signal":  {http.MethodPost, "tasks/signal", grant.Produce},
+	"send-message": {http.MethodPost, "tasks/send", grant.Produce},
+	"cancel-flow":  {http.MethodPost, "flows", grant.Manage},
 
 	"cancel-timer":    toChangeTimer,
 	"retry-timer":     toChangeTimer,

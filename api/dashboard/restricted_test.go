@@ -168,7 +168,8 @@ func (m member) walk() map[string]string {
 			continue
 		}
 		seen[kind] = true
-		if !strings.Contains(todo[0], "wj1.") { // a handle hides the names that other checks replace
+		// A handle hides the names that other checks replace, but a message needs one.
+		if !strings.Contains(todo[0], "wj1.") || name == "send-message" {
 			found[name] = cmp.Or(found[name], todo[0])
 		}
 
@@ -217,6 +218,7 @@ func formFor(name string, found map[string]string) (page, form string) {
 		"create-api-key":  "role=admin",
 		"rotate-api-key":  "minutes=60",
 		"send-signal":     "value=1",
+		"send-message":    "topic=t&value=1",
 	}
 	// Only the error of the form dead-letter-message has a space, so one dead letter is left to delete.
 	values["replay-all"], values["delete-all-letters"] = "contains=+", "counted=1"

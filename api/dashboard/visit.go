@@ -34,6 +34,8 @@ type visit struct {
 	refusal *auth.Refusal
 	// next, if set, replaces the page by a redirect.
 	next string
+	// download, if set, replaces the page by a job's result.
+	download []byte
 	// lagNote dates a cached group list.
 	lagNote string
 	// changes lists the options that an action has set, for the log.

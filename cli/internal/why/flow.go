@@ -53,7 +53,8 @@ func ExplainFlow(f *FlowFacts) []Reason {
 		})
 	}
 	if f.suspended != nil {
-		reasons = append(reasons, f.waiting(), f.group.suspendedJob(flow.WaitingFor.Queue, f.suspended))
+		reasons = append(reasons, f.waiting())
+		reasons = append(reasons, f.group.suspendedJob(flow.WaitingFor.Queue, f.suspended)...)
 	} else if flow.WaitingFor != nil {
 		aboutOtherJobs := func(r Reason) bool { return r.Name == "dead_lettered" || r.Name == "cancelled" }
 		reasons = append(reasons, f.waiting())

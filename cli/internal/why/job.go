@@ -87,9 +87,11 @@ func transactionIDAt(ctx context.Context, cl *client.Client, in client.DeliveryQ
 func (f *JobFacts) Status() *client.JobStatus { return f.status }
 
 // ExplainJob says what a job waits for. There is always one reason.
-func ExplainJob(f *JobFacts) []Reason {
+func ExplainJob(f *JobFacts) []Reason { return append(undoReasons(f.status), f.explainState()...) }
+
+func (f *JobFacts) explainState() []Reason {
 	if f.status.State == client.JobSuspended {
-		return []Reason{f.group.suspendedJob(f.queue, f.status)}
+		return f.group.suspendedJob(f.queue, f.status)
 	}
 	if f.group != nil {
 		return Explain(f.group)

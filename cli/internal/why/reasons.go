@@ -111,7 +111,7 @@ func Explain(f *Facts) []Reason {
 	}
 	reasons = append(reasons, f.filterConflict()...)
 	if f.job != nil && f.job.State == client.JobSuspended {
-		return append(reasons, f.suspendedJob(d.Queue, f.job))
+		return append(reasons, f.suspendedJob(d.Queue, f.job)...)
 	}
 	waits := d.Pending > 0
 	if d.PendingReplays > 0 && f.asked.TransactionID != "" {

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -29,33 +30,87 @@ func SuspendedJob(ctx context.Context, cl *client.Client, flow *client.Flow) *cl
 	return status
 }
 
-// suspendedJob says what a suspended job of the queue waits for, until when, and how to end the wait.
-func (f *Facts) suspendedJob(queue string, status *client.JobStatus) Reason {
-	until := show.Time(status.DueAt)
-	r := Reason{
-		Name: "job_suspended", Messages: 1, Partition: status.Partition, Until: &status.DueAt,
-		Text: "the job is suspended until " + until + " at the latest.", Remedy: "It continues when its wait ends.",
-	}
-	wait := timeline.Awaited(status.Steps)
-	if wait == nil {
-		return r
+// suspendedJob says for each wait of a suspended job of the queue when it ends, and how to end it earlier.
+func (f *Facts) suspendedJob(queue string, status *client.JobStatus) (reasons []Reason) {
+	r := Reason{Name: "job_suspended", Messages: 1, Partition: status.Partition, Until: &status.DueAt}
+	waits := timeline.Awaited(status.Steps, status.DueAt)
+	if len(waits) == 0 {
+		r.Text = "the job is suspended until " + show.Time(status.DueAt) + " at the latest."
+		r.Remedy = "It continues when its wait ends."
+		return []Reason{r}
 	}
 
-	r.Text = "the job is suspended, and waits for " + timeline.Subject(wait)
+	opening := "the job is suspended, and waits for "
+	for _, wait := range waits[:min(len(waits), timeline.MaxShownWaits)] {
+		r.Text, r.Remedy = f.explainWait(queue, status, wait)
+		r.Text, r.Until = opening+r.Text, &wait.DueAt
+		reasons = append(reasons, r)
+		opening = "it also waits for "
+	}
+	if more := len(waits) - len(reasons); more > 0 {
+		r.Text, r.Remedy = "it has "+health.Counted(more, "more wait")+".", "`waggle job status` lists them all."
+		r.Until = nil
+		reasons = append(reasons, r)
+	}
+	return reasons
+}
+
+// explainWait returns a text that completes "waits for".
+func (f *Facts) explainWait(queue string, status *client.JobStatus, wait *client.JobStep) (text, remedy string) {
+	text = timeline.Subject(wait) + ". The wait times out at " + show.Time(wait.DueAt) + "."
+	command := f.waitCommand(queue, status, wait)
 	switch wait.Kind {
 	case stepinfo.KindSignal:
-		app, _ := taskinfo.AppOf(queue)
-		r.Text += ". The wait times out at " + until + "."
-		r.Remedy = "To send the signal yourself, run `" + f.command("signal", []string{app, wait.Name}) +
+		return text, "To send the signal yourself, run `" + command +
 			"`, with a JSON value after the name if the job expects one."
+	case stepinfo.KindReceive:
+		return text, "To send one yourself, run `" + command +
+			"`, with a JSON value after the topic if the job expects one."
 	case stepinfo.KindRun:
-		r.Text += ". The wait times out at " + until + "."
-		r.Remedy = "Run `" + f.command("why", nil, flagWith("--flow", wait.Flow)) + "` to see what the child waits for."
-	case stepinfo.KindSleep, stepinfo.KindStep, stepinfo.KindError:
-		r.Text += " at " + until + "."
-		r.Remedy = "It continues by itself, and uses no worker until then."
+		return text, "Run `" + f.command("why", nil, flagWith("--flow", wait.Flow)) +
+			"` to see what the child waits for, or `" + command + "` to give it up."
+	default:
+		text = timeline.Subject(wait) + " at " + show.Time(wait.DueAt) + "."
+		if wait.Kind == stepinfo.KindRetry {
+			text += fmt.Sprintf(" That follows %q.", show.ShortError(timeline.Value(wait)))
+		}
+		return text, "It continues by itself, and uses no worker until then."
 	}
-	return r
+}
+
+// waitCommand returns the command line that ends a wait, or nothing if only time does.
+func (f *Facts) waitCommand(queue string, status *client.JobStatus, wait *client.JobStep) string {
+	switch {
+	case wait.Kind == stepinfo.KindSignal:
+		app, _ := taskinfo.AppOf(queue)
+		return f.command("signal", []string{app, timeline.SignalOf(wait)})
+	case wait.Kind == stepinfo.KindReceive && len(wait.Topics) > 0:
+		return f.command("job send", []string{cmp.Or(status.Job, "HANDLE"), wait.Topics[0]})
+	case wait.Kind == stepinfo.KindRun:
+		return f.command("flow cancel", []string{wait.Flow})
+	}
+	return ""
+}
+
+// WaitCommand is a command that ends a wait before its deadline.
+type WaitCommand struct {
+	// Wait is the wait's name, and Line the command line.
+	Wait, Line string
+}
+
+// WaitCommands returns those for the waits of a job of the queue, if it is suspended.
+func WaitCommands(queue string, status *client.JobStatus, connection []string) (commands []WaitCommand) {
+	if status.State != client.JobSuspended {
+		return nil
+	}
+
+	f := &Facts{connection: connection}
+	for _, wait := range timeline.Awaited(status.Steps, status.DueAt) {
+		if line := f.waitCommand(queue, status, wait); line != "" {
+			commands = append(commands, WaitCommand{Wait: wait.Name, Line: line})
+		}
+	}
+	return commands
 }
 
 // suspendedJobs describes those of the whole queue. It returns nothing if a partition was asked for.
@@ -85,7 +140,7 @@ func (f *Facts) suspendedJobs() []Reason {
 	list := f.command("job list", nil, flagWith("--app", most.App), "--state suspended --handles")
 	return []Reason{{
 		Name: "suspended", Messages: total,
-		Text: fmt.Sprintf("the group has %s%s. Such a job sleeps, or waits for a signal or a child, "+
+		Text: fmt.Sprintf("the group has %s%s. Such a job sleeps, or waits for a signal, a message or a child, "+
 			"and is not pending.", jobs, ofTask),
 		Remedy: "`" + list + "` lists them, and `waggle why` with --job says what one waits for.",
 	}}

@@ -21,29 +21,9 @@ const Abandoned stepinfo.State = "abandoned"
 // Ended replaces the state of a child whose outcome is omitted, since that may be a failure.
 const Ended stepinfo.State = "ended"
 
-// Awaited returns what a suspended job with these steps waits for, or nil. Earlier waits can be pending too, if a
-// deploy has removed them from the handler.
-func Awaited(steps []stepinfo.Step) *stepinfo.Step {
-	for i := range slices.Backward(steps) {
-		if steps[i].State == stepinfo.Waiting {
-			return &steps[i]
-		}
-	}
-	return nil
-}
-
-// Subject completes "waits for".
-func Subject(wait *stepinfo.Step) string {
-	switch wait.Kind {
-	case stepinfo.KindSignal:
-		return fmt.Sprintf("the signal %q", wait.Name)
-	case stepinfo.KindSleep:
-		return fmt.Sprintf("the end of the sleep %q", wait.Name)
-	case stepinfo.KindRun:
-		return fmt.Sprintf("its child %q", wait.Name)
-	case stepinfo.KindStep, stepinfo.KindError:
-	}
-	return fmt.Sprintf("%q", wait.Name)
+// Kind is that of the step, followed by the topics of a wait for a message, or by a signal that has another name.
+func Kind(step *stepinfo.Step) string {
+	return strings.TrimSpace(string(step.Kind) + " " + cmp.Or(step.Signal, strings.Join(step.Topics, ", ")))
 }
 
 // State is that of the step, or Abandoned. For a child, it says whether the parent got a result or a failure.
@@ -76,8 +56,8 @@ func Duration(step *stepinfo.Step) string {
 	return readable.Seconds(elapsed)
 }
 
-// Value returns the result or error of a step, the value of a signal, or the result or error of a child.
-// It is empty for null.
+// Value returns the result or error of a step, an undo or a child, a signal, a message, the answer of a patch, or the
+// error that a retry follows. It is empty for null.
 func Value(step *stepinfo.Step) string {
 	if step.ValueOmitted {
 		return "(too large or unreadable)"
@@ -85,8 +65,12 @@ func Value(step *stepinfo.Step) string {
 
 	outcome := outcomeOf(step)
 	switch {
-	case step.Kind == stepinfo.KindError:
+	case step.Kind == stepinfo.KindError, step.Kind == stepinfo.KindUndo:
 		return errorOf(step)
+	case step.Kind == stepinfo.KindRetry:
+		return retryOf(step)
+	case step.Kind == stepinfo.KindReceive:
+		return messageOf(step)
 	case outcome == nil:
 		return unlessNull(step.Value)
 	case outcome.TooLarge:
@@ -102,10 +86,29 @@ func Value(step *stepinfo.Step) string {
 // errorOf returns the stored value itself if no SDK has written it.
 func errorOf(step *stepinfo.Step) string {
 	var failure stepinfo.Failure
-	if json.Unmarshal(step.Value, &failure) != nil || failure.Type == "" {
+	if json.Unmarshal(step.Value, &failure) != nil || failure.Type == "" && failure.Message == "" {
 		return unlessNull(step.Value)
 	}
+	if failure.Type == "" {
+		return readable.Headline(failure.Message)
+	}
 	return failure.Type + ": " + readable.Headline(failure.Message)
+}
+
+func retryOf(step *stepinfo.Step) string {
+	var retry stepinfo.Retry
+	if json.Unmarshal(step.Value, &retry) != nil || retry.Count == 0 {
+		return errorOf(step)
+	}
+	return fmt.Sprintf("failure %d: %s", retry.Count, errorOf(step))
+}
+
+func messageOf(step *stepinfo.Step) string {
+	var message stepinfo.Message
+	if json.Unmarshal(step.Value, &message) != nil || message.Topic == "" {
+		return unlessNull(step.Value)
+	}
+	return message.Topic + ": " + cmp.Or(unlessNull(message.Value), "null")
 }
 
 // outcomeOf returns nil unless the step has the outcome of a child.
