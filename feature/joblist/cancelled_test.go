@@ -83,7 +83,7 @@ func (f *fixture) describe(row *Row) *job.Status {
 	f.t.Helper()
 	content, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(row.Job, "wj1."))
 	require.NoError(f.t, err)
-	var named handle
+	var named job.Handle
 	require.NoError(f.t, json.Unmarshal(content, &named))
 
 	name := job.Name{Tenant: f.tenant, Queue: named.Queue, Group: named.Group, ID: &named.ID}

@@ -29,7 +29,7 @@ import (
 func (f *fixture) nameOf(row *Row) job.Name {
 	content, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(row.Job, "wj1."))
 	require.NoError(f.t, err)
-	var h handle
+	var h job.Handle
 	require.NoError(f.t, json.Unmarshal(content, &h))
 
 	name := job.Name{Tenant: f.tenant, Queue: h.Queue, Group: h.Group, Partition: h.Partition, MessageID: h.MessageID}
