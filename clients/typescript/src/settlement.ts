@@ -27,7 +27,7 @@ export function settle(job: object, status: Settlement): void {
   settled.set(job, status);
 }
 
-/** Records that a suspension has ended the job's delivery. */
+/** Records that a suspension, or the last undo, has ended the job's delivery. */
 export function settleAsSuspended(job: object): void {
   suspended.add(job);
 }
@@ -37,7 +37,7 @@ export function isSettled(job: object): boolean {
   return settled.has(job) || suspended.has(job);
 }
 
-/** Reports whether a suspension has ended the job's delivery. */
+/** Reports whether a suspension, or the last undo, has ended the job's delivery. */
 export function isSuspended(job: object): boolean {
   return suspended.has(job);
 }

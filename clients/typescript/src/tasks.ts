@@ -8,6 +8,7 @@ export type { FlowState, FlowStatus, StageStatus } from "./tasks/flow-status.js"
 export type { TaskHandle } from "./tasks/handle.js";
 export type { JobFilter, ListedJob } from "./tasks/job-list.js";
 export type { Limit } from "./tasks/limit.js";
+export type { MessageOptions } from "./tasks/messages.js";
 export type { Middleware, OutgoingJob } from "./tasks/middleware.js";
 export type { Priority } from "./tasks/names.js";
 export { JobFailedError, type JobOutcome, type Outcomes } from "./tasks/outcomes.js";
@@ -15,11 +16,16 @@ export type { ArgsSchema } from "./tasks/schema.js";
 export {
   type ChildOptions,
   type ErrorClass,
+  type JobMessage,
+  type PlainStepOptions,
+  type ReceiveOptions,
   SignalTimeoutError,
   StepFailedError,
   type StepMethods,
   type StepOptions,
   Suspended,
+  type TopicSchemas,
+  Undoing,
   type WaitForOptions,
 } from "./tasks/steps/methods.js";
 export type { Tags } from "./tasks/tags.js";

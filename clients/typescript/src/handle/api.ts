@@ -40,14 +40,28 @@ export class JobApi<Result, Progress> {
     return { id, partition, key, transactionId };
   }
 
-  /** Returns the status once it is final, or after `waitMs`, which may be 0. */
-  async status(waitMs: number, signal: AbortSignal | undefined, details = false): Promise<JobStatus<Result, Progress>> {
-    const wait = waitMs > 0 ? { wait: true, timeout: waitMs } : undefined;
+  /** Returns the status now, without a large result. */
+  status(signal: AbortSignal | undefined, details = false): Promise<JobStatus<Result, Progress>> {
+    return this.#status(undefined, signal, details);
+  }
+
+  /** Returns the status with its result once it is final, or after `waitMs`, which may be 0. */
+  async wait(waitMs: number, signal: AbortSignal | undefined, details = false): Promise<JobStatus<Result, Progress>> {
+    const status = await this.#status(waitMs > 0 ? waitMs : undefined, signal, details);
+    return status.resultOmitted ? this.#status(0, signal, details) : status;
+  }
+
+  async #status(
+    waitMs: number | undefined,
+    signal: AbortSignal | undefined,
+    details: boolean,
+  ): Promise<JobStatus<Result, Progress>> {
+    const wait = waitMs === undefined ? undefined : { wait: true, timeout: waitMs };
     const response = await this.#request({
       method: "GET",
       path: `${this.#path}/status`,
       query: { ...this.#selector, messageId: this.name.messageId, details: details || undefined, ...wait },
-      timeoutMs: wait && waitMs + RESPONSE_MS,
+      timeoutMs: wait && wait.timeout + RESPONSE_MS,
       signal,
     });
 

@@ -32,7 +32,7 @@ export class JobHandle<Result = unknown, Progress = unknown> {
   /** Returns the job's status now. Throws a NotFoundError if the job or its group does not exist. */
   async status(options: StatusOptions = {}): Promise<JobStatus<Result, Progress>> {
     checkOptions(options, { steps: true, signal: true });
-    return this.#outlastSpool((signal) => this.#api.status(0, signal, options.steps), options);
+    return this.#outlastSpool((signal) => this.#api.status(signal, options.steps), options);
   }
 
   /**
@@ -57,7 +57,7 @@ export class JobHandle<Result = unknown, Progress = unknown> {
       kind: api.kind,
       transport: api.transport,
       awaited: api.awaited,
-      status: (waitMs, signal) => api.status(waitMs, signal, steps),
+      status: (waitMs, signal) => api.wait(waitMs, signal, steps),
       isFinal: (status) => api.isFinal(status),
       mayBeInSpool: (error) => api.mayBeInSpool(error),
     };

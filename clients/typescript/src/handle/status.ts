@@ -10,7 +10,7 @@ export type FinalJobState = (typeof FINAL_STATES)[number];
 export type JobState =
   "delayed" | "unread" | "ready" | "behind_key" | "retry_wait" | "leased" | "suspended" | FinalJobState;
 
-/** `cancelling` means that a worker holds the job and may still complete it, and `settled` that it had ended before. */
+/** `cancelling` means that a worker may still complete the job or must undo it, and `settled` that it had ended. */
 export type CancelState = "cancelled" | "cancelling" | "settled";
 
 /** One delivery that has ended. */
@@ -35,6 +35,8 @@ export interface JobStatus<Result = unknown, Progress = unknown> {
   reason?: string;
   /** The value of `job.setResult`, if the job was settled with one. It is not checked against its type. */
   result: Result | undefined;
+  /** Set if `status` has left out a result over 64 KiB. `wait` returns it. */
+  resultOmitted?: true;
   /** The last value of `job.progress` that reached a broker. It is not checked against its type. */
   progress: Progress | undefined;
   /** The last 100 deliveries that have ended, oldest first. */
@@ -47,11 +49,13 @@ export interface JobStatus<Result = unknown, Progress = unknown> {
   attempt: number | undefined;
   /** Whether a leased job has been cancelled. */
   cancelling: boolean;
+  /** Set while the steps of a task's job that has failed or is cancelled are being undone. */
+  undoing?: true;
   /** The end of the delay, the lease or the retry delay, or the deadline of a suspended job. */
   dueAt: Date | undefined;
   /** The last error of a job that is not settled, or of its timer. */
   lastError: string | undefined;
-  /** Only with `{ steps: true }`, if the job has any. A suspended job waits for the last `waiting` one. */
+  /** Only with `{ steps: true }`, if the job has any. A suspended job waits for `waiting` ones. */
   steps?: JobStep[];
 }
 
@@ -79,12 +83,14 @@ export function statusOf<Result, Progress>(wire: WireStatus): JobStatus<Result, 
     state: wire.state,
     ...(wire.reason ? { reason: wire.reason } : {}),
     result: (wire.result ?? undefined) as Result | undefined,
+    ...(wire.resultOmitted ? { resultOmitted: true } : {}),
     progress: (wire.progress ?? undefined) as Progress | undefined,
     attempts: wire.attempts.map(attemptOf),
     partition: wire.partition,
     offset: wire.offset,
     attempt: wire.attempt,
     cancelling: wire.cancelling === true,
+    ...(wire.undoing ? { undoing: true } : {}),
     dueAt: wire.dueAt ? new Date(wire.dueAt) : undefined,
     lastError: wire.lastError,
     ...(wire.steps?.length ? { steps: wire.steps.map(stepOf) } : {}),

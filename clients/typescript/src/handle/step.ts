@@ -1,17 +1,20 @@
 // A stored step or wait of a task's job, and its form in the HTTP API.
 
-/** What a name stands for: `job.step`, `job.sleep`, `job.waitFor`, `job.run`, or a step's caught error. */
-export type StepKind = "step" | "error" | "sleep" | "signal" | "run";
+/**
+ * What a name stands for: `job.step`, `sleep`, `waitFor`, `receive`, `run` or `patched`, a step's caught error, the
+ * pause before its next repeat, or its undo.
+ */
+export type StepKind = "step" | "error" | "sleep" | "signal" | "receive" | "run" | "patch" | "retry" | "undo";
 
 /** A stored step or wait. */
 export interface JobStep {
-  /** Unique within its job. For the kind `signal`, it is the signal's name. A step's second try ends in `#2`. */
+  /** Unique within its job, except that an undo has its step's name. A step's second try ends in `#2`. */
   name: string;
   /** What it is. */
   kind: StepKind;
-  /** Only `waiting` can change. A sleep that is over is `completed`, and only an `error` is `failed`. */
+  /** Only `waiting` can change. A sleep that is over is `completed`, and only an `error` or `undo` is `failed`. */
   state: "completed" | "failed" | "waiting" | "timed_out";
-  /** The step's result or error, the signal's value or the child's outcome. Undefined if it is null or omitted. */
+  /** The step's result or error, the signal's value, the message or the child's outcome. Undefined if it is null or omitted. */
   value: unknown;
   /** Whether the value is left out, because it exceeds 4 KiB or cannot be decrypted. */
   valueOmitted: boolean;
@@ -23,6 +26,10 @@ export interface JobStep {
   dueAt: Date | undefined;
   /** For the kind `run`, the child's ID for `app.flowHandle`. */
   flowId: string | undefined;
+  /** For the kind `signal`, the signal's name if it is not the wait's. */
+  signal?: string;
+  /** For the kind `receive`, its topics. */
+  topics?: readonly string[];
 }
 
 /** A step as the broker sends it. */
@@ -32,6 +39,13 @@ export interface WireStep extends Pick<JobStep, "name" | "kind" | "state" | "val
   endedAt?: string | undefined;
   dueAt?: string | undefined;
   flow?: string | undefined;
+  signal?: string | undefined;
+  topics?: readonly string[] | undefined;
+}
+
+/** Reports whether the kind has a place in the order in which a handler sees its steps and waits end. */
+export function isOutcome(kind: StepKind): boolean {
+  return kind !== "patch" && kind !== "retry";
 }
 
 /** Converts a step. */
@@ -46,5 +60,7 @@ export function stepOf(wire: WireStep): JobStep {
     endedAt: wire.endedAt ? new Date(wire.endedAt) : undefined,
     dueAt: wire.dueAt ? new Date(wire.dueAt) : undefined,
     flowId: wire.flow,
+    ...(wire.signal ? { signal: wire.signal } : {}),
+    ...(wire.topics ? { topics: wire.topics } : {}),
   };
 }

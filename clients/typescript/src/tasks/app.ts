@@ -16,7 +16,7 @@ import { FlowHandle } from "./flow-handle.js";
 import { type JobFilter, type ListedJob, listJobs, queryOf } from "./job-list.js";
 import type { Middleware } from "./middleware.js";
 import type { ArgsSchema } from "./schema.js";
-import { sendSignal } from "./steps/api.js";
+import { forgetSignal, sendSignal } from "./messages.js";
 import { Task } from "./task.js";
 import type { ArgumentName, NoArgs, ResultOf, Unchanged } from "./types.js";
 import { TaskWorker, type TaskWorkerOptions } from "./worker.js";
@@ -110,11 +110,16 @@ export class App {
   }
 
   /**
-   * Sends up to 64 KiB of JSON to every `job.waitFor` of this name that is pending or begins within seven days. The
+   * Sends up to 4 MiB of JSON to every `job.waitFor` of this name that is pending or begins within seven days. The
    * first value wins: it resolves to false if the name already has one. It retries as a submit does.
    */
   signal(name: string, value?: unknown, options: CallOptions = {}): Promise<boolean> {
     return sendSignal(this.#core, name, value, options);
+  }
+
+  /** Removes a signal, so that its name can get another value, and reports whether it had one. Ended waits keep it. */
+  forgetSignal(name: string, options: CallOptions = {}): Promise<boolean> {
+    return forgetSignal(this.#core, name, options);
   }
 
   /** Adds middleware for all tasks, inside any that was added before. */

@@ -56,6 +56,11 @@ export class Connection {
     this.sender = new Sender(this.submits.timeoutMs);
   }
 
+  /** Returns the time that jobs see, in milliseconds since the epoch. */
+  now(): number {
+    return Date.now();
+  }
+
   /** Sends a job: a unique one with its own request, and any other through the client's producer. */
   async submit(job: EncodedJob, admission: Admission): Promise<Submitted> {
     const { unique, delayMs, debounceMs, partition, spentMs, signal } = admission;

@@ -21,7 +21,8 @@ export interface Middleware {
   send?(job: OutgoingJob, next: () => Promise<void>): unknown;
   /**
    * `next` validates the arguments and calls the handler. What this returns, unless undefined, replaces the result.
-   * If the job must wait, `next` rejects with Suspended, which is a Snooze and no failure.
+   * If the job must wait, `next` rejects with Suspended, which is a Snooze and no failure. If the job is being
+   * undone, `next` runs the undos, and rejects with the error of one, or else with Undoing, which is a Snooze too.
    */
   handle?(job: TaskJob, next: () => Promise<unknown>): unknown;
 }

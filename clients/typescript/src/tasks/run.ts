@@ -10,19 +10,20 @@ import { wrapHandler } from "./middleware.js";
 import { FLOW_HEADER } from "./names.js";
 import { Outcomes } from "./outcomes.js";
 import { encodeResult, refuseConversion, resultConversionsOf } from "./results.js";
+import { Run } from "./steps/context.js";
 import { Steps } from "./steps/steps.js";
-import { Unwinding } from "./steps/unwinding.js";
 import { TAGS_HEADER, tagsOf } from "./tags.js";
-import { inSpan } from "./tracing.js";
+import { inSpan, markUndoing } from "./tracing.js";
 
-/** Calls the middleware and the handler, and sets the job's result or suspends the job. */
-export function runTask(app: AppCore, task: LocalTask, delivered: DeliveredJob): Promise<void> {
-  const unwinding = new Unwinding(delivered, task.rules.logger);
+/** Calls the middleware and the handler, and sets the job's result, suspends the job or undoes it. */
+export function runTask(app: AppCore, task: LocalTask, delivered: DeliveredJob, stopping?: AbortSignal): Promise<void> {
+  const context = new Run(app, task, delivered, stopping);
+  const { unwinding } = context;
 
   // Most jobs have no step.
   let steps: Steps | undefined;
   function useSteps(): Steps {
-    steps ??= new Steps(app, task, delivered, unwinding);
+    steps ??= new Steps(context);
     return steps;
   }
   const job = extendJob(app, task, delivered, useSteps);
@@ -32,17 +33,26 @@ export function runTask(app: AppCore, task: LocalTask, delivered: DeliveredJob):
     return task.handler(args as never, job);
   }
 
+  /** A job that is being undone ends as its undos do, whatever the handler has returned or thrown. */
+  function guard(call: () => Promise<unknown>): Promise<unknown> {
+    return unwinding.guard(call).finally(() => steps?.undo?.conclude());
+  }
+
   /** Middleware sees how the run ends, and not what the handler has made of that. */
   function callMiddleware(): Promise<unknown> {
-    return wrapHandler(app.middleware, job, () => unwinding.guard(callHandler));
+    return wrapHandler(app.middleware, job, () => guard(callHandler));
   }
 
   async function run(): Promise<void> {
     let result: unknown;
     try {
-      result = await unwinding.guard(app.middleware.length === 0 ? callHandler : callMiddleware);
+      result = await guard(app.middleware.length === 0 ? callHandler : callMiddleware);
     } catch (thrown) {
       unwinding.close();
+      if (steps?.undo !== undefined) {
+        markUndoing();
+        throw thrown;
+      }
       return useSteps().concludeThrown(thrown);
     }
 

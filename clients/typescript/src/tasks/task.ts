@@ -11,6 +11,7 @@ import type { Definition } from "./definition.js";
 import { Draft } from "./draft.js";
 import { FlowJob } from "./flow.js";
 import { TaskHandle } from "./handle.js";
+import { findJob } from "./messages.js";
 import type { Priority } from "./names.js";
 import type { Tags } from "./tags.js";
 
@@ -117,6 +118,13 @@ export class Task<in Args, out Result> {
     return new FlowJob(new Draft(this.#app, this.#definition, args, options));
   }
 
+  /** Returns the handle of this task's unfinished job with the `unique` value, or undefined if there is none. */
+  async find(unique: string, options: CallOptions = {}): Promise<TaskHandle<Result> | undefined> {
+    checkUnique(unique);
+    const name = await findJob(this.#app, { task: this.name, unique }, options);
+    return name && new TaskHandle(this.#app.connection.transport, name, false);
+  }
+
   /** Restores the handle of one of this task's jobs from its text, without a request. */
   handle(text: string): TaskHandle<Result> {
     return new TaskHandle(this.#app.connection.transport, parseName(text), false);
@@ -143,10 +151,16 @@ function outboxDelayOf(options: TaskSubmitInOptions): number | undefined {
   return delayMs > 0 ? delayMs : undefined;
 }
 
+function checkUnique(unique: string): void {
+  if (Buffer.byteLength(checkName("unique", unique)) > MAX_UNIQUE_BYTES) {
+    throw new InvalidRequestError(`unique must have at most ${MAX_UNIQUE_BYTES} bytes; use a hash of a longer value`);
+  }
+}
+
 function admissionOf(options: TaskSubmitOptions): Admission {
   const { unique, debounceMs, signal } = options;
-  if (unique !== undefined && Buffer.byteLength(checkName("unique", unique)) > MAX_UNIQUE_BYTES) {
-    throw new InvalidRequestError(`unique must have at most ${MAX_UNIQUE_BYTES} bytes; use a hash of a longer value`);
+  if (unique !== undefined) {
+    checkUnique(unique);
   }
 
   if (debounceMs === undefined) {

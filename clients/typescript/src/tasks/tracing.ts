@@ -36,6 +36,11 @@ export function injectTrace(headers: Record<string, string>): void {
   api?.propagation.inject(api.context.active(), headers);
 }
 
+/** Tells the span of a run that undoes its job from that of one that completes it. */
+export function markUndoing(): void {
+  api?.trace.getActiveSpan()?.setAttribute("waggle.undoing", true);
+}
+
 /** Runs a handler in a consumer span that continues the sender's trace. */
 export function inSpan(job: TaskJob, transport: Transport, run: () => Promise<void>): Promise<void> {
   return loadTracing()?.then(() => runTraced(job, transport.server, run)) ?? run();

@@ -108,6 +108,6 @@ export class TaskWorker {
     if (task === undefined) {
       throw this.#unknown.verdict(name, job, Date.now());
     }
-    return this.#runTask(this.#app, task, job);
+    return this.#runTask(this.#app, task, job, this.#stop.signal);
   }
 }

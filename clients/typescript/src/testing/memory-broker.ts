@@ -1,6 +1,6 @@
 import { Client } from "../client.js";
 import { NotFoundError, UnsupportedError } from "../errors.js";
-import { parseName } from "../handle/name.js";
+import { formatName, parseName } from "../handle/name.js";
 import { parseJson } from "../json.js";
 import type { Kv } from "../kv.js";
 import type { OutboxTarget } from "../outbox.js";
@@ -15,8 +15,10 @@ import { type FlowRequest, MemoryFlow } from "./memory-flow.js";
 import type { MemoryJob } from "./memory-job.js";
 import { MemoryKv } from "./memory-kv.js";
 import { listRows } from "./memory-list.js";
+import type { SentMessage } from "./memory-mailbox.js";
 import type { MemoryQueues } from "./memory-queues.js";
 import { MemorySteps, type StepBody } from "./memory-steps.js";
+import { watchWaits } from "./memory-watch.js";
 import { responseOf } from "./recording-client.js";
 
 /** Responds to the requests of apps and their handles from memory. A request that waits runs the jobs. */
@@ -64,7 +66,7 @@ export class MemoryBroker {
     }
   }
 
-  async #respond({ method, path, query = {}, body = "" }: TransportRequest): Promise<unknown> {
+  async #respond({ method, path, query = {}, body = "", signal }: TransportRequest): Promise<unknown> {
     switch (path) {
       case "/api/v1/tasks/declare":
       case "/api/v1/tasks/register":
@@ -77,19 +79,27 @@ export class MemoryBroker {
         return { rows: listRows(this.#queues.jobs.values(), query as JobQuery) };
       case "/api/v1/flows":
         return this.#submitFlow(parseJson(body) as FlowRequest, query.awaited === true);
-      case "/api/v1/tasks/steps": {
-        if (method === "GET") {
-          return { steps: [...this.#job(query.idempotencyKey).steps.values()] };
-        }
-        const step = parseJson(body) as StepBody;
-        return this.#steps.record(this.#job(step.idempotencyKey), step);
+      case "/api/v1/tasks/find": {
+        const job = this.#queues.find(JSON.parse(body));
+        return { job: job ? formatName({ queue: job.content.queue, group: GROUP, id: job.id }) : null };
       }
-      case "/api/v1/tasks/suspend": {
-        const wait = parseJson(body) as StepBody;
-        return { suspended: this.#steps.suspend(this.#job(wait.idempotencyKey), wait) };
+      case "/api/v1/tasks/send": {
+        const message = parseJson(body) as SentMessage & { job: string };
+        return { duplicate: !this.#steps.send(this.#job(parseName(message.job).id), message) };
       }
       case "/api/v1/tasks/signal":
         return { duplicate: !this.#steps.signal(parseJson(body) as StepBody) };
+      case "/api/v1/tasks/signal/forget":
+        return { forgotten: this.#steps.forgetSignal(parseJson(body) as StepBody) };
+      case "/api/v1/tasks/steps":
+      case "/api/v1/tasks/undo":
+        if (method === "GET") {
+          return this.#steps.read(this.#job(query.idempotencyKey), path.endsWith("/undo"));
+        }
+        return this.#respondForHolder(path, parseJson(body) as StepBody, signal);
+      case "/api/v1/tasks/suspend":
+      case "/api/v1/tasks/waits":
+        return this.#respondForHolder(path, parseJson(body) as StepBody, signal);
     }
 
     if (path.endsWith("/messages/status")) {
@@ -97,7 +107,7 @@ export class MemoryBroker {
       if (query.wait) {
         await this.#queues.runUntil(() => job.hasEnded, Number(query.timeout));
       }
-      return { ...job.status(), steps: query.details ? job.shownSteps() : undefined };
+      return { ...job.status(query.wait === true), steps: query.details ? job.shownSteps() : undefined };
     }
 
     const [, id, route] = /^\/api\/v1\/flows\/([^/]+)\/?(.*)$/.exec(path) ?? [];
@@ -105,6 +115,23 @@ export class MemoryBroker {
       throw new UnsupportedError(`${method} ${path} needs a broker; in place of a worker, use tester.drain()`);
     }
     return this.#respondForFlow(id, route, query);
+  }
+
+  async #respondForHolder(path: string, body: StepBody, signal: AbortSignal | undefined): Promise<unknown> {
+    const job = this.#job(body.idempotencyKey);
+    switch (path) {
+      case "/api/v1/tasks/steps":
+        return this.#steps.record(job, body);
+      case "/api/v1/tasks/suspend":
+        return { suspended: this.#steps.suspend(job, body) };
+      case "/api/v1/tasks/undo":
+        return { pending: this.#steps.undo(job, body) };
+    }
+
+    const waits = (body.names ?? []).flatMap((name) => job.steps.get(name) ?? []);
+    const over = await watchWaits(this.#queues, () => this.#steps.over(job, waits), waits, body.waitMs ?? 0, signal);
+    const started = waits.filter(({ flow = "" }) => this.#flows.has(flow));
+    return { over: over.map(({ name }) => name), started: started.map(({ name }) => name) };
   }
 
   #submitFlow(request: FlowRequest, isAwaited: boolean): unknown {
@@ -156,6 +183,10 @@ class MemoryConnection extends Connection {
   constructor(app: AppCore, client: Client, queues: MemoryQueues) {
     super(app.name, client, app.logger);
     this.#queues = queues;
+  }
+
+  override now(): number {
+    return this.#queues.clock.now;
   }
 
   override async submit(content: EncodedJob, admission: Admission): Promise<Submitted> {

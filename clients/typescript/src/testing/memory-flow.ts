@@ -9,7 +9,7 @@ import type { MemoryJob } from "./memory-job.js";
 import type { MemoryQueues } from "./memory-queues.js";
 
 const MAX_TASKS_SHOWN = 5;
-const MAX_OUTCOME_BYTES = 1 << 20;
+const MAX_OUTCOME_BYTES = 16 << 20;
 
 /** A flow's request after decoding, which leaves each payload as a plain value. */
 export type FlowRequest = EncodedFlow & { readonly id: string };

@@ -13,9 +13,10 @@ import { Call } from "../worker/call.js";
 import type { Message } from "../worker/compact.js";
 import { createJob } from "../worker/job.js";
 import { COMPLETED, type Outcome } from "../worker/outcomes.js";
-import { jobResults } from "../worker/reports.js";
+import { isLarge, jobResults } from "../worker/reports.js";
 import { outcomeOfFailure } from "../worker/rules.js";
 import { RunningHandler } from "../worker/waits.js";
+import { MemoryUndos } from "./memory-undos.js";
 
 // The defaults that a broker gives the queues of an app, and the limits of its history.
 const RETRY_LIMIT = 19;
@@ -39,6 +40,7 @@ export class MemoryJob {
   readonly attempts: WireStatus["attempts"] = [];
   /** The steps and waits by name, in the order in which they ended. */
   readonly steps = new Map<string, WireStep>();
+  readonly undos: MemoryUndos;
   /** A debounced submit replaces this and `dueAt`. */
   content: EncodedJob;
   dueAt: number;
@@ -57,8 +59,8 @@ export class MemoryJob {
   #isCancelled = false;
   readonly #cancelListeners: (() => void)[] = [];
   #controller: AbortController | undefined;
-  /** The wait of the latest suspension. */
-  #wait: WireStep | undefined;
+  /** The waits of the latest suspension. */
+  #waits: readonly WireStep[] = [];
 
   constructor(content: EncodedJob, delayMs: number, clock: Clock) {
     this.task = content.headers[TASK_HEADER] ?? "";
@@ -66,6 +68,7 @@ export class MemoryJob {
     this.dueAt = clock.now + delayMs;
     this.state = delayMs > 0 ? "delayed" : "ready";
     this.#clock = clock;
+    this.undos = new MemoryUndos(this.steps, clock);
     this.createdAt = clock.now;
   }
 
@@ -74,14 +77,14 @@ export class MemoryJob {
     return isFinal(this.state);
   }
 
-  /** Whether the job has been cancelled, although its handler may still run. */
+  /** Whether the job has been cancelled and is not being undone yet. Its handler may still run. */
   get isCancelled(): boolean {
-    return this.#isCancelled;
+    return this.#isCancelled && !this.undos.haveBegun;
   }
 
-  /** Whether the job is suspended in `job.run`. */
+  /** Whether the job is suspended only in `job.run`. */
   get awaitsChild(): boolean {
-    return this.state === "suspended" && this.#wait?.kind === "run";
+    return this.state === "suspended" && this.#waits.every(({ kind }) => kind === "run");
   }
 
   /** Makes one attempt, as a worker does. */
@@ -106,27 +109,39 @@ export class MemoryJob {
       return;
     }
 
-    if (ending.kind === "returned") {
+    if (ending.kind === "returned" && this.undos.haveBegun) {
+      this.#apply({ status: "failed", preferQueueBackoff: true, error: "the handler returned without its undos" });
+    } else if (ending.kind === "returned") {
       this.result = jobResults.get(job)?.json;
       this.#apply(COMPLETED);
-    } else if (this.#isCancelled) {
+    } else if (this.isCancelled) {
       this.#record("cancelled", undefined);
-      this.#end("cancelled");
+      this.#undoAndEnd("cancelled");
     } else {
       this.#apply(outcomeOfFailure(message, ending, call.timeout, task.rules));
     }
   }
 
-  /** Ends the delivery without an attempt, until the wait's deadline. */
-  suspend(wait: WireStep): void {
-    this.#wait = wait;
+  /** Ends the delivery without an attempt, until the first deadline of the waits. */
+  suspend(waits: readonly WireStep[]): void {
+    this.#waits = waits;
     this.state = "suspended";
-    this.dueAt = Date.parse(wait.dueAt ?? "");
+    this.dueAt = Math.min(...waits.map(({ dueAt = "" }) => Date.parse(dueAt)));
   }
 
-  /** Makes the job ready if it is suspended at this wait. */
-  wake(wait = this.#wait): void {
-    if (this.state === "suspended" && wait === this.#wait) {
+  /** Stores that a step is undone, which ends the job after the last, and returns how many remain. */
+  storeUndo(name: string): number {
+    this.undos.complete(name);
+    this.#failures = 0;
+    if (this.undos.pending.length === 0) {
+      this.#endUndone();
+    }
+    return this.undos.pending.length;
+  }
+
+  /** Makes the job ready if it is suspended, at a matching wait if `matches` is given. */
+  wake(matches = (_: WireStep): boolean => true): void {
+    if (this.state === "suspended" && this.#waits.some(matches)) {
       this.state = "ready";
       this.dueAt = this.#clock.now;
     }
@@ -138,18 +153,22 @@ export class MemoryJob {
       return "settled";
     }
 
+    if (this.undos.haveBegun) {
+      return "cancelling";
+    }
+
     const isRunning = this.state === "leased";
     this.#isCancelled = true;
     if (isRunning) {
       this.#controller?.abort(new JobCancelledError("the job was cancelled"));
     } else {
-      this.#end("cancelled");
+      this.#undoAndEnd("cancelled");
     }
 
     for (const listener of this.#cancelListeners.splice(0)) {
       listener();
     }
-    return isRunning ? "cancelling" : "cancelled";
+    return this.hasEnded ? "cancelled" : "cancelling";
   }
 
   /** Calls the listener when the job is cancelled, which may be at once. */
@@ -161,24 +180,26 @@ export class MemoryJob {
     }
   }
 
-  /** Returns the status as a broker sends it. */
-  status(): Partial<WireStatus> {
+  /** Returns the status as a broker sends it. Only one that is awaited has a large result. */
+  status(isAwaited = false): Partial<WireStatus> {
     const attempts = this.attempts.slice(-MAX_ATTEMPTS_SHOWN);
-    const status = { state: this.state, result: this.result, progress: this.#progress, attempts };
+    const result = isAwaited || !isLarge(this.result) ? { result: this.result } : { resultOmitted: true as const };
+    const undoing = this.undos.haveBegun && !this.hasEnded ? { undoing: true as const } : {};
+    const status = { state: this.state, ...result, ...undoing, progress: this.#progress, attempts };
     if (this.hasEnded) {
       return status;
     }
 
     const deliveries = this.attempts.length + (this.state === "leased" || this.state === "suspended" ? 1 : 0);
     const dueAt = new Date(this.dueAt).toISOString();
-    return { ...status, attempt: deliveries || undefined, dueAt, cancelling: this.#isCancelled, lastError: this.error };
+    return { ...status, attempt: deliveries || undefined, dueAt, cancelling: this.isCancelled, lastError: this.error };
   }
 
   /** Returns the steps as a status shows them. */
   shownSteps(): WireStep[] {
-    const isLarge = (step: WireStep): boolean => Buffer.byteLength(stringifyJson(step.value)) > MAX_STEP_BYTES_SHOWN;
-    return [...this.steps.values()].map((step) =>
-      isLarge(step) ? { ...step, value: null, valueOmitted: true } : step,
+    const isLong = (step: WireStep): boolean => Buffer.byteLength(stringifyJson(step.value)) > MAX_STEP_BYTES_SHOWN;
+    return [...this.steps.values(), ...this.undos.shown].map((step) =>
+      isLong(step) ? { ...step, value: null, valueOmitted: true } : step,
     );
   }
 
@@ -192,7 +213,7 @@ export class MemoryJob {
       this.error = undefined;
       this.#end("completed");
     } else if (status === "dlq" || (status === "failed" && this.#failures > retryLimit)) {
-      this.#end("dead_lettered");
+      this.#giveUp();
     } else {
       const queueDelayMs = Math.min(FIRST_BACKOFF_MS * 2 ** (this.#failures - 1), MAX_BACKOFF_MS);
       this.state = "retry_wait";
@@ -204,6 +225,44 @@ export class MemoryJob {
     const now = new Date(this.#clock.now).toISOString();
     this.attempts.push({ attempt: this.attempts.length + 1, startedAt: now, endedAt: now, outcome, error });
     this.error = error ?? this.error;
+  }
+
+  /** Gives up the job, or its first pending undo. */
+  #giveUp(): void {
+    if (!this.undos.haveBegun) {
+      this.#undoAndEnd("dead_lettered");
+      return;
+    }
+
+    this.undos.failFirst(this.error ?? "");
+    if (this.undos.pending.length > 0) {
+      this.#deliverAfresh();
+    } else {
+      this.#endUndone();
+    }
+  }
+
+  #undoAndEnd(state: "dead_lettered" | "cancelled"): void {
+    if (this.undos.begin({ state, error: this.error })) {
+      this.#deliverAfresh();
+    } else {
+      this.#end(state);
+    }
+  }
+
+  #deliverAfresh(): void {
+    this.#failures = 0;
+    this.state = "ready";
+    this.dueAt = this.#clock.now;
+  }
+
+  #endUndone(): void {
+    const { state, error } = this.undos.end();
+    this.error = error;
+    if (this.undos.haveFailed) {
+      this.#record("dlq", error);
+    }
+    this.#end(state);
   }
 
   #end(state: JobState): void {

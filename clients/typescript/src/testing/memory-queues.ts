@@ -20,6 +20,13 @@ interface Runnable {
   readonly weight: number;
 }
 
+/** What only one unfinished job can have. */
+interface UniqueValue {
+  readonly app: string;
+  readonly task: string | undefined;
+  readonly unique: string;
+}
+
 /** The jobs of a TaskTester. It starts them by time, priority and order, and skips the time between them. */
 export class MemoryQueues {
   readonly clock: Clock = { now: Date.now() };
@@ -59,7 +66,7 @@ export class MemoryQueues {
       return { job: this.add(content, delayMs), duplicate: false };
     }
 
-    const value = [splitQueue(content.queue).name, content.headers[TASK_HEADER], unique].join("\n");
+    const value = uniqueKey({ app: splitQueue(content.queue).name, task: content.headers[TASK_HEADER], unique });
     const holder = this.#unique.get(value);
     if (debounceMs === undefined && holder?.hasEnded === false) {
       return { job: holder, duplicate: true };
@@ -77,6 +84,12 @@ export class MemoryQueues {
     const job = this.add(content, debounceMs ?? delayMs);
     this.#unique.set(value, job);
     return { job, duplicate: false };
+  }
+
+  /** Returns the unfinished job with a unique value. */
+  find(value: UniqueValue): MemoryJob | undefined {
+    const job = this.#unique.get(uniqueKey(value));
+    return job?.hasEnded ? undefined : job;
   }
 
   /**
@@ -202,6 +215,10 @@ export class MemoryQueues {
     }
     return undefined;
   }
+}
+
+function uniqueKey({ app, task, unique }: UniqueValue): string {
+  return [app, task, unique].join("\n");
 }
 
 /** Returns the job's key with its queue, or an empty string if it has none. */

@@ -1,37 +1,35 @@
 import { randomUUID } from "node:crypto";
 import { ConflictError } from "../errors.js";
 import type { StepKind, WireStep } from "../handle/step.js";
-import { stringifyJson } from "../json.js";
-import { MAX_WAIT_MS } from "../tasks/steps/api.js";
+import { MAX_WAIT_MS, type StepRequest, type StoredSteps } from "../tasks/steps/api.js";
 import type { MemoryFlow } from "./memory-flow.js";
 import type { Clock, MemoryJob } from "./memory-job.js";
+import { MemoryMailbox, type SentMessage, sizeOf } from "./memory-mailbox.js";
 import { splitQueue } from "./memory-queues.js";
 
 // The limits of a broker.
 const MAX_STEPS = 1000;
-const MAX_BYTES = 4 << 20;
+const MAX_BYTES = 32 << 20;
 const SIGNAL_KEPT_MS = 7 * 24 * 60 * 60 * 1000;
 
 /** The body of a request about a step, a suspension or a signal. Each has only some of the fields. */
-export interface StepBody {
+export interface StepBody extends Omit<StepRequest, "value"> {
   readonly app: string;
   readonly leaseId: string;
   readonly idempotencyKey: string;
-  readonly name: string;
-  readonly kind: StepKind;
   readonly value?: unknown;
-  readonly durationMs?: number;
-  readonly timeoutMs?: number;
-  readonly detach?: boolean;
+  readonly names?: readonly string[];
+  readonly waitMs?: number;
 }
 
-/** The steps and signals of a TaskTester. As in a broker, a timeout is stored when the woken job asks again. */
+/** The steps, signals and messages of a TaskTester. A timeout is stored when the woken job asks again. */
 export class MemorySteps {
   readonly #clock: Clock;
   /** By the app's name and the signal's. */
   readonly #signals = new Map<string, { value: unknown; sentAt: number }>();
   /** The steps that are waiting, with their jobs. */
   readonly #waiting = new Map<WireStep, MemoryJob>();
+  readonly #mailboxes = new Map<MemoryJob, MemoryMailbox>();
   /** The size of each job's values. */
   readonly #bytes = new Map<MemoryJob, number>();
   /** The parent of each child that is not detached, by the child's ID. */
@@ -41,9 +39,24 @@ export class MemorySteps {
     this.#clock = clock;
   }
 
+  /** Returns a job's steps to a request for them, or for its undos. */
+  read(job: MemoryJob, asksForUndos: boolean): StoredSteps {
+    const steps = [...job.steps.values()];
+    if (asksForUndos) {
+      return { steps, undos: job.undos.pending };
+    }
+    if (job.undos.haveBegun) {
+      throw new ConflictError("the job is being undone", { code: "job_undoing" });
+    }
+    return { steps, workflows: true };
+  }
+
   /** Stores a step or begins a wait, unless its name is taken, and returns what is stored. */
   record(job: MemoryJob, body: StepBody): WireStep {
     requireLease(job, body);
+    if (body.kind === "retry" && body.value !== undefined) {
+      job.steps.delete(body.name);
+    }
     if (isWait(body.kind)) {
       refuseIfCancelled(job);
     }
@@ -54,24 +67,66 @@ export class MemorySteps {
       throw new ConflictError(`the name is stored as a ${step.kind}; use a new one`, { code: "step_kind_mismatch" });
     }
 
-    if (step.state === "waiting" && this.#isOverdue(step)) {
-      this.#end(job, step, step.kind === "sleep" ? "completed" : "timed_out", null);
-    } else if (step.state !== "waiting" && isWait(step.kind)) {
-      moveToEnd(job, step); // the handler learns of its end only now
+    if (step.state === "waiting") {
+      this.#endIfOver(job, step);
+    }
+    if (step.state !== "waiting") {
+      // The handler learns of its end only now, and of those of the pending waits later.
+      const pending = [...job.steps.values()].filter(({ name }) => body.pending?.includes(name));
+      for (const moved of [step, ...pending]) {
+        moveToEnd(job, moved);
+      }
     }
     return step;
+  }
+
+  /** Returns those of a job's waits that can end, oldest first. */
+  over(job: MemoryJob, waits: readonly WireStep[]): WireStep[] {
+    const endOf = (wait: WireStep): number => {
+      const message = this.#mailbox(job).peek(wait);
+      return Date.parse(wait.endedAt ?? "") || (message?.sentAt ?? Date.parse(wait.dueAt ?? ""));
+    };
+    return waits.filter((wait) => endOf(wait) <= this.#clock.now).sort((a, b) => endOf(a) - endOf(b));
   }
 
   /** Ends a delivery, and reports whether the job must still wait. */
   suspend(job: MemoryJob, body: StepBody): boolean {
     requireLease(job, body);
-    const step = job.steps.get(body.name) as WireStep;
+    refuseIfCancelled(job);
+    const waits = (body.names ?? [body.name]).map((name) => job.steps.get(name) as WireStep);
 
-    job.suspend(step);
-    if (step.state !== "waiting" || this.#isOverdue(step)) {
-      job.wake(step);
+    job.suspend(waits);
+    if (this.over(job, waits).length > 0) {
+      job.wake();
     }
     return job.state === "suspended";
+  }
+
+  /** Stores that a step is undone, and returns how many remain. */
+  undo(job: MemoryJob, body: StepBody): number {
+    requireLease(job, body);
+    return job.storeUndo(body.name);
+  }
+
+  /** Stores a message unless its ID is known, and reports whether it did. */
+  send(job: MemoryJob, message: SentMessage): boolean {
+    const mailbox = this.#mailbox(job);
+    if (mailbox.has(message.id)) {
+      return false;
+    }
+    if (job.hasEnded || job.undos.haveBegun) {
+      const problem = "the job has ended, or is being undone, so it receives no more messages";
+      throw new ConflictError(`${problem}; check its status, or submit a new one`, { code: "job_ended" });
+    }
+
+    mailbox.add(message, this.#clock.now, MAX_BYTES - (this.#bytes.get(job) ?? 0));
+    job.wake((wait) => mailbox.peek(wait) !== undefined);
+    return true;
+  }
+
+  /** Removes a signal, and reports whether it had a value. */
+  forgetSignal({ app, name }: StepBody): boolean {
+    return this.#signal(app, name) !== undefined && this.#signals.delete(`${app}\n${name}`);
   }
 
   /** Stores a signal unless its name has one, and reports whether it did. */
@@ -81,7 +136,7 @@ export class MemorySteps {
     }
 
     this.#signals.set(`${app}\n${name}`, { value, sentAt: this.#clock.now });
-    this.#complete((step, job) => step.kind === "signal" && step.name === name && appOf(job) === app, value);
+    this.#complete((step, job) => signalOf(step) === name && appOf(job) === app, value);
     return true;
   }
 
@@ -92,14 +147,17 @@ export class MemorySteps {
   }
 
   #add(job: MemoryJob, body: StepBody): WireStep {
-    const { name, kind, value = null, durationMs = 0, timeoutMs = MAX_WAIT_MS, detach } = body;
+    const { name, kind, value = null, durationMs = 0, timeoutMs = MAX_WAIT_MS, detach, signal, topics } = body;
     if (job.steps.size >= MAX_STEPS || (this.#bytes.get(job) ?? 0) + sizeOf(value) > MAX_BYTES) {
-      const message = `a job has at most ${MAX_STEPS} steps and waits, with 4 MiB of values; continue in a new job`;
+      const message = `a job has at most ${MAX_STEPS} steps and waits, with 32 MiB of values; continue in a new job`;
       throw new ConflictError(message, { code: "step_limit" });
     }
 
-    const step: WireStep = { name, kind, state: "waiting", value: null, startedAt: this.#timeIn(-durationMs) };
+    const step: WireStep = { name, kind, state: "waiting", value, startedAt: this.#timeIn(-durationMs), signal, topics };
     job.steps.set(name, step);
+    if (body.undo) {
+      job.undos.add(name);
+    }
     if (!isWait(kind)) {
       this.#end(job, step, kind === "error" ? "failed" : "completed", value);
       return step;
@@ -112,11 +170,25 @@ export class MemorySteps {
       this.#parents.set(step.flow, job);
     }
 
-    const signal = kind === "signal" ? this.#signal(appOf(job), name) : undefined;
-    if (signal !== undefined) {
-      this.#end(job, step, "completed", signal.value);
+    const sent = kind === "signal" ? this.#signal(appOf(job), signal ?? name) : undefined;
+    if (sent !== undefined) {
+      this.#end(job, step, "completed", sent.value);
     }
     return step;
+  }
+
+  /** Gives a receive its message, or ends a wait whose deadline has passed. */
+  #endIfOver(job: MemoryJob, wait: WireStep): void {
+    const message = this.#mailbox(job).take(wait);
+    if (message !== undefined) {
+      this.#end(job, wait, "completed", message);
+    } else if (this.#isOverdue(wait)) {
+      this.#end(job, wait, wait.kind === "sleep" || wait.kind === "retry" ? "completed" : "timed_out", wait.value);
+    }
+  }
+
+  #mailbox(job: MemoryJob): MemoryMailbox {
+    return this.#mailboxes.getOrInsertComputed(job, () => new MemoryMailbox());
   }
 
   #signal(app: string, name: string): { value: unknown } | undefined {
@@ -138,7 +210,7 @@ export class MemorySteps {
     this.#bytes.set(job, (this.#bytes.get(job) ?? 0) + sizeOf(value));
     this.#waiting.delete(step);
     moveToEnd(job, step);
-    job.wake(step);
+    job.wake((wait) => wait === step);
   }
 
   #isOverdue(step: WireStep): boolean {
@@ -163,7 +235,11 @@ function refuseIfCancelled(job: MemoryJob): void {
 }
 
 function isWait(kind: StepKind): boolean {
-  return kind !== "step" && kind !== "error";
+  return kind !== "step" && kind !== "error" && kind !== "patch";
+}
+
+function signalOf({ kind, name, signal = name }: WireStep): string | undefined {
+  return kind === "signal" ? signal : undefined;
 }
 
 function moveToEnd(job: MemoryJob, step: WireStep): void {
@@ -173,8 +249,4 @@ function moveToEnd(job: MemoryJob, step: WireStep): void {
 
 function appOf(job: MemoryJob): string {
   return splitQueue(job.content.queue).name;
-}
-
-function sizeOf(value: unknown): number {
-  return value === null ? 0 : Buffer.byteLength(stringifyJson(value));
 }

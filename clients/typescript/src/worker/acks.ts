@@ -1,8 +1,10 @@
-import { TooLargeError, WaggleError } from "../errors.js";
+import { InvalidRequestError, TooLargeError, WaggleError } from "../errors.js";
 import { errorOfReason, isRetryableReason, printable } from "../refusal.js";
 import { type Ack, isPermanent } from "./api.js";
 import type { Settings } from "./options.js";
+import { boundText } from "./outcomes.js";
 import type { AckResult } from "./reply.js";
+import { isLarge } from "./reports.js";
 import type { Run } from "./run.js";
 
 const MAX_ACKS_PER_REQUEST = 2000;
@@ -78,11 +80,15 @@ export class AckQueue {
     this.#retries = false;
   }
 
-  /** Returns the acks of the next request, which must end with finish or fail. */
+  /** Returns the acks of the next request, which must end with finish or fail. One with a large result is alone. */
   take(): PendingAck[] {
     let count = 0;
     let text = 0;
     for (const { ack } of this.#unsent) {
+      if (isLarge(ack.result)) {
+        count ||= 1;
+        break;
+      }
       if (count === MAX_ACKS_PER_REQUEST || text >= MAX_TEXT_PER_REQUEST) {
         break;
       }
@@ -109,9 +115,27 @@ export class AckQueue {
 
   /** Takes in a request without results, and reports whether some acks are to be sent again. */
   fail(sent: readonly PendingAck[], error: unknown, hadPop: boolean): boolean {
+    const isInvalid = error instanceof InvalidRequestError || error instanceof TooLargeError;
+    if (isInvalid && hasLargeResult(sent)) {
+      this.#deadLetter(sent[0] as PendingAck, error);
+      return true;
+    }
+
     // If the request had a pop, that may be what was refused.
     const isTemporary = hadPop || !(isPermanent(error) || error instanceof TooLargeError);
     return this.#conclude(sent, () => ({ error, isTemporary }));
+  }
+
+  /** A retry would repeat the handler's work, only to have its result refused again. */
+  #deadLetter(pending: PendingAck, refusal: Error): void {
+    const { result, ...ack } = pending.ack;
+    const error = boundText(ack.error ?? `the result cannot be stored: ${refusal.message}`);
+    this.#settings.logger.warn("a broker has refused a job's result; dead-lettering the job", { error: refusal });
+
+    pending.run.isRefused = true; // a dead letter returns the run's later messages
+    this.#resultBacklog -= resultLength(pending.ack);
+    this.#unsent.unshift({ ...pending, ack: { ...ack, status: "dlq", error } });
+    this.#isSending = false;
   }
 
   #conclude(sent: readonly PendingAck[], check: (pending: PendingAck, i: number) => Failure | undefined): boolean {
@@ -146,6 +170,11 @@ export class AckQueue {
     this.#isSending = false;
     return again.length > 0;
   }
+}
+
+/** Reports whether the acks from `take` must share their request with no pop, because a broker may refuse it. */
+export function hasLargeResult(acks: readonly PendingAck[]): boolean {
+  return isLarge(acks[0]?.ack.result);
 }
 
 interface Failure {

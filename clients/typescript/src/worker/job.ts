@@ -49,7 +49,7 @@ export interface Job<T = unknown> {
 export interface ActiveJob<T = unknown> extends Job<T> {
   /**
    * Sets the value that is stored if this call completes or dead-letters the job. The group needs `historySeconds`.
-   * It encodes the value at once, and throws a TooLargeError above 64 KiB of JSON.
+   * It encodes the value at once, and throws a TooLargeError above 4 MiB of JSON.
    */
   setResult(value: unknown): void;
   /**

@@ -6,7 +6,17 @@ import { RawJson, stringifyJson } from "../json.js";
 import { printable } from "../refusal.js";
 import type { Logger } from "./log.js";
 
-const MAX_BYTES = { result: 64 << 10, progress: 4 << 10, "step's result": 64 << 10, "signal's value": 64 << 10 };
+const MAX_VALUE_BYTES = 4 << 20;
+const MAX_BYTES = {
+  result: MAX_VALUE_BYTES,
+  progress: 4 << 10,
+  "step's result": MAX_VALUE_BYTES,
+  "signal's value": MAX_VALUE_BYTES,
+  message: MAX_VALUE_BYTES,
+};
+
+/** Brokers of 0.7.0 refuse a larger value, and a status leaves it out. */
+const LARGE_VALUE_BYTES = 64 << 10;
 
 /** A broker counts the nesting of the whole request. This leaves 500 levels for a report. */
 const REQUEST_LEVELS = 12;
@@ -23,6 +33,11 @@ export function encodeReport(kind: ReportKind, value: unknown): RawJson {
     throw new TooLargeError(`${problem}; store it elsewhere and report a reference`);
   }
   return new RawJson(json);
+}
+
+/** Reports whether a result is so large that it needs a request of its own. */
+export function isLarge(json: RawJson | undefined): boolean {
+  return json !== undefined && Buffer.byteLength(json.text) > LARGE_VALUE_BYTES;
 }
 
 /** Logs once for each kind that a group's reports are dropped. */

@@ -46,16 +46,20 @@ function plainOutcome(message: Message, ending: Ending, timeout: Error | undefin
   return { status: "failed", ...backoff(message, rules), error };
 }
 
-function backoff(message: Message, { backoffMs, logger }: JobRules): Pick<Outcome, "delayMs" | "preferQueueBackoff"> {
+function backoff(message: Message, rules: JobRules): Pick<Outcome, "delayMs" | "preferQueueBackoff"> {
   const attempt = message.attempt - (message.uncountedAttempts ?? 0);
-  if (backoffMs !== defaultBackoffMs) {
-    try {
-      return { delayMs: checkDelay(backoffMs(attempt)) };
-    } catch (error) {
-      logger.error("backoffMs failed; using the default", { error });
-    }
+  const delayMs = customBackoffMs(rules, attempt);
+  return delayMs === undefined ? { delayMs: checkDelay(defaultBackoffMs(attempt)), preferQueueBackoff: true } : { delayMs };
+}
+
+/** Returns the delay of the application's own `backoffMs`, or undefined if it has none or that fails. */
+export function customBackoffMs({ backoffMs, logger }: JobRules, attempt: number): number | undefined {
+  try {
+    return backoffMs === defaultBackoffMs ? undefined : checkDelay(backoffMs(attempt));
+  } catch (error) {
+    logger.error("backoffMs failed; using the default", { error });
+    return undefined;
   }
-  return { delayMs: checkDelay(defaultBackoffMs(attempt)), preferQueueBackoff: true };
 }
 
 /** Returns what identifies a delivery in the log. */

@@ -1,7 +1,7 @@
 import { WaggleError } from "../errors.js";
 import { ResponseTimeout } from "../timeout.js";
 import { onAbort } from "../wait.js";
-import { AckQueue, type PendingAck } from "./acks.js";
+import { AckQueue, hasLargeResult, type PendingAck } from "./acks.js";
 import { type Cancellation, type Exchange, type GroupApi, isPermanent, type PopLimits } from "./api.js";
 import { Budget } from "./budget.js";
 import { ABANDON_AFTER_MS } from "./call.js";
@@ -271,7 +271,7 @@ export class Scheduler implements Source {
     const acks = this.#ackAt === 0 && !lingers && this.#acks.isDue() ? this.#acks.take() : [];
 
     // The results of acks would arrive only when a long poll ends, and later acks would wait for them.
-    if (acks.length > 0 && pop !== undefined && pop.waitMs > 0) {
+    if (acks.length > 0 && pop !== undefined && (pop.waitMs > 0 || hasLargeResult(acks))) {
       void this.#exchange(acks, undefined);
       void this.#exchange([], pop);
     } else if (acks.length > 0 || pop !== undefined) {

@@ -1,14 +1,11 @@
-// The requests about steps and signals.
-import { randomUUID } from "node:crypto";
-import { checkOptions } from "../../check.js";
-import { InvalidRequestError } from "../../errors.js";
+// The requests about a job's steps, waits and undos.
+import { InvalidRequestError, UnsupportedError, WaggleError } from "../../errors.js";
+import { RESPONSE_MS } from "../../handle/api.js";
 import type { StepKind, WireStep } from "../../handle/step.js";
 import { type RawJson, stringifyJson } from "../../json.js";
 import type { TransportRequest } from "../../request.js";
-import type { CallOptions, Transport } from "../../transport.js";
+import type { Transport } from "../../transport.js";
 import type { DeliveredJob } from "../../worker/job.js";
-import { encodeReport } from "../../worker/reports.js";
-import type { AppCore } from "../core.js";
 import { callRoute } from "../request.js";
 
 /** The longest sleep or wait. */
@@ -17,7 +14,12 @@ export const MAX_WAIT_MS = 90 * 24 * 60 * 60 * 1000;
 /** The longest name of a step, a wait or a signal. */
 export const MAX_NAME_BYTES = 256;
 
-const REQUIREMENT = "steps and signals need release 0.7.0";
+/** What an error says of brokers that lack a route. */
+export const STEPS_REQUIREMENT = "steps and signals need release 0.7.0";
+
+/** The same for the routes that came later. */
+export const WORKFLOWS_REQUIREMENT = "messages, finding a job and forgetting a signal need release 0.8.0";
+
 const STATES = ["completed", "failed", "waiting", "timed_out"];
 
 /** A result or error to store, or a wait to begin or ask about. */
@@ -27,8 +29,29 @@ export interface StepRequest {
   readonly value?: RawJson;
   readonly durationMs?: number;
   readonly timeoutMs?: number | undefined;
-  /** Brokers of 0.7.0 refuse this, so it is not sent by default. */
+  /** Brokers of 0.7.0 refuse this and the following fields, so they are not sent by default. */
   readonly detach?: true | undefined;
+  readonly undo?: true | undefined;
+  /** The signal of a wait with another name. */
+  readonly signal?: string | undefined;
+  readonly topics?: readonly string[];
+  /** The other waits whose outcome the run has not got. They are listed after this outcome. */
+  readonly pending?: readonly string[] | undefined;
+}
+
+/** What a job's earlier runs have stored. */
+export interface StoredSteps {
+  /** In the order in which they ended. */
+  readonly steps: WireStep[];
+  readonly workflows?: boolean;
+  /** Set if the job is being undone: the steps that remain, latest first. */
+  readonly undos?: string[];
+}
+
+/** Which of some waits can end, oldest first, and which have their child submitted. */
+export interface WaitStates {
+  readonly over: string[];
+  readonly started: string[];
 }
 
 /** Makes the requests of one delivery, and checks their responses. */
@@ -41,13 +64,36 @@ export class StepApi {
     this.#job = job;
   }
 
-  /** Returns the job's stored steps by name, in the order in which they ended. */
-  async load(signal: AbortSignal): Promise<Map<string, WireStep>> {
+  /** Returns the job's stored steps, and its undos if it is being undone. */
+  async load(signal: AbortSignal): Promise<StoredSteps> {
     const { queue, idempotencyKey } = this.#job;
-    const request = { method: "GET", path: "/api/v1/tasks/steps", query: { queue, idempotencyKey }, signal };
+    const read = (path: string): Promise<StoredSteps> =>
+      this.#call({ method: "GET", path, query: { queue, idempotencyKey }, signal }, ({ steps }) => steps.every(isStep));
 
-    const { steps } = await this.#call<{ steps: WireStep[] }>(request, (reply) => reply.steps.every(isStep));
-    return new Map(steps.map((step) => [step.name, step]));
+    try {
+      return await read("/api/v1/tasks/steps");
+    } catch (error) {
+      if (!(error instanceof WaggleError && error.code === "job_undoing")) {
+        throw error;
+      }
+    }
+
+    const { steps, undos = [] } = await read("/api/v1/tasks/undo");
+    return { steps, undos, workflows: true };
+  }
+
+  /** Returns once one of the waits can end, or within `waitMs`. It changes nothing. */
+  watch(names: readonly string[], waitMs: number, signal: AbortSignal): Promise<WaitStates> {
+    const { queue, idempotencyKey } = this.#job;
+    const body = JSON.stringify({ queue, idempotencyKey, names, waitMs });
+    const request = { method: "POST", path: "/api/v1/tasks/waits", body, timeoutMs: waitMs + RESPONSE_MS, signal };
+    return this.#call<WaitStates>(request, ({ over, started }) => Array.isArray(over) && Array.isArray(started));
+  }
+
+  /** Stores that a step is undone. The last one ends the job in place of an ack. */
+  async recordUndo(name: string, durationMs: number, signal: AbortSignal): Promise<void> {
+    const request = { method: "POST", path: "/api/v1/tasks/undo", body: this.#body({ name, durationMs }), signal };
+    await this.#call<{ pending: number }>(request, (reply) => typeof reply.pending === "number");
   }
 
   /** Returns what is stored under the name, which may be from an earlier request. */
@@ -57,8 +103,9 @@ export class StepApi {
   }
 
   /** Ends the delivery in place of an ack. */
-  async suspend(name: string, signal: AbortSignal): Promise<void> {
-    const request = { method: "POST", path: "/api/v1/tasks/suspend", body: this.#body({ name }), signal };
+  async suspend(names: readonly string[], signal: AbortSignal): Promise<void> {
+    const body = this.#body(names.length === 1 ? { name: names[0] } : { names });
+    const request = { method: "POST", path: "/api/v1/tasks/suspend", body, signal };
     await this.#call<{ suspended: boolean }>(request, (reply) => typeof reply.suspended === "boolean");
   }
 
@@ -68,31 +115,25 @@ export class StepApi {
   }
 
   #call<Body>(request: Omit<TransportRequest, "repeatable">, isValid: (body: Body) => boolean): Promise<Body> {
-    return callRoute(this.#transport, { ...request, affinity: this.#job.queue }, isValid, REQUIREMENT);
+    return callRoute(this.#transport, { ...request, affinity: this.#job.queue }, isValid, STEPS_REQUIREMENT);
   }
 }
 
-/** Sends a signal with the retries of a submit, and reports whether its value was the first. */
-export async function sendSignal(app: AppCore, name: string, value: unknown, options: CallOptions): Promise<boolean> {
-  checkOptions(options, { signal: true });
-  checkStepName(name);
-
-  const { transport, submits, sender } = app.connection;
-  const json = encodeReport("signal's value", value ?? null);
-  const body = stringifyJson({ app: app.name, name, value: json, requestId: randomUUID() });
-  const isValid = (reply: { duplicate: boolean }): boolean => typeof reply.duplicate === "boolean";
-  const request = (signal: AbortSignal): Promise<{ duplicate: boolean }> =>
-    callRoute(transport, { method: "POST", path: "/api/v1/tasks/signal", body, signal }, isValid, REQUIREMENT);
-
-  const { duplicate } = await submits.run(() => sender.send({ declarations: [], signal: options.signal, request }));
-  return !duplicate;
+/** Returns the error for a call that needs more than the brokers have. */
+export function needsWorkflows(feature: string): UnsupportedError {
+  return new UnsupportedError(`${feature} needs release 0.8.0; upgrade all brokers, then run \`waggle migrate finalize\``);
 }
 
 /** Refuses what cannot be the name of a step, a wait or a signal. */
 export function checkStepName(name: string): void {
-  const isText = typeof name === "string" && !/[\p{Cc}\p{Surrogate}]/u.test(name);
-  if (!isText || name === "" || Buffer.byteLength(name) > MAX_NAME_BYTES) {
-    throw new InvalidRequestError(`name must be a string of 1 to ${MAX_NAME_BYTES} bytes, without control characters`);
+  checkText("name", name, MAX_NAME_BYTES);
+}
+
+/** Refuses anything but a short text without control characters. */
+export function checkText(what: string, text: string, maxBytes: number): void {
+  const isText = typeof text === "string" && !/[\p{Cc}\p{Surrogate}]/u.test(text);
+  if (!isText || text === "" || Buffer.byteLength(text) > maxBytes) {
+    throw new InvalidRequestError(`${what} must be a string of 1 to ${maxBytes} bytes, without control characters`);
   }
 }
 

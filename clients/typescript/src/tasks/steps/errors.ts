@@ -1,4 +1,4 @@
-import type { WireStep } from "../../handle/step.js";
+import { isOutcome, type WireStep } from "../../handle/step.js";
 import { DeadLetter } from "../../worker/outcomes.js";
 import { captureFailure, type Failure, failureOf, rebuildFailure } from "./failures.js";
 import { type ErrorClass, StepFailedError } from "./methods.js";
@@ -75,7 +75,7 @@ export class StepErrors {
       this.#substituted.set(failure.then, step);
     }
     if (error instanceof StepFailedError && this.#classless === undefined) {
-      const keys = [...stored.keys()];
+      const keys = [...stored.values()].filter(({ kind }) => isOutcome(kind)).map(({ name }) => name);
       this.#classless = { step, later: keys.slice(keys.indexOf(step.name) + 1) };
     }
     return this.markLasting(error);

@@ -19,7 +19,7 @@ export class Names {
 
     const tries = (this.#tries.get(name) ?? 1) + 1;
     this.#tries.set(name, tries);
-    return this.take(keyOfTry(name, tries));
+    return this.take(withSuffix(name, tries));
   }
 
   /** Returns the name, or undefined if it is taken. */
@@ -42,14 +42,19 @@ export function quote(name: string): string {
   return JSON.stringify(String(name));
 }
 
+/** Returns the name of the pause between the repeats of a step's try. */
+export function keyOfPause(key: string): string {
+  return withSuffix(key, "retry");
+}
+
 /** Jobs outlive releases, so this derivation must not change. */
-function keyOfTry(name: string, tries: number): string {
-  const key = `${name}#${tries}`;
+function withSuffix(name: string, label: number | string): string {
+  const key = `${name}#${label}`;
   if (Buffer.byteLength(key) <= MAX_NAME_BYTES) {
     return key;
   }
 
-  const suffix = `~${createHash("sha256").update(name).digest("hex").slice(0, DIGEST_LENGTH)}#${tries}`;
+  const suffix = `~${createHash("sha256").update(name).digest("hex").slice(0, DIGEST_LENGTH)}#${label}`;
   const { read } = new TextEncoder().encodeInto(name, new Uint8Array(MAX_NAME_BYTES - suffix.length));
   return name.slice(0, read) + suffix;
 }

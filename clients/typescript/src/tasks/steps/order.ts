@@ -1,5 +1,5 @@
 import { setImmediate, setTimeout } from "node:timers/promises";
-import type { WireStep } from "../../handle/step.js";
+import { isOutcome, type WireStep } from "../../handle/step.js";
 import { failureOf } from "./failures.js";
 
 /** Bounds how long one run waits in all for the handler to repeat delays of its own. */
@@ -31,6 +31,9 @@ interface Turn {
  * step, the step's outcome waits for that time too.
  */
 export class Order {
+  /** Awaited before each outcome is handed over. The event loop must not turn meanwhile. */
+  beforeTurn = async (): Promise<void> => {};
+
   /** The stored outcomes that the handler has not asked for. */
   readonly #stored: Map<string, Stored>;
   /** Those of them that have not been skipped, in order. */
@@ -50,6 +53,18 @@ export class Order {
     this.#expected = new Map(this.#stored);
     this.#nextPlace = this.#stored.size;
     this.#graceMs = graceMs;
+  }
+
+  /** Whether no outcome is waiting for its turn. */
+  get isIdle(): boolean {
+    return !this.#isHandingOver;
+  }
+
+  /** Resolves when the handler has got all outcomes so far, and has reacted to them. */
+  async catchUp(): Promise<void> {
+    do {
+      await this.take("", Promise.resolve());
+    } while (!this.isIdle);
   }
 
   /** Takes the name's place at once, and settles as `outcome` does when its turn has come. */
@@ -94,6 +109,7 @@ export class Order {
 
       this.#turns.shift();
       await turn.ready;
+      await this.beforeTurn();
       turn.begin();
     }
     this.#isHandingOver = false;
@@ -135,7 +151,7 @@ function inOrder(steps: Iterable<WireStep>): WireStep[] {
   for (const step of steps) {
     if (step.kind === "error") {
       outcomes.splice(placeAfter(outcomes, failureOf(step).after), 0, step);
-    } else if (step.state !== "waiting") {
+    } else if (step.state !== "waiting" && isOutcome(step.kind)) {
       outcomes.push(step);
     }
   }

@@ -2,94 +2,92 @@ import { setImmediate } from "node:timers/promises";
 import { checkOptions } from "../../check.js";
 import { ConflictError, InvalidRequestError } from "../../errors.js";
 import type { StepKind, WireStep } from "../../handle/step.js";
-import type { RawJson } from "../../json.js";
-import { begin } from "../../settlement.js";
-import type { DeliveredJob } from "../../worker/job.js";
+import { RawJson } from "../../json.js";
 import { DeadLetter } from "../../worker/outcomes.js";
-import type { AppCore } from "../core.js";
-import type { LocalTask } from "../definition.js";
-import { Flow, FlowJob } from "../flow.js";
+import type { Flow, FlowJob } from "../flow.js";
 import { currentStep, inStep } from "../flow-id.js";
 import type { ArgsSchema } from "../schema.js";
-import { checkStepName, checkWaitMs, type StepRequest } from "./api.js";
-import { StepErrors, type Thrown } from "./errors.js";
+import { checkStepName, needsWorkflows } from "./api.js";
+import type { Run } from "./context.js";
+import type { Thrown } from "./errors.js";
+import { History } from "./history.js";
 import {
   type ChildOptions,
-  SignalTimeoutError,
+  type ReceiveOptions,
   type StepMethods,
   type StepOptions,
   Suspended,
   type WaitForOptions,
 } from "./methods.js";
-import { Names, quote } from "./names.js";
-import { Order } from "./order.js";
-import { StepStore } from "./store.js";
-import type { Unwinding } from "./unwinding.js";
-import { applySchema, checkSchema, encodeStepResult, resultOfChild } from "./values.js";
+import { keyOfPause, Names, quote } from "./names.js";
+import { checkRetries, Retries } from "./retries.js";
+import { Undo } from "./undo.js";
+import type { StartedCall } from "./unwinding.js";
+import { applySchema, checkSchema, encodeStepResult } from "./values.js";
+import { childCall, type Decode, receiveCall, signalCall, sleepCall, type Topics, type WaitCall } from "./wait-calls.js";
+import { Waits } from "./waits.js";
+import { WatchedPromise } from "./watched.js";
 
 /** How long an outcome waits for the handler to ask for an earlier one, with a broker and in a TaskTester. */
 const GRACE_MS = 1000;
 const TESTER_GRACE_MS = 100;
 
 type StepFunction = () => unknown;
-type StepArguments = [run: StepFunction] | [options: StepOptions, run: StepFunction];
+type StepArguments = [run: StepFunction] | [options: Partial<StepOptions>, run: StepFunction];
 
-/** Turns a stored outcome into what the handler gets. */
-type Decode = (step: WireStep) => Promise<unknown>;
-
-/** What the job's earlier runs have left. */
-interface History {
-  readonly steps: ReadonlyMap<string, WireStep>;
-  readonly order: Order;
+/** What exists once the job's steps are read. */
+interface Loaded {
+  readonly history: History;
+  readonly waits: Waits;
 }
 
 /** A step or wait that the handler has asked for. */
-interface Asked extends History {
+interface Asked extends Loaded {
   /** The name under which its outcome is stored. */
   readonly key: string;
-  /** Undefined unless it has ended in an earlier run. */
-  readonly ended: WireStep | undefined;
+  /** What an earlier run has stored. */
+  readonly stored: WireStep | undefined;
   /** Waits until the errors before it are stored, and throws if the run is ending. */
   readonly mayBegin: () => Promise<void>;
 }
 
 /** The steps and waits of one run of a handler. StepMethods describes them. */
 export class Steps {
-  readonly #app: AppCore;
-  readonly #job: DeliveredJob;
-  readonly #unwinding: Unwinding;
-  readonly #store: StepStore;
-  readonly #errors: StepErrors;
+  /** Set once the run has learned that its job is being undone. */
+  undo: Undo | undefined;
+
+  readonly #run: Run;
   readonly #names = new Names();
   /** The steps whose function is running. */
   readonly #runningSteps = new Set<string>();
-  #runningWait: string | undefined;
-  /** Counts the steps and waits that the handler has asked for, until it gets their outcomes. */
-  #inProgress = 0;
-  #history: Promise<History> | undefined;
+  #loaded: Promise<Loaded> | undefined;
 
-  constructor(app: AppCore, task: LocalTask, job: DeliveredJob, unwinding: Unwinding) {
-    this.#app = app;
-    this.#job = job;
-    this.#unwinding = unwinding;
-    this.#store = new StepStore(app.connection.transport, job, this.#unwinding);
-    this.#errors = new StepErrors(task.errors);
+  constructor(run: Run) {
+    this.#run = run;
   }
 
   /** Returns a job's methods, which get its Steps when they are called. They reject instead of throwing. */
   static methods(steps: () => Steps): Record<keyof StepMethods, (name: string, ...rest: never) => Promise<unknown>> {
+    const wait = (name: string, describe: (run: Run) => WaitCall): Promise<unknown> =>
+      steps().#start(name, async (call) => steps().#wait(describe(steps().#run), call));
+
     return {
-      step: (name, ...rest: StepArguments) => steps().#start(name, (isAwaited) => steps().#step(name, rest, isAwaited)),
-      sleep: (name, ms: number) => steps().#start(name, () => steps().#sleep(name, ms)),
-      waitFor: (name, options: WaitForOptions = {}) => steps().#start(name, () => steps().#waitFor(name, options)),
+      step: (name, ...rest: StepArguments) => steps().#start(name, (call) => steps().#step(name, rest, call)),
+      now: (name) => steps().#start(name, (call) => steps().#now(name, call)),
+      patched: (name) => steps().#start(name, () => steps().#patched(name)),
+      sleep: (name, ms: number) => wait(name, () => sleepCall(name, ms)),
+      waitFor: (name, options: WaitForOptions = {}) => wait(name, (run) => signalCall(run, name, options)),
+      receive: (name, topics: Topics, options: ReceiveOptions = {}) =>
+        wait(name, (run) => receiveCall(run, name, topics, options)),
       run: (name, child: FlowJob | Flow, options: ChildOptions = {}) =>
-        steps().#start(name, () => steps().#run(name, child, options)),
+        wait(name, (run) => childCall(run, name, child, options)),
     };
   }
 
   /** Ends a run that has a result. Throws if the handler has not gone on as it did in an earlier run. */
   concludeReturned(): void {
-    const deviation = this.#errors.deviation() ?? this.#errors.laterDeviation();
+    const { errors } = this.#run;
+    const deviation = errors.deviation() ?? errors.laterDeviation();
     if (deviation !== undefined) {
       throw deviation;
     }
@@ -97,72 +95,84 @@ export class Steps {
 
   /** Ends a run that has thrown. It suspends the job, or throws the job's failure. */
   concludeThrown(thrown: unknown): Promise<void> {
-    const isInterruption = thrown === this.#unwinding.interruption;
+    const { errors, store, unwinding } = this.#run;
+    const isInterruption = thrown === unwinding.interruption;
     if (isInterruption && thrown instanceof Suspended) {
-      // The suspension can end the lease, and a renewal can learn that before this request has its response.
-      const suspending = this.#store.suspend(thrown.wait);
-      begin(this.#job, suspending);
-      return suspending;
+      return store.suspend(thrown.waits);
     }
 
-    if (!this.#errors.isLasting(thrown)) {
-      const mayLackField = thrown instanceof TypeError && !isInterruption && !this.#errors.isPending(thrown);
-      throw (mayLackField && this.#errors.deviation()) || thrown;
+    if (!errors.isLasting(thrown)) {
+      const mayLackField = thrown instanceof TypeError && !isInterruption && !errors.isPending(thrown);
+      throw (mayLackField && errors.deviation()) || thrown;
     }
-    throw this.#errors.deviation() ?? (thrown instanceof DeadLetter ? thrown : new DeadLetter(thrown));
+    throw errors.deviation() ?? (thrown instanceof DeadLetter ? thrown : new DeadLetter(thrown));
   }
 
-  #start(name: string, work: (isAwaited: () => boolean) => Promise<unknown>): Promise<unknown> {
+  #start(name: string, work: (call: StartedCall) => Promise<unknown>): Promise<unknown> {
     const outer = currentStep();
+    const refusal = outer === undefined ? undefined : this.undo?.refuse(name);
+    if (refusal !== undefined) {
+      return WatchedPromise.of(Promise.reject(refusal));
+    }
+
     if (outer !== undefined && this.#runningSteps.has(outer)) {
       this.#deadLetter(`${quote(name)} begins inside the step ${quote(outer)}; move it out of that step`);
     }
-    return this.#unwinding.start((isAwaited) => {
-      this.#inProgress++;
-      return work(isAwaited).finally(() => this.#inProgress--);
-    });
+    return this.#run.unwinding.start(work);
   }
 
-  async #step(name: string, rest: StepArguments, isAwaited: () => boolean): Promise<unknown> {
-    const [options, run] = rest.length === 2 ? rest : [{ schema: undefined }, rest[0]];
-    if (typeof run !== "function") {
-      throw new InvalidRequestError('a step takes a function last, as in job.step("charge", () => charge(order))');
-    }
-    checkOptions(options, { schema: true });
-    checkSchema(options.schema);
+  async #step(name: string, rest: StepArguments, call: StartedCall): Promise<unknown> {
+    const [options, run] = rest.length === 2 ? rest : [{}, rest[0]];
+    checkStep(options, run);
+    const { schema, retries = 0, undo } = options;
 
     const remedy = "let it accept the old result, or rename the step";
     const refusal = (problem: string): Error =>
       this.#deadLetter(`the stored result of step ${quote(name)} does not fit its schema: ${problem}; ${remedy}`);
-    const decode: Decode = ({ value }) => applySchema(options.schema, value, refusal);
+    const decode: Decode = ({ value }) => applySchema(schema, value, refusal);
 
-    const asked = await this.#ask(name, "step");
-    if (asked.ended?.kind === "error") {
-      await asked.order.take(asked.key, asked.mayBegin());
-      this.#names.release(name);
-      throw this.#errors.receiveStored(asked.ended, asked.steps);
+    const feature = undo !== undefined || retries > 0 ? "a step with retries or an undo" : undefined;
+    const asked = await this.#ask(name, "step", feature);
+    const { key, stored, history, waits } = asked;
+    const pauseKey = keyOfPause(key);
+    const pause = history.ask(pauseKey);
+    if (stored !== undefined) {
+      this.undo?.collect(key, undo && (async () => undo(await decode(stored))));
+      return stored.kind === "error" ? this.#replayError(name, asked, stored) : this.#replay(asked, stored, decode);
     }
-    if (asked.ended !== undefined) {
-      return this.#replay(asked, asked.ended, decode);
+    if (this.undo !== undefined) {
+      return this.undo.hold(call);
     }
 
     await asked.mayBegin();
-    const { ending, durationMs } = await this.#call(name, run);
-    if (ending.status === "rejected") {
-      return this.#fail(asked, { name, key: asked.key, error: ending.reason, durationMs, isAwaited });
+    const repeats = new Retries(this.#run, waits, call, pauseKey, retries);
+    if (pause !== undefined) {
+      await repeats.resume(pause);
     }
 
-    const value = await this.#encode(name, options.schema, ending.value);
-    const stored = await this.#store.storeResult({ name: asked.key, kind: "step", value, durationMs });
-    return this.#handOver(asked, decode(stored));
+    let called = await this.#call(name, run);
+    while (called.ending.status === "rejected" && repeats.allows(called.ending.reason)) {
+      await repeats.pause(called.ending.reason);
+      called = await this.#call(name, run);
+    }
+
+    const { ending, durationMs } = called;
+    if (ending.status === "rejected") {
+      const isAwaited = (): boolean => call.promise.isAwaited;
+      return this.#fail(asked, { name, key, error: ending.reason, durationMs, isAwaited });
+    }
+
+    const value = await this.#encode(name, schema, ending.value);
+    const result = await this.#run.store.storeResult({ name: key, kind: "step", value, durationMs, undo: undo && true });
+    return this.#handOver(asked, decode(result));
   }
 
   async #call(name: string, run: StepFunction): Promise<{ ending: PromiseSettledResult<unknown>; durationMs: number }> {
-    this.#unwinding.throwIfInterrupted();
+    this.#run.unwinding.throwIfInterrupted();
 
     const beganAt = performance.now();
     this.#runningSteps.add(name);
-    const [ending] = await Promise.allSettled([inStep(this.#job, name, async () => run())]);
+    const [ending] = await Promise.allSettled([inStep(this.#run.job, name, async () => run())]);
     this.#runningSteps.delete(name);
     return { ending, durationMs: Math.round(performance.now() - beganAt) };
   }
@@ -177,87 +187,59 @@ export class Steps {
   }
 
   /** Throws a step's new error in its turn. After the job's signal is aborted, an error is no outcome of the step. */
-  async #fail(asked: Asked, thrown: Thrown): Promise<never> {
-    const { signal } = this.#job;
-    if (signal.aborted) {
-      this.#unwinding.decide(thrown.error instanceof Error ? thrown.error : signal.reason);
+  async #fail({ key, history }: Asked, thrown: Thrown): Promise<never> {
+    const { job, errors, store, unwinding } = this.#run;
+    if (job.signal.aborted) {
+      unwinding.decide(thrown.error instanceof Error ? thrown.error : job.signal.reason);
       throw thrown.error;
     }
 
-    await asked.order.take(asked.key, Promise.resolve());
-    this.#errors.expectOnly(asked.steps);
-    this.#errors.receivePending(thrown);
+    await store.barrier; // a receive that is taking its message must still be awaited when it gets that
+    await history.order.take(key, Promise.resolve());
+    errors.expectOnly(history.steps);
+    errors.receivePending(thrown);
     this.#names.release(thrown.name);
     throw thrown.error;
   }
 
-  async #sleep(name: string, ms: number): Promise<void> {
-    await this.#wait({ name, kind: "sleep", timeoutMs: checkWaitMs("the time of a sleep", ms) }, async () => {});
+  async #now(name: string, call: StartedCall): Promise<Date> {
+    const { connection } = this.#run.app;
+    return new Date((await this.#step(name, [() => new Date(connection.now())], call)) as string);
   }
 
-  async #waitFor(name: string, options: WaitForOptions): Promise<unknown> {
-    checkOptions(options, { timeoutMs: true, schema: true });
-    checkSchema(options.schema);
-    const timeoutMs = options.timeoutMs === undefined ? undefined : checkWaitMs("timeoutMs", options.timeoutMs);
+  async #patched(name: string): Promise<boolean> {
+    const { stored, history, mayBegin } = await this.#ask(name, "patch", "job.patched");
+    const answer = stored === undefined ? !history.hasPassed() : stored.value === true;
 
-    const refusal = (problem: string): Error =>
-      new DeadLetter(`the value of signal ${quote(name)} does not fit its schema: ${problem}`);
-    const decode: Decode = async ({ state, value }) => {
-      if (state === "timed_out") {
-        throw this.#errors.markLasting(new SignalTimeoutError(name));
-      }
-      return applySchema(options.schema, value, refusal);
-    };
-    return this.#wait({ name, kind: "signal", timeoutMs }, decode);
+    await mayBegin();
+    if (stored !== undefined || this.undo !== undefined) {
+      return answer;
+    }
+
+    const value = new RawJson(String(answer));
+    const patch = await this.#run.store.exclusively((record) => record({ name, kind: "patch", value }));
+    return patch.value === true;
   }
 
-  async #run(name: string, child: FlowJob | Flow, options: ChildOptions): Promise<unknown> {
-    checkOptions(options, { name: true, onFailure: true, detach: true });
-    const { detach = false, ...flowOptions } = options;
-    if (typeof detach !== "boolean") {
-      throw new InvalidRequestError("detach must be true or false");
+  async #wait(wait: WaitCall, call: StartedCall): Promise<unknown> {
+    const asked = await this.#ask(wait.name, wait.kind, wait.feature);
+    const { stored, waits } = asked;
+    if (stored !== undefined && stored.state !== "waiting") {
+      this.undo?.collect(asked.key, undefined);
+      return this.#replay(asked, stored, wait.decode);
     }
-    const submit = Flow.prepareChild(this.#app, child, flowOptions);
-
-    const decode: Decode = async (step) => {
-      try {
-        return resultOfChild(step, child instanceof FlowJob);
-      } catch (error) {
-        throw this.#errors.markLasting(error);
-      }
-    };
-    const submitChild = (id: string): Promise<unknown> => this.#store.request(() => submit(id, this.#job.signal));
-    return this.#wait({ name, kind: "run", detach: detach || undefined }, decode, submitChild);
+    if (this.undo !== undefined) {
+      return this.undo.hold(call);
+    }
+    return waits.add(wait, stored, call, (step) => this.#handOver(asked, wait.decode(step)));
   }
 
-  /** Returns the outcome of a wait that has ended, or else calls `submitChild` and begins to unwind the handler. */
-  async #wait(request: StepRequest, decode: Decode, submitChild?: (id: string) => Promise<unknown>): Promise<unknown> {
-    const { name, kind } = request;
-    const asked = await this.#ask(name, kind);
-    if (asked.ended !== undefined) {
-      return this.#replay(asked, asked.ended, decode);
-    }
-
-    await asked.mayBegin();
-    if (this.#runningWait !== undefined) {
-      const problem = `the waits ${quote(this.#runningWait)} and ${quote(name)} overlap`;
-      throw this.#deadLetter(`${problem}; await one after the other, give waitFor a timeoutMs, or run one flow`);
-    }
-
-    this.#runningWait = name;
-    const step = await this.#store.storeWait(request);
-    if (step.state !== "waiting") {
-      this.#runningWait = undefined;
-      return this.#handOver(asked, decode(step));
-    }
-
-    // The wait can end at any time from now on, so no later outcome may reach the handler before the suspension.
-    await asked.order.take(name, submitChild?.(step.flow ?? "") ?? Promise.resolve());
-    throw this.#unwinding.suspend(name);
-  }
-
-  /** Takes a name, begins to store the errors that the handler has caught, and finds the name's stored outcome. */
-  async #ask(name: string, kind: StepKind): Promise<Asked> {
+  /**
+   * Takes a name, begins to store the errors that the handler has caught, and finds what is stored under the name.
+   * `feature` names the call if brokers of 0.7.0 lack it.
+   */
+  async #ask(name: string, kind: StepKind, feature: string | undefined): Promise<Asked> {
+    const { errors, unwinding } = this.#run;
     checkStepName(name);
     const key = kind === "step" ? this.#names.takeForStep(name) : this.#names.take(name);
     if (key === undefined) {
@@ -267,15 +249,20 @@ export class Steps {
 
     // Only what the handler knew when it asked counts, so this comes before the first await.
     const barrier = this.#storeCaughtErrors(name, key);
-    const deviation = this.#errors.deviation();
+    const deviation = errors.deviation();
 
-    this.#history ??= this.#load();
-    const history = await this.#history;
-    const stored = history.steps.get(key);
-    if (stored === undefined && deviation !== undefined) {
-      throw this.#unwinding.decide(deviation);
+    this.#loaded ??= this.#load();
+    const loaded = await this.#loaded;
+    if (feature !== undefined && !loaded.history.hasWorkflows) {
+      throw unwinding.decide(needsWorkflows(feature));
     }
-    if (stored === undefined && this.#errors.laterDeviation() !== undefined) {
+
+    const stored = loaded.history.ask(key);
+    const begins = stored === undefined && this.undo === undefined;
+    if (begins && deviation !== undefined) {
+      throw unwinding.decide(deviation);
+    }
+    if (begins && kind !== "patch" && errors.laterDeviation() !== undefined) {
       await this.#refuseLaterDeviation();
     }
 
@@ -283,60 +270,90 @@ export class Steps {
     const storedKind = stored?.kind === "error" ? "step" : stored?.kind;
     if (storedKind !== undefined && storedKind !== kind) {
       const message = `${quote(key)} is stored as a ${storedKind} and now used as a ${kind}; give it a new name`;
-      throw this.#unwinding.decide(new ConflictError(message, { code: "step_kind_mismatch" }));
+      throw unwinding.decide(new ConflictError(message, { code: "step_kind_mismatch" }));
     }
 
-    const mayBegin = (): Promise<void> => barrier.then(() => this.#unwinding.throwIfInterrupted());
-    return { ...history, key, ended: stored?.state === "waiting" ? undefined : stored, mayBegin };
+    const mayBegin = (): Promise<void> => barrier.then(() => unwinding.throwIfInterrupted());
+    return { ...loaded, key, stored, mayBegin };
   }
 
   /** Dead-letters the job unless the handler's other branches may still ask for what it has skipped. */
   async #refuseLaterDeviation(): Promise<void> {
+    const { errors, unwinding } = this.#run;
     await setImmediate();
 
-    const deviation = this.#errors.laterDeviation();
-    if (deviation !== undefined && this.#inProgress === 1) {
-      throw this.#unwinding.decide(deviation);
+    const deviation = errors.laterDeviation();
+    if (deviation !== undefined && unwinding.inProgress === 1) {
+      throw unwinding.decide(deviation);
     }
   }
 
   /** Returns the store's barrier. After a failure, the run is ending by the time that it resolves. */
   #storeCaughtErrors(name: string, key: string): Promise<unknown> {
-    const storing = this.#errors.goOn(name, key).map(async (caught) => {
+    const { errors, store } = this.#run;
+    const storing = errors.goOn(name, key).map(async (caught) => {
       try {
-        await this.#store.storeError(caught);
-        this.#errors.markLasting(caught.error);
+        await store.storeError(caught);
+        errors.markLasting(caught.error);
       } catch {
-        this.#errors.putBack(caught); // middleware may call the handler again
+        errors.putBack(caught); // middleware may call the handler again
       }
     });
-    return Promise.allSettled([...storing, this.#store.barrier]);
+    return Promise.allSettled([...storing, store.barrier]);
   }
 
-  async #load(): Promise<History> {
-    const steps = await this.#store.load();
-    const graceMs = this.#app.connection.transport.isDiverted ? TESTER_GRACE_MS : GRACE_MS;
-    const order = new Order(steps.values(), graceMs);
-    this.#unwinding.whenEnding(() => order.stopExpecting());
-    return { steps, order };
+  async #load(): Promise<Loaded> {
+    const beganAt = performance.now();
+    const stored = await this.#run.store.load();
+    const history = new History(stored, this.#run.isSimulated ? TESTER_GRACE_MS : GRACE_MS, beganAt);
+    this.#run.unwinding.whenEnding(() => history.order.stopExpecting());
+
+    if (stored.undos !== undefined) {
+      this.undo = new Undo(this.#run, history, stored.undos);
+    }
+    return { history, waits: new Waits(this.#run, history) };
   }
 
   /** Returns or throws the outcome of an earlier run in its turn. */
-  #replay({ key, order, mayBegin }: Asked, ended: WireStep, decode: Decode): Promise<unknown> {
+  #replay({ key, history, mayBegin }: Asked, ended: WireStep, decode: Decode): Promise<unknown> {
     const outcome = mayBegin().then(() => decode(ended));
-    return order.take(key, outcome).finally(() => this.#errors.receiveResult(key));
+    return history.order.take(key, outcome).finally(() => {
+      history.noteReplayed(key);
+      this.#run.errors.receiveResult(key);
+    });
+  }
+
+  /** Throws a step's stored error in its turn. */
+  async #replayError(name: string, { key, history, mayBegin }: Asked, stored: WireStep): Promise<never> {
+    await history.order.take(key, mayBegin());
+    history.noteReplayed(key);
+    this.#names.release(name);
+    throw this.#run.errors.receiveStored(stored, history.steps);
   }
 
   /** Returns or throws an outcome that has just been stored in its turn. */
-  #handOver({ key, order, steps }: Asked, outcome: Promise<unknown>): Promise<unknown> {
-    return order.take(key, outcome).finally(() => {
-      this.#errors.expectOnly(steps);
-      this.#errors.receiveResult(key);
+  #handOver({ key, history }: Asked, outcome: Promise<unknown>): Promise<unknown> {
+    return history.order.take(key, outcome).finally(() => {
+      this.#run.errors.expectOnly(history.steps);
+      this.#run.errors.receiveResult(key);
     });
   }
 
   /** Dead-letters the job even if the handler catches the error, and returns the error. */
   #deadLetter(reason: unknown): Error {
-    return this.#unwinding.decide(new DeadLetter(reason));
+    return this.#run.unwinding.decide(new DeadLetter(reason));
+  }
+}
+
+function checkStep(options: Partial<StepOptions>, run: StepFunction): void {
+  if (typeof run !== "function") {
+    throw new InvalidRequestError('a step takes a function last, as in job.step("charge", () => charge(order))');
+  }
+  checkOptions(options, { schema: true, retries: true, undo: true });
+  checkSchema(options.schema);
+  checkRetries(options.retries ?? 0);
+
+  if (options.undo !== undefined && typeof options.undo !== "function") {
+    throw new InvalidRequestError("undo must be a function that takes the step's result");
   }
 }

@@ -8,15 +8,15 @@ import {
   UnsupportedError,
   WaggleError,
 } from "../../errors.js";
-import type { WireStep } from "../../handle/step.js";
+import { isOutcome, type WireStep } from "../../handle/step.js";
 import { RawJson, stringifyJson } from "../../json.js";
-import { settleAsSuspended } from "../../settlement.js";
+import { begin, settleAsSuspended } from "../../settlement.js";
 import type { Transport } from "../../transport.js";
 import { loseLease, noteCancellation } from "../../worker/call.js";
 import type { DeliveredJob } from "../../worker/job.js";
 import { DeadLetter } from "../../worker/outcomes.js";
 import { outlastOutages } from "../request.js";
-import { StepApi, type StepRequest } from "./api.js";
+import { StepApi, type StepRequest, type StoredSteps, type WaitStates } from "./api.js";
 import type { Caught } from "./errors.js";
 import { failureOf } from "./failures.js";
 import { quote } from "./names.js";
@@ -33,6 +33,8 @@ export class StepStore {
   readonly #job: DeliveredJob;
   readonly #api: StepApi;
   readonly #unwinding: Unwinding;
+  /** The waits that have begun, and whose outcome no response has had. Undefined if the brokers do not ask. */
+  #pending: Set<string> | undefined;
   #lastWrite: Promise<unknown> = Promise.resolve();
   #barrier: Promise<unknown> = Promise.resolve();
 
@@ -50,9 +52,22 @@ export class StepStore {
     return this.#barrier;
   }
 
-  /** Returns the job's stored steps by name, in order. */
-  load(): Promise<Map<string, WireStep>> {
-    return this.request(() => this.#api.load(this.#job.signal));
+  /** Returns what the job's earlier runs have stored. */
+  async load(): Promise<StoredSteps> {
+    const stored = await this.request(() => this.#api.load(this.#job.signal));
+    if (stored.workflows) {
+      this.#pending = new Set(stored.steps.filter(isPending).map(({ name }) => name));
+    }
+    return stored;
+  }
+
+  /** Returns once one of the waits can end, or within `waitMs`. Aborting `signal` does not end the run. */
+  async watch(names: readonly string[], waitMs: number, signal = this.#job.signal): Promise<WaitStates> {
+    try {
+      return await outlastOutages(() => this.#api.watch(names, waitMs, signal), signal);
+    } catch (error) {
+      throw signal.aborted ? error : this.#unwinding.decide(this.#verdictOf(error));
+    }
   }
 
   /** Stores a step's result, also if the run is ending, and returns what is stored under its name. */
@@ -67,31 +82,37 @@ export class StepStore {
     // The error may still be on its way to ending the handler, as when a limiter of concurrency starts its next item.
     void this.#enqueue(() => setImmediate());
 
-    return this.#enqueueBarrier(async () => {
-      const stored = failureOf(await this.#record(step));
+    return this.exclusively(async (record) => {
+      const stored = failureOf(await record(step));
       if (stored.type !== failure.type || stored.message !== failure.message) {
-        throw new ConflictError(`another run has stored a different error for step ${quote(key)}; a retry will get it`);
+        const problem = `another run has stored a different error for step ${quote(key)}`;
+        throw this.#unwinding.decide(new ConflictError(`${problem}; a retry will get it`));
       }
     });
   }
 
-  /** Begins a wait or asks about it, unless the run is ending. */
-  storeWait(wait: StepRequest): Promise<WireStep> {
-    return this.#enqueueBarrier(() => this.#record(wait));
+  /** Lets `write` store an error, a wait or a patch while nothing else is stored, unless the run is ending. */
+  exclusively<T>(write: (record: (step: StepRequest) => Promise<WireStep>) => Promise<T>): Promise<T> {
+    const record = (step: StepRequest): Promise<WireStep> => {
+      this.#unwinding.throwIfInterrupted();
+      return this.request(() => this.#record(step));
+    };
+
+    const writing = this.#enqueue(() => write(record));
+    this.#barrier = this.#lastWrite;
+    return writing;
+  }
+
+  /** Stores that a step is undone. After the last one, the job has ended and needs no ack. */
+  storeUndo(name: string, durationMs: number, isLast: boolean): Promise<void> {
+    const store = (): Promise<void> => this.#despiteAbort((signal) => this.#api.recordUndo(name, durationMs, signal));
+    return isLast ? this.#endDelivery(store) : this.request(store);
   }
 
   /** Ends the delivery in place of an ack. */
-  async suspend(wait: string): Promise<void> {
+  suspend(waits: readonly string[]): Promise<void> {
     const { signal } = this.#job;
-    try {
-      await outlastOutages(() => this.#api.suspend(wait, signal), signal);
-    } catch (error) {
-      // A request whose response was lost may have ended the lease.
-      if (!(error instanceof WaggleError && error.code === "lease_lost")) {
-        throw error;
-      }
-    }
-    settleAsSuspended(this.#job);
+    return this.#endDelivery(() => outlastOutages(() => this.#api.suspend(waits, signal), signal));
   }
 
   /** Makes a request for a step or wait. If that fails, the run ends even if the handler catches the error. */
@@ -109,18 +130,36 @@ export class StepStore {
     return writing;
   }
 
-  #enqueueBarrier<T>(request: () => Promise<T>): Promise<T> {
-    const writing = this.#enqueue(() => {
-      this.#unwinding.throwIfInterrupted();
-      return this.request(request);
-    });
-    this.#barrier = this.#lastWrite;
-    return writing;
+  #endDelivery(request: () => Promise<void>): Promise<void> {
+    const allowLostLease = (error: unknown): void => {
+      // A request whose response was lost may have ended the lease.
+      if (!(error instanceof WaggleError && error.code === "lease_lost")) {
+        throw error;
+      }
+    };
+    const ending = request().catch(allowLostLease).then(() => settleAsSuspended(this.#job));
+
+    // A renewal can learn that the lease has ended before this request has its response.
+    begin(this.#job, ending);
+    return ending;
+  }
+
+  /** Stores an outcome before those of the pending waits, even if they have already ended. */
+  async #post(step: StepRequest, signal: AbortSignal): Promise<WireStep> {
+    const others = isOutcome(step.kind) ? [...(this.#pending ?? [])].filter((name) => name !== step.name) : [];
+    const stored = await this.#api.record({ ...step, pending: others.length > 0 ? others : undefined }, signal);
+
+    if (isPending(stored)) {
+      this.#pending?.add(stored.name);
+    } else {
+      this.#pending?.delete(stored.name);
+    }
+    return stored;
   }
 
   async #record(step: StepRequest): Promise<WireStep> {
     try {
-      return await this.#api.record(step, this.#job.signal);
+      return await this.#post(step, this.#job.signal);
     } catch (cause) {
       if (cause instanceof InvalidRequestError && (step.kind === "error" || step.detach)) {
         const feature = step.detach ? "a detached child" : `storing the caught error of step ${quote(step.name)}`;
@@ -130,21 +169,27 @@ export class StepStore {
     }
   }
 
-  /** After a timeout, a stop or a cancellation, the lease may still hold. Storing the result spares a second run. */
   async #recordResult(step: StepRequest): Promise<WireStep> {
-    const record = (signal: AbortSignal): Promise<WireStep> =>
-      outlastOutages(() => this.#api.record(step, signal), signal);
-
     try {
-      return await record(this.#job.signal);
+      return await this.#despiteAbort((signal) => this.#post(step, signal));
     } catch (cause) {
       if (cause instanceof InvalidRequestError || cause instanceof TooLargeError) {
         throw new DeadLetter(new WaggleError(`the result of step ${quote(step.name)} cannot be stored`, { cause }));
       }
+      throw cause;
+    }
+  }
+
+  /** After a timeout, a stop or a cancellation, the lease may still hold. Storing finished work spares a second run. */
+  async #despiteAbort<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const attempt = (signal: AbortSignal): Promise<T> => outlastOutages(() => request(signal), signal);
+    try {
+      return await attempt(this.#job.signal);
+    } catch (error) {
       if (!this.#job.signal.aborted) {
-        throw cause;
+        throw error;
       }
-      return record(AbortSignal.timeout(LAST_TRY_MS));
+      return attempt(AbortSignal.timeout(LAST_TRY_MS));
     }
   }
 
@@ -168,4 +213,8 @@ export class StepStore {
     }
     return error instanceof Error ? error : new WaggleError("a request for a step or wait failed", { cause: error });
   }
+}
+
+function isPending({ kind, state }: WireStep): boolean {
+  return state === "waiting" && isOutcome(kind);
 }

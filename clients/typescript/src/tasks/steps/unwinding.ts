@@ -6,14 +6,24 @@ import type { Job } from "../../worker/job.js";
 import type { Logger } from "../../worker/log.js";
 import { DeadLetter } from "../../worker/outcomes.js";
 import { Suspended } from "./methods.js";
-import { ignoreUnhandled, WatchedPromise } from "./rejections.js";
+import { ignoreUnhandled } from "./rejections.js";
+import { callTraced, WatchedPromise } from "./watched.js";
 
 /** A job cannot have more steps and waits, so a handler that goes on after as many refusals is in a loop. */
 const MAX_REFUSALS = 1000;
 
+/** A step or wait that has started. */
+export interface StartedCall {
+  /** What the handler has got for it. */
+  readonly promise: WatchedPromise<unknown>;
+  /** Lets the run end although the promise is pending. */
+  release(): void;
+}
+
 /**
  * Decides how one run of a handler ends. JavaScript has no error that `catch` lets pass, and no scope that owns its
- * promises, so this keeps track of both. Once the running steps and waits have ended, the first of these applies:
+ * promises, so this keeps track of both. Once the running steps have ended, and the waits have ended or are released,
+ * the first of these applies:
  *
  * 1. A verdict, such as a dead letter for misuse, a failed request, or an abort that has interrupted a step or wait.
  * 2. An error that the handler threw before any wait began to unwind it.
@@ -31,7 +41,10 @@ export class Unwinding {
   readonly #abandons: (() => void)[] = [];
   #verdict: Error | undefined;
   #suspension: Suspended | undefined;
-  #onEnding = (): void => {};
+  readonly #endingListeners: (() => void)[] = [];
+  #onChange = (): void => {};
+  #hasOverlapped = false;
+  #hasReturned = false;
   #refusals = 0;
   #isClosed = false;
   /** Set if the handler has thrown. A further step of another branch would store the error, and prevent a retry. */
@@ -47,10 +60,31 @@ export class Unwinding {
     return this.#verdict ?? this.#suspension;
   }
 
+  /** Counts the steps and waits that the handler has asked for, until it gets their outcomes. */
+  get inProgress(): number {
+    return this.#running.size;
+  }
+
+  /** Whether two steps or waits have ever been in progress together, without which none can have lost to another. */
+  get hasOverlapped(): boolean {
+    return this.#hasOverlapped;
+  }
+
+  /** Whether the handler has ended, and only what it has left behind is in progress. */
+  get hasReturned(): boolean {
+    return this.#hasReturned;
+  }
+
   /** Calls the listener when a verdict, an abort or the handler's error means that nothing more will begin. */
   whenEnding(listener: () => void): void {
-    this.#onEnding = listener;
+    this.#endingListeners.push(listener);
     onAbort(this.#job.signal, listener);
+  }
+
+  /** Calls the one listener when a step or wait starts or ends, the handler ends, or the run is ending. */
+  whenChanged(listener: () => void): void {
+    this.#onChange = listener;
+    this.whenEnding(listener);
   }
 
   /** Makes the run end with the error even if the handler catches it, and returns the error. */
@@ -62,7 +96,7 @@ export class Unwinding {
     }
 
     ignoreUnhandled(verdict);
-    this.#onEnding();
+    this.#noteEnding();
     return verdict;
   }
 
@@ -74,29 +108,45 @@ export class Unwinding {
     }
   }
 
+  /** Throws if the job's signal is aborted, or should have been. */
+  throwIfAborted(): void {
+    refreshSignal(this.#job);
+    this.#job.signal.throwIfAborted();
+  }
+
   /** Begins to unwind the handler, and returns what to throw. */
-  suspend(wait: string): Suspended {
-    this.#suspension = new Suspended(wait);
+  suspend(waits: readonly string[]): Suspended {
+    this.#suspension = new Suspended(...waits);
     ignoreUnhandled(this.#suspension);
     return this.#suspension;
   }
 
-  /** Starts a step or wait at once, unless the run is ending. `work` can later ask if anything has awaited it. */
-  start<T>(work: (isAwaited: () => boolean) => Promise<T>): Promise<T> {
+  /** Starts a step or wait at once, unless the run is ending. */
+  start(work: (call: StartedCall) => Promise<unknown>): Promise<unknown> {
     this.#noteAbort();
     if (this.interruption !== undefined || this.#isClosed || this.#hasFailed) {
       return WatchedPromise.of(this.#refuse());
     }
 
-    const working = work(() => promise.isAwaited);
-    const promise: WatchedPromise<T> = WatchedPromise.of(working);
-    const noteFailure = (error: unknown): void => {
+    const outcome = Promise.withResolvers<unknown>();
+    const promise = WatchedPromise.of(outcome.promise);
+    const ended = Promise.withResolvers<void>();
+    const release = (): void => {
+      this.#running.delete(ended.promise);
+      ended.resolve();
+      this.#onChange();
+    };
+    const fail = (error: unknown): void => {
       if (!(error instanceof Suspended)) {
         this.#failures.push({ promise, error });
       }
+      outcome.reject(error);
     };
-    const ended: Promise<void> = working.then(() => {}, noteFailure).then(() => void this.#running.delete(ended));
-    this.#running.add(ended);
+
+    this.#hasOverlapped ||= this.#running.size > 0;
+    this.#running.add(ended.promise);
+    this.#onChange();
+    void work({ promise, release }).finally(release).then(outcome.resolve, fail);
     return promise;
   }
 
@@ -108,19 +158,22 @@ export class Unwinding {
     try {
       result = await new Promise((resolve, reject) => {
         this.#abandons.push(() => resolve(undefined));
-        handler().then(resolve, reject);
+        callTraced(handler).then(resolve, reject);
       });
     } catch (error) {
       failure = { error };
       this.#hasFailed = true;
-      this.#onEnding();
+      this.#noteEnding();
     }
 
     const hasFailedFirst = failure !== undefined && this.#suspension === undefined;
+    this.#hasReturned = true;
+    this.#onChange();
     while (this.#running.size > 0) {
       await Promise.all(this.#running);
       await setImmediate(); // the code that awaited them may start more
     }
+    this.#hasReturned = false;
     if (hasFailedFirst) {
       this.#suspension = undefined;
     }
@@ -139,6 +192,12 @@ export class Unwinding {
   /** Refuses further steps and waits. */
   close(): void {
     this.#isClosed = true;
+  }
+
+  #noteEnding(): void {
+    for (const listener of this.#endingListeners) {
+      listener();
+    }
   }
 
   #noteAbort(): void {

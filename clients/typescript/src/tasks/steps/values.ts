@@ -106,7 +106,7 @@ export function resultOfChild(step: WireStep, isJob: boolean): unknown {
     throw new JobFailedError(subject, state, first && (first.error ?? `a job of ${first.task} is ${first.state}`));
   }
   if (tooLarge) {
-    throw new TooLargeError(`the results of ${subject} exceed 1 MiB; end it with a job that summarizes them`);
+    throw new TooLargeError(`the results of ${subject} exceed 16 MiB; end it with a job that summarizes them`);
   }
 
   const results = outcomes.results();
