@@ -341,7 +341,7 @@ export function testValues(setUp) {
       }
     }
     const cases = [
-      [undefined, "x".repeat(70_000), /70002 bytes/],
+      [undefined, "x".repeat(5_000_000), /5000002 bytes/],
       [undefined, { files: [Buffer.from("secret")] }, /files\.0: cannot encode binary data.*base64/],
       [undefined, { "secret@example.com": new Map() }, /\*: cannot encode a value of type Map/],
       [undefined, { total: new Money() }, /total: a Money would reach the handler as a plain object.*plain data/],

@@ -1,8 +1,10 @@
-// Generates handlers, interrupts them at every point, and checks that each job has one history.
+// Generates handlers, interrupts them at every point, and checks that each job has one history, loses no message,
+// and undoes what it has done.
 // WAGGLE_TEST_SEEDS=FIRST-LAST tries other seeds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { DeadLetter } from "waggle";
 import { App } from "waggle/tasks";
 import { TaskTester } from "waggle/testing";
 import { cores } from "../dist/tasks/core.js";
@@ -24,13 +26,13 @@ function randomOf(seed) {
   };
 }
 
-/** Returns the statements of a handler. Only one of its concurrent branches may wait. */
+/** Returns the statements of a handler. */
 function generate(random) {
   let count = 0;
-  const block = (depth, mayWait) => Array.from({ length: 1 + random(2) }, () => statement(depth + 1, mayWait));
+  const block = (depth) => Array.from({ length: 1 + random(2) }, () => statement(depth + 1));
 
-  function statement(depth, mayWait) {
-    const kinds = ["step", "step", "retry", ...(mayWait ? ["sleep", "signal", "child"] : [])];
+  function statement(depth) {
+    const kinds = ["step", "undoable", "repeated", "retry", "sleep", "signal", "child", "receive"];
     const nested = depth < 2 ? ["catch", "catch", "rethrow", "race", "race", "all", "settled"] : [];
     const kind = [...kinds, ...nested][random(kinds.length + nested.length)];
     const name = `${kind} ${count++}`;
@@ -38,11 +40,9 @@ function generate(random) {
       return { kind, name };
     }
 
-    const isSequential = kind === "catch" || kind === "rethrow";
-    const first = block(depth, mayWait && (isSequential || kind === "settled"));
-    return { kind, name, first, second: block(depth, mayWait && isSequential) };
+    return { kind, name, first: block(depth), second: block(depth) };
   }
-  return Array.from({ length: 3 }, () => statement(0, true));
+  return Array.from({ length: 3 }, () => statement(0));
 }
 
 /** One job of a generated handler, with at most one interruption. */
@@ -50,6 +50,11 @@ class Trial {
   /** The outcomes and winners that any step, child or result has depended on. */
   actedOn = new Map();
   conflicts = [];
+  /** The results of the undos that have taken effect, in order. */
+  undone = [];
+  /** The stored steps at the end, and before the first undo. */
+  beforeUndo;
+  steps = [];
   requests = 0;
   statements = 0;
   #outcomes = 0;
@@ -69,8 +74,15 @@ class Trial {
     this.child = app.task("child", { retries: 0 }, ({ seen }) => this.#act(seen, "child"));
     const task = app.task("a", { retries: 500 }, (_, job) => this.#handle(job));
 
-    await task.submit();
+    const handle = await task.submit();
+    this.handle = handle;
+    const sending = app.task("sender", ({ n }) => handle.send("a", n).catch(() => {}));
+    for (let n = 0; n < 4; n++) {
+      await sending.submit({ n }, { delayMs: n * 700, priority: "high" });
+    }
+
     await tester.drain();
+    this.steps = (await handle.status({ steps: true })).steps ?? [];
     const [job] = tester.jobs(task);
     tester.close();
     return job;
@@ -80,8 +92,11 @@ class Trial {
   #interceptRequests(transport) {
     let isForwarding = false;
     transport.intercept((request) => {
-      if (isForwarding || request.method !== "POST" || !/steps|suspend|flows/.test(request.path)) {
+      if (isForwarding || request.method !== "POST" || !/steps|suspend|flows|undo/.test(request.path)) {
         return undefined;
+      }
+      if (this.requests === this.interruption.cancelAt) {
+        void this.handle.cancel();
       }
       const kind = this.requests++ === this.interruption.request ? this.interruption.kind : undefined;
       if (kind === undefined && !this.#run.hasCrashed) {
@@ -104,6 +119,9 @@ class Trial {
         await job.sleep("interruption", 1);
       }
       await this.#statement(run, statement);
+    }
+    if (this.interruption.fails) {
+      throw new DeadLetter("given up: outcome 0");
     }
     return [...run.seen];
   }
@@ -128,6 +146,12 @@ class Trial {
     switch (kind) {
       case "step":
         return this.#step(run, name, name);
+      case "undoable":
+        return this.#step(run, name, name, { undo: (result) => this.#undo(result) });
+      case "repeated":
+        return this.#step(run, name, name, { retries: 1 });
+      case "receive":
+        return this.#see(run, name, this.#receive(run, name));
       case "retry":
         return this.#step(run, name, name).catch(() => this.#step(run, name, `${name} again`));
       case "sleep":
@@ -151,13 +175,26 @@ class Trial {
     }
   }
 
-  #step(run, name, label) {
+  async #receive({ job }, name) {
+    try {
+      return `message ${(await job.receive(name, "a", { timeoutMs: 1000 })).value}`;
+    } catch (error) {
+      return error.name === "SignalTimeoutError" ? "no message" : Promise.reject(error);
+    }
+  }
+
+  async #undo(result) {
+    this.beforeUndo ??= (await this.handle.status({ steps: true })).steps;
+    this.undone.push(result);
+  }
+
+  #step(run, name, label, options = {}) {
     if (run.failure !== undefined) {
       return Promise.reject(run.failure);
     }
 
     const seen = [...run.seen];
-    const stepping = run.job.step(name, async () => {
+    const stepping = run.job.step(name, options, async () => {
       const acting = (async () => this.#act(run.hasCrashed ? [] : seen, name))();
       await Promise.allSettled([acting]);
       for (let turns = this.random(6); turns > 0; turns--) {
@@ -201,26 +238,49 @@ class Trial {
   }
 }
 
-async function check(program, seed, interruption) {
+/** The receives have taken the first messages, each once. */
+function checkMessages({ steps }, context) {
+  const taken = steps.filter(({ kind, state }) => kind === "receive" && state === "completed");
+  const values = taken.map(({ value }) => value.value);
+  assert.deepEqual(values, [...values.keys()], context);
+}
+
+/** Unless the job has completed, each stored step with an undo is undone, latest first. Only a crash repeats one. */
+function checkUndos({ steps, beforeUndo = steps, undone, interruption }, state, context) {
+  const undoable = beforeUndo.filter(({ name, kind }) => kind === "step" && name.startsWith("undoable"));
+  const expected = state === "completed" ? [] : undoable.map(({ value }) => value).reverse();
+  assert.deepEqual(interruption.kind ? [...new Set(undone)] : undone, expected, context);
+}
+
+async function check(program, seed, interruption = {}) {
   const trial = new Trial(program, seed, interruption);
   const { state, result, error } = await trial.execute();
   const context = JSON.stringify({ interruption, error, program });
 
   trial.dependOn(result ?? [], "the result");
   assert.deepEqual(trial.conflicts, [], `${trial.conflicts[0]}: ${context}`);
-  assert.ok(state === "completed" || (state === "dead_lettered" && /^[^\n]*: outcome \d+\n/.test(error)), context);
+  checkMessages(trial, context);
+  checkUndos(trial, state, context);
+  assert.ok(
+    state === "completed" ||
+      (state === "cancelled" && "cancelAt" in interruption) ||
+      (state === "dead_lettered" && /^[^\n]*: outcome \d+\n/.test(error)),
+    context,
+  );
   return trial;
 }
 
 for (let seed = FIRST_SEED; seed <= LAST_SEED; seed++) {
   test(`the handler of seed ${seed} acts on one outcome of each step and race, wherever it is interrupted`, async () => {
     const program = generate(randomOf(seed));
-    const { requests, statements } = await check(program, seed);
+    const fails = seed % 2 === 0;
+    const { requests, statements } = await check(program, seed, { fails });
 
     for (let request = 0; request < requests; request++) {
       for (const kind of ["crash before", "crash after", "refusal"]) {
-        await check(program, seed, { kind, request });
+        await check(program, seed, { kind, request, fails });
       }
+      await check(program, seed, { cancelAt: request });
     }
     for (let statement = 0; statement < statements; statement++) {
       await check(program, seed, { statement });

@@ -95,7 +95,7 @@ test("a report that a broker would refuse throws in its handler", async () => {
   const report = async (method, value) => (await runHandler((job) => job[method](value), 1)).error?.constructor;
   const nested = (levels) => JSON.parse("[".repeat(levels) + "]".repeat(levels));
 
-  for (const [method, limit] of Object.entries({ setResult: 65_536, progress: 4096 })) {
+  for (const [method, limit] of Object.entries({ setResult: 4 << 20, progress: 4096 })) {
     const largest = "é".repeat(limit / 2 - 1);
     assert.equal(await report(method, largest), undefined);
     assert.equal(await report(method, `${largest}x`), TooLargeError);

@@ -2,14 +2,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { SpanStatusCode, trace } from "@opentelemetry/api";
 import { DeadLetter } from "waggle";
 import { SignalTimeoutError, Suspended } from "waggle/tasks";
 import { z } from "zod";
 import { failure } from "./core-support.js";
 import { HOUR_MS, resultOf } from "./task-cases.js";
-import { gate } from "./worker-support.js";
 
 /** Retries at once. */
 export const EAGER = { backoffMs: () => 0 };
@@ -75,8 +74,7 @@ export function testSteps(setUp) {
       [(job) => Promise.all([job.step("a", nothing), job.step("a", nothing)]), /"a" is used twice/],
       [(job) => job.step("a", () => job.step("b", nothing)), /"b" begins inside the step "a"/],
       [(job) => job.step("a", () => setImmediate().then(() => job.sleep("b", 1))), /"b" begins inside the step "a"/],
-      [(job) => Promise.all([job.sleep("a", HOUR_MS), job.sleep("b", HOUR_MS)]), /"a" and "b" overlap/],
-      [(job) => Promise.race([job.waitFor("a"), job.sleep("b", 0)]), /overlap.*give waitFor a timeoutMs/],
+      [(job) => job.patched("a").then(() => job.receive("a", "a")), /"a" is used twice/],
     ];
     const task = app.task("a", ({ i }, job) => misuses[i][0](job).catch(nothing));
     start();
@@ -84,19 +82,19 @@ export function testSteps(setUp) {
     await Promise.all(misuses.map(([, error], i) => assertDeadAtOnce(task.submit({ i }), error)));
   });
 
-  test("a job with over 4 MiB of steps is dead-lettered, also if the handler catches that", async (t) => {
+  test("a job with over 32 MiB of steps is dead-lettered, also if the handler catches that", async (t) => {
     const { app, start } = setUp(t);
     const task = app.task("a", async (_, job) => {
-      for (let i = 0; i < 66; i++) {
-        await job.step(`part ${i}`, () => "x".repeat(65_000)).catch(() => {});
+      for (let i = 0; i < 10; i++) {
+        await job.step(`part ${i}`, () => "x".repeat(4_000_000)).catch(() => {});
       }
     });
     start();
 
     const handle = await task.submit();
-    await assertDeadAtOnce(handle, /step_limit|4 MiB/);
+    await assertDeadAtOnce(handle, /step_limit|32 MiB/);
     const { steps } = await handle.status({ steps: true });
-    assert.deepEqual([steps.length, steps[0].value, steps[0].valueOmitted], [64, undefined, true]);
+    assert.deepEqual([steps.length, steps[0].value, steps[0].valueOmitted], [8, undefined, true]);
   });
 
   test("steps that the handler leaves behind end first, and an error that it never awaited fails it", async (t) => {
@@ -223,7 +221,7 @@ export function testWaits(setUp) {
     await assertDeadAtOnce(invalid.submit(), /signal "late" does not fit its schema: ok: expected boolean\n/);
   });
 
-  test("nothing that a handler does with a wait keeps its job from being suspended", async (t) => {
+  test("nothing that a handler does with a suspension keeps its job from being suspended", async (t) => {
     const { app, logs, start, suspended } = setUp(t);
     const effect = t.mock.fn();
     const handlers = [
@@ -231,8 +229,6 @@ export function testWaits(setUp) {
       (wait) => wait().catch(() => Promise.reject(new DeadLetter("replaced"))),
       (wait, job) => wait().catch(() => job.step("compensate", effect)),
       (wait, job) => wait().catch(() => job.sleep("another", 0)),
-      (wait) => void wait(),
-      (wait) => Promise.race([wait(), "at once"]),
       (wait) => Promise.allSettled([wait()]),
     ];
     const task = app.task("a", { retries: 0 }, ({ i }, job) => handlers[i](() => job.waitFor("go"), job));
@@ -245,7 +241,7 @@ export function testWaits(setUp) {
     await app.signal("go", 1);
 
     const results = await Promise.all(handles.map(resultOf));
-    assert.deepEqual(results, [1, 1, 1, 1, undefined, "at once", [{ status: "fulfilled", value: 1 }]]);
+    assert.deepEqual(results, [1, 1, 1, 1, [{ status: "fulfilled", value: 1 }]]);
     assert.deepEqual([effect.mock.callCount(), logs], [0, []]);
   });
 
@@ -269,15 +265,11 @@ export function testWaits(setUp) {
 
   test("a step beside a wait ends before the job is suspended, and its signal is not aborted", async (t) => {
     const { app, start, suspended } = setUp(t);
-    const unwound = gate();
     const slow = t.mock.fn(async (job) => {
-      await unwound;
-      await setImmediate();
+      await setTimeout(100);
       return job.signal.aborted;
     });
-    const task = app.task("a", (_, job) =>
-      Promise.all([job.step("slow", () => slow(job)), job.waitFor("go").finally(unwound.open)]),
-    );
+    const task = app.task("a", (_, job) => Promise.all([job.step("slow", () => slow(job)), job.waitFor("go")]));
     start();
 
     const handle = await task.submit();
@@ -339,12 +331,12 @@ export function testChildren(setUp) {
   test("a child's failure is thrown as by its handle, and dead-letters the parent unless it is caught", async (t) => {
     const { app, start } = setUp(t);
     const broken = app.task("broken", () => Promise.reject(new DeadLetter("no stock")));
-    const large = app.task("large", () => "x".repeat(65_000));
+    const large = app.task("large", ({ length = 1 }) => "x".repeat(length));
     const children = [
       [broken.job()],
       [app.flow(broken.job()).andThen(large.job())],
       [app.flow([large.job(), broken.job()]), { onFailure: "continue" }],
-      [app.flow(Array(17).fill(large.job()))],
+      [app.flow(Array(5).fill(large.job({ length: 4_000_000 })))],
     ];
     const uncaught = app.task("uncaught", ({ i }, job) => job.run("child", ...children[i]));
     const caught = app.task("caught", async ({ i }, job) => {

@@ -10,8 +10,10 @@ import { RecordingClient, TaskTester } from "waggle/testing";
 import { z } from "zod";
 import { failure } from "./core-support.js";
 import { testCancellation, testErrors, testOrder, testValues } from "./history-cases.js";
+import { testMessages, testOverlaps } from "./message-cases.js";
 import { assertDeadAtOnce, EAGER, testChildren, testSteps, testWaits } from "./step-cases.js";
 import { HOUR_MS, resultOf } from "./task-cases.js";
+import { testRetries, testUndo } from "./undo-cases.js";
 
 const DAY_MS = 24 * HOUR_MS;
 
@@ -36,6 +38,34 @@ testErrors(setUp);
 testOrder(setUp);
 testValues(setUp);
 testCancellation(setUp);
+testRetries(setUp);
+testUndo(setUp);
+testMessages(setUp);
+testOverlaps(setUp);
+
+test("job.now and the default pauses of a step follow the simulated clock", async (t) => {
+  const { app } = setUp(t);
+  const task = app.task("a", async (_, job) => {
+    const before = await job.now("before");
+    await failure(job.step("a", { retries: 16 }, assert.fail));
+    return (await job.now("after")) - before;
+  });
+
+  assert.equal(await (await task.submit()).result(), (2 ** 14 - 1) * 1000 + 2 * 4 * HOUR_MS);
+});
+
+test("a job holds 1,000 unread messages, and 32 MiB", async (t) => {
+  const { app } = setUp(t);
+  const task = app.remoteTask("a");
+  for (const [count, value] of [
+    [1000, 1],
+    [8, "x".repeat(4_000_000)],
+  ]) {
+    const handle = await task.submit();
+    await Promise.all(Array.from({ length: count }, () => handle.send("a", value)));
+    await assert.rejects(handle.send("a", value), { name: "ConflictError", code: "mailbox_full" });
+  }
+});
 
 test("the first call fixes a sleep's deadline, and fake timers do not matter", async (t) => {
   t.mock.timers.enable();
@@ -193,7 +223,20 @@ test("bad arguments name their remedy, and store nothing", async (t) => {
     ...["", "a\nb", "é".repeat(129), "\ud800", 7].map((name) => [(job) => job.step(name, assert.fail), /1 to 256/]),
     [(job) => job.step("a", Promise.resolve()), /takes a function/],
     [(job) => job.step("a", { schema: {} }, assert.fail), /Standard Schema/],
-    [(job) => job.step("a", { retries: 1 }, assert.fail), /unknown option "retries"/],
+    [(job) => job.step("a", { retry: 1 }, assert.fail), /unknown option "retry"/],
+    ...[-1, 1.5, 101].map((retries) => [(job) => job.step("a", { retries }, assert.fail), /0 to 100/]),
+    [(job) => job.step("a", { undo: "refund" }, assert.fail), /undo must be a function/],
+    ...[[], undefined, [..."abcdefghijklmnopq"]].map((topics) => [(job) => job.receive("a", topics), /1 to 16 topics/]),
+    [(job) => job.receive("a", ["a", "é".repeat(65)]), /a topic must.*128 bytes/],
+    [(job) => job.receive("a", { a: true }), /Standard Schema/],
+    [(job) => job.receive("a", "a", { until: Date.now() }), /until, which is a Date/],
+    [(job) => job.receive("a", "a", { until: new Date(), timeoutMs: 1 }), /either timeoutMs or until/],
+    [(job) => job.receive("a", "a", { until: new Date(Number.NaN) }), /90 days/],
+    [(job) => job.waitFor("a", { name: "" }), /1 to 256/],
+    [() => handle.send(""), /a topic must/],
+    [() => handle.send("a", 1, { id: "" }), /id must/],
+    [() => handle.send("a", "x".repeat(5_000_000)), /message has 5000002 bytes/],
+    [() => task.find(""), /unique/],
     ...[90 * DAY_MS + 1, Number.NaN, "5", undefined].map((ms) => [(job) => job.sleep("a", ms), /90 days/]),
     [(job) => job.waitFor("a", { timeoutMs: Number.POSITIVE_INFINITY }), /timeoutMs must.*90 days/],
     [(job) => job.waitFor("a", { timeout: 1 }), /unknown option "timeout"/],
@@ -204,7 +247,7 @@ test("bad arguments name their remedy, and store nothing", async (t) => {
     [async () => app.task("b", { errors: ["CardError"] }, assert.fail), /errors must be a list of subclasses/],
     [async () => app.task("b", { ignoreUnknownArgs: 1 }, assert.fail), /ignoreUnknownArgs must be true or false/],
     [() => app.signal(""), /1 to 256/],
-    [() => app.signal("a", "x".repeat(70_000)), /signal's value has 70002 bytes/],
+    [() => app.signal("a", "x".repeat(5_000_000)), /signal's value has 5000002 bytes/],
   ];
   const task = app.task("a", { retries: 0 }, async (_, job) => {
     for (const [call, message] of calls) {

@@ -60,12 +60,12 @@ export function testTasks(setUp) {
   test("a timeout fails its job, and a result that cannot be stored dead-letters it", async (t) => {
     const { app, start } = setUp(t);
     const slow = app.task("slow", { timeoutMs: 1, retries: 0 }, (_, job) => once(new EventTarget(), "never", job));
-    const large = app.task("large", () => "x".repeat(70_000));
+    const large = app.task("large", () => "x".repeat(5_000_000));
     const map = app.task("map", () => new Map());
     start();
 
     await assert.rejects(resultOf(slow.submit()), { error: /^HandlerTimeoutError: / });
-    await assert.rejects(resultOf(large.submit()), { error: /cannot be stored.*70002 bytes/ });
+    await assert.rejects(resultOf(large.submit()), { error: /cannot be stored.*5000002 bytes/ });
     await assert.rejects(resultOf(map.submit()), { error: /cannot be stored.*Map/ });
   });
 

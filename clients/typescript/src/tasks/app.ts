@@ -14,9 +14,9 @@ import { Flow, type JobResult, type StageJobs, type StageResult } from "./flow.j
 import { FlowApi } from "./flow-api.js";
 import { FlowHandle } from "./flow-handle.js";
 import { type JobFilter, type ListedJob, listJobs, queryOf } from "./job-list.js";
+import { forgetSignal, sendSignal } from "./messages.js";
 import type { Middleware } from "./middleware.js";
 import type { ArgsSchema } from "./schema.js";
-import { forgetSignal, sendSignal } from "./messages.js";
 import { Task } from "./task.js";
 import type { ArgumentName, NoArgs, ResultOf, Unchanged } from "./types.js";
 import { TaskWorker, type TaskWorkerOptions } from "./worker.js";

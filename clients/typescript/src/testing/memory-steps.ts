@@ -153,7 +153,15 @@ export class MemorySteps {
       throw new ConflictError(message, { code: "step_limit" });
     }
 
-    const step: WireStep = { name, kind, state: "waiting", value, startedAt: this.#timeIn(-durationMs), signal, topics };
+    const step: WireStep = {
+      name,
+      kind,
+      state: "waiting",
+      value,
+      startedAt: this.#timeIn(-durationMs),
+      signal,
+      topics,
+    };
     job.steps.set(name, step);
     if (body.undo) {
       job.undos.add(name);

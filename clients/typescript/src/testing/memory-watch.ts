@@ -20,7 +20,7 @@ export async function watchWaits(
   const beganAt = performance.now();
   const deadline = Math.min(...waits.map(({ dueAt = "" }) => Date.parse(dueAt)));
 
-  for (let elapsedMs = 0; over().length === 0 && elapsedMs < waitMs; ) {
+  for (let elapsedMs = 0; over().length === 0 && elapsedMs < waitMs;) {
     await setTimeout(INTERVAL_MS, undefined, { signal });
     elapsedMs = performance.now() - beganAt;
 

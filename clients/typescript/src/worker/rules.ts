@@ -49,7 +49,9 @@ function plainOutcome(message: Message, ending: Ending, timeout: Error | undefin
 function backoff(message: Message, rules: JobRules): Pick<Outcome, "delayMs" | "preferQueueBackoff"> {
   const attempt = message.attempt - (message.uncountedAttempts ?? 0);
   const delayMs = customBackoffMs(rules, attempt);
-  return delayMs === undefined ? { delayMs: checkDelay(defaultBackoffMs(attempt)), preferQueueBackoff: true } : { delayMs };
+  return delayMs === undefined
+    ? { delayMs: checkDelay(defaultBackoffMs(attempt)), preferQueueBackoff: true }
+    : { delayMs };
 }
 
 /** Returns the delay of the application's own `backoffMs`, or undefined if it has none or that fails. */

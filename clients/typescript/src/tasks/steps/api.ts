@@ -121,7 +121,9 @@ export class StepApi {
 
 /** Returns the error for a call that needs more than the brokers have. */
 export function needsWorkflows(feature: string): UnsupportedError {
-  return new UnsupportedError(`${feature} needs release 0.8.0; upgrade all brokers, then run \`waggle migrate finalize\``);
+  return new UnsupportedError(
+    `${feature} needs release 0.8.0; upgrade all brokers, then run \`waggle migrate finalize\``,
+  );
 }
 
 /** Refuses what cannot be the name of a step, a wait or a signal. */

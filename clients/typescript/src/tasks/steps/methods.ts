@@ -190,7 +190,9 @@ export class SignalTimeoutError extends WaggleError {
 
   constructor(signalName: string, topics?: readonly string[]) {
     const subject = topics ? `a message on ${JSON.stringify(topics)} for` : "the signal";
-    super(`${subject} ${JSON.stringify(signalName)} was not sent in time; catch SignalTimeoutError to go on without it`);
+    super(
+      `${subject} ${JSON.stringify(signalName)} was not sent in time; catch SignalTimeoutError to go on without it`,
+    );
     this.signalName = signalName;
   }
 }

@@ -97,7 +97,12 @@ export class Retries {
   }
 
   #await(stored: WireStep): Promise<unknown> {
-    return this.#waits.add({ request: () => ({ name: this.#name, kind: "retry" }) }, stored, this.#call, async () => {});
+    return this.#waits.add(
+      { request: () => ({ name: this.#name, kind: "retry" }) },
+      stored,
+      this.#call,
+      async () => {},
+    );
   }
 
   #delayMs(): number {

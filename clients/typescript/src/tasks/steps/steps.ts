@@ -24,7 +24,15 @@ import { checkRetries, Retries } from "./retries.js";
 import { Undo } from "./undo.js";
 import type { StartedCall } from "./unwinding.js";
 import { applySchema, checkSchema, encodeStepResult } from "./values.js";
-import { childCall, type Decode, receiveCall, signalCall, sleepCall, type Topics, type WaitCall } from "./wait-calls.js";
+import {
+  childCall,
+  type Decode,
+  receiveCall,
+  signalCall,
+  sleepCall,
+  type Topics,
+  type WaitCall,
+} from "./wait-calls.js";
 import { Waits } from "./waits.js";
 import { WatchedPromise } from "./watched.js";
 
@@ -163,7 +171,13 @@ export class Steps {
     }
 
     const value = await this.#encode(name, schema, ending.value);
-    const result = await this.#run.store.storeResult({ name: key, kind: "step", value, durationMs, undo: undo && true });
+    const result = await this.#run.store.storeResult({
+      name: key,
+      kind: "step",
+      value,
+      durationMs,
+      undo: undo && true,
+    });
     return this.#handOver(asked, decode(result));
   }
 

@@ -137,7 +137,9 @@ export class StepStore {
         throw error;
       }
     };
-    const ending = request().catch(allowLostLease).then(() => settleAsSuspended(this.#job));
+    const ending = request()
+      .catch(allowLostLease)
+      .then(() => settleAsSuspended(this.#job));
 
     // A renewal can learn that the lease has ended before this request has its response.
     begin(this.#job, ending);

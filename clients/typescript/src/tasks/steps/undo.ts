@@ -78,7 +78,7 @@ export class Undo {
   }
 
   async #unwindWhenStuck(): Promise<void> {
-    for (let asked = -1; asked !== this.#asked; ) {
+    for (let asked = -1; asked !== this.#asked;) {
       asked = this.#asked;
       await setTimeout(GRACE_PERIODS * this.#history.graceMs, undefined, { signal: this.#ended.signal });
     }

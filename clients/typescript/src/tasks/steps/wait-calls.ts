@@ -84,7 +84,12 @@ export function receiveCall({ app, errors }: Run, name: string, given: Topics, o
 }
 
 /** Describes `job.run`. */
-export function childCall({ app, job, errors }: Run, name: string, child: FlowJob | Flow, options: ChildOptions): WaitCall {
+export function childCall(
+  { app, job, errors }: Run,
+  name: string,
+  child: FlowJob | Flow,
+  options: ChildOptions,
+): WaitCall {
   checkOptions(options, { name: true, onFailure: true, detach: true });
   const { detach = false, ...flowOptions } = options;
   if (typeof detach !== "boolean") {

@@ -135,7 +135,10 @@ export class Waits {
     if (this.#run.unwinding.hasReturned && wanted.length === 0) {
       return this.#release(waits);
     }
-    return this.#idle(wanted, waits.filter((wait) => this.#isDoubtful(wait)));
+    return this.#idle(
+      wanted,
+      waits.filter((wait) => this.#isDoubtful(wait)),
+    );
   }
 
   /** Reports whether a wait's outcome may be fetched, as of its last trace. */
