@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 import { TaskTester } from "waggle/testing";
-import { app, ocr, open, payments, tell } from "./review.mjs";
+import { app, review, services } from "./review.mjs";
 
 const HOUR_MS = 3_600_000;
 
@@ -14,47 +14,49 @@ beforeEach(() => {
 });
 afterEach(() => tester.close());
 
-test("a review takes comments until its verdict, and the next review does not see that", async () => {
-  const first = await open(7, 16);
+test("a review is found by its document, and takes comments until its verdict", async () => {
+  const handle = await review.submit({ doc: 7, page_count: 2 }, { unique: "doc-7" });
   await tester.advance(HOUR_MS);
-  await tell(7, "comment", "page 3 is upside down");
-  await tell(7, "verdict", "approved");
 
-  assert.deepEqual(await first.result(), { verdict: "approved", comments: ["page 3 is upside down"] });
-  assert.equal(tester.jobs(ocr).length, 16);
-  assert.equal(await tell(7, "comment", "too late"), false);
+  const found = await review.find("doc-7");
+  await found?.send("comment", "page 1 is upside down");
+  await found?.send("verdict", "approved");
 
-  const second = await open(7, 1);
-  assert.deepEqual(await second.result(), { verdict: "expired", comments: [] });
+  assert.deepEqual(await handle.result(), {
+    verdict: "approved",
+    pages: ["page 0 of document 7", "page 1 of document 7"],
+    comments: ["page 1 is upside down"],
+  });
+  assert.equal(await review.find("doc-7"), undefined);
 });
 
-test("comments do not extend the 24 hours", async () => {
-  const handle = await open(7, 1);
+test("a review without a verdict is refunded after 24 hours, which comments do not extend", async (t) => {
+  const refund = t.mock.method(services, "refund");
+  const handle = await review.submit({ doc: 7, page_count: 1 });
   await tester.advance(23 * HOUR_MS);
-  await tell(7, "comment", "still reading");
+  await handle.send("comment", "still reading");
   await tester.advance(HOUR_MS);
 
-  assert.deepEqual((await handle.status()).result, { verdict: "expired", comments: ["still reading"] });
+  assert.deepEqual(refund.mock.calls[0]?.arguments, ["charge-7"]);
+  await assert.rejects(handle.result(), { error: /^SignalTimeoutError/ });
+});
+
+test("a cancelled review is refunded", async (t) => {
+  const refund = t.mock.method(services, "refund");
+  const handle = await review.submit({ doc: 7, page_count: 1 });
+  await tester.advance(HOUR_MS);
+  await handle.cancel();
+
+  assert.equal((await handle.wait()).state, "cancelled");
+  assert.equal(refund.mock.callCount(), 1);
 });
 
 test("a charge that fails is repeated without using an attempt", async (t) => {
-  const charge = t.mock.method(payments, "charge");
-  charge.mock.mockImplementationOnce(() => Promise.reject(new Error("the provider is down")));
+  const pay = t.mock.method(services, "pay");
+  pay.mock.mockImplementationOnce(() => Promise.reject(new Error("the provider is down")));
+  const handle = await review.submit({ doc: 7, page_count: 1 });
+  await handle.send("verdict", "approved");
 
-  const { state, attempts } = await (await open(7, 1)).wait();
-  assert.deepEqual([state, attempts.length, charge.mock.callCount()], ["completed", 1, 2]);
-});
-
-test("a review that is cancelled or fails is refunded", async (t) => {
-  const refunds: string[] = [];
-  t.mock.method(payments, "refund", async (charge: string) => void refunds.push(charge));
-
-  const cancelled = await open(7, 1);
-  await tester.advance(HOUR_MS);
-  await cancelled.cancel();
-  assert.equal((await cancelled.wait()).state, "cancelled");
-
-  tester.stub(ocr, () => Promise.reject(new Error("unreadable")));
-  assert.equal((await (await open(8, 1)).wait()).state, "dead_lettered");
-  assert.deepEqual(refunds, ["charge-7", "charge-8"]);
+  const { state, attempts } = await handle.wait();
+  assert.deepEqual([state, attempts.length, pay.mock.callCount()], ["completed", 1, 2]);
 });

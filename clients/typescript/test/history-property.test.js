@@ -45,6 +45,11 @@ function generate(random) {
   return Array.from({ length: 3 }, () => statement(0));
 }
 
+/** Lists the names of the statements at any depth. */
+function namesIn(statements) {
+  return statements.flatMap(({ name, first = [], second = [] }) => [name, ...namesIn([...first, ...second])]);
+}
+
 /** One job of a generated handler, with at most one interruption. */
 class Trial {
   /** The outcomes and winners that any step, child or result has depended on. */
@@ -112,7 +117,7 @@ class Trial {
   }
 
   async #handle(job) {
-    const run = { job, seen: new Map(), hasCrashed: false };
+    const run = { job, seen: new Map(), lost: new Set(), hasCrashed: false };
     this.#run = run;
     for (const [index, statement] of this.program.entries()) {
       if (index === this.interruption.sleepAt) {
@@ -167,7 +172,9 @@ class Trial {
       case "rethrow":
         return this.#block(run, first).catch((error) => this.#block(run, second).then(() => Promise.reject(error)));
       case "race":
-        return this.#see(run, name, Promise.race(branches()));
+        return this.#see(run, name, Promise.race(branches())).finally(() => {
+          run.lost = run.lost.union(new Set(namesIn([...first, ...second])));
+        });
       case "all":
         return this.#see(run, name, Promise.all(branches()));
       case "settled":
@@ -175,9 +182,13 @@ class Trial {
     }
   }
 
-  async #receive({ job }, name) {
+  async #receive(run, name) {
     try {
-      return `message ${(await job.receive(name, "a", { timeoutMs: 1000 })).value}`;
+      const { value } = await run.job.receive(name, "a", { timeoutMs: 1000 });
+      if (run.lost.has(name)) {
+        this.conflicts.push(`${name} takes message ${value} after its race has ended`);
+      }
+      return `message ${value}`;
     } catch (error) {
       return error.name === "SignalTimeoutError" ? "no message" : Promise.reject(error);
     }

@@ -3,7 +3,6 @@ import { JobCancelledError } from "../errors.js";
 import { type CancelState, isFinal, type JobState, type WireStatus } from "../handle/status.js";
 import type { WireStep } from "../handle/step.js";
 import { type RawJson, stringifyJson } from "../json.js";
-import { isSuspended } from "../settlement.js";
 import type { EncodedJob } from "../tasks/connection.js";
 import type { AppCore } from "../tasks/core.js";
 import type { LocalTask } from "../tasks/definition.js";
@@ -105,8 +104,8 @@ export class MemoryJob {
     const call = new Call(handler, job, controller, task.rules.handlerTimeoutMs);
     const ending = await call.ending;
     running.end();
-    if (isSuspended(job)) {
-      return;
+    if (this.state !== "leased" || this.leaseId !== job.leaseId) {
+      return; // a suspension or the last undo has ended the delivery
     }
 
     if (ending.kind === "returned" && this.undos.haveBegun) {
