@@ -104,6 +104,22 @@ export function testMessages(setUp) {
     });
   }
 
+  test("a receive takes no message between the storing of a step and its win", async (t) => {
+    const { app, start } = setUp(t);
+    let parses = 0;
+    const validate = (value) => (++parses === 1 ? { value } : setTimeout(100, { value })); // slow once it is stored
+    const schema = { "~standard": { version: 1, vendor: "test", validate } };
+    const task = app.task("a", async (_, job) => {
+      const winner = await Promise.race([job.step("a", { schema }, () => "step"), job.receive("loser", "a")]);
+      return [winner, (await job.receive("next", "a", { timeoutMs: 0 })).value, job.attempt];
+    });
+    const handle = await task.submit();
+    await handle.send("a", 1);
+    start();
+
+    assert.deepEqual(await resultOf(handle), ["step", 1, 1]);
+  });
+
   test("of two receives in a race one takes a message, and the loser takes one if it is awaited again", async (t) => {
     const { app, start } = setUp(t);
     const task = app.task("a", async (_, job) => {
@@ -304,8 +320,8 @@ export function testOverlaps(setUp) {
     await suspended(handles[0]);
     await suspended(handles[1]);
     isDeployed = true;
-    await app.signal("loser");
     await app.signal("go");
+    await app.signal("loser");
     assert.deepEqual(await Promise.all([...handles, task.submit()].map(resultOf)), [true, false, true]);
   });
 }

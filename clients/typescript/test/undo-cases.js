@@ -123,6 +123,7 @@ export function testUndo(setUp) {
     }
     const task = app.task("a", async (_, job) => {
       const later = job.waitFor("go").then(() => job.step("never", effect));
+      later.catch(nothing); // the test runner listens for unhandled rejections
       await job.sleep("short", 0);
       await job.step("charge", { undo }, nothing);
       await later;
@@ -183,6 +184,24 @@ export function testUndo(setUp) {
     assert.match(undos[2].value.message, /inside an undo/);
   });
 
+  test("an aborted receive rejects in every run, so the undos after it are reached", async (t) => {
+    const { app, start } = setUp(t);
+    const undo = t.mock.fn();
+    const task = app.task("a", { retries: 0 }, async (_, job) => {
+      const left = new AbortController();
+      const receiving = failure(job.receive("left", "a", { signal: left.signal }));
+      await job.sleep("short", 0);
+      left.abort();
+      await receiving;
+      await job.step("charge", { undo }, nothing);
+      throw new Error("no");
+    });
+    start();
+
+    await assert.rejects(resultOf(task.submit()), { error: /^Error: no/ });
+    assert.equal(undo.mock.callCount(), 1);
+  });
+
   test("an undo that a deploy has removed fails, also if the handler stops at a wait before it", async (t) => {
     const { app, start, suspended } = setUp(t);
     const undo = t.mock.fn();
@@ -198,7 +217,7 @@ export function testUndo(setUp) {
     await suspended(handle);
     isDeployed = true;
     await handle.cancel();
-    await assert.rejects(resultOf(handle), { state: "dead_lettered", error: /no longer has the step .+removed/ });
+    await assert.rejects(resultOf(handle), { state: "dead_lettered", error: /has not reached a step .+removed/ });
     assert.equal(undo.mock.callCount(), 1);
   });
 }

@@ -183,7 +183,9 @@ describe("with brokers", { concurrency: 4 }, () => {
       (job) => Promise.all([job.sleep("a", HOUR_MS), job.sleep("b", HOUR_MS)]),
     ];
     const task = app.task("a", { retries: 0 }, ({ i }, job) => handlers[i](job).catch(nothing));
-    const old = app.task("old", (_, job) => Promise.all([job.sleep("a", 300), job.step("b", () => setTimeout(100))]));
+    const old = app.task("old", (_, job) =>
+      Promise.all([job.sleep("a", 300), job.step("b", () => setTimeout(100))]).then(nothing),
+    );
     start();
 
     const error = /^UnsupportedError.*needs release 0.8.0.*waggle migrate finalize/;

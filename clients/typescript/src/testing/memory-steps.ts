@@ -22,7 +22,7 @@ export interface StepBody extends Omit<StepRequest, "value"> {
   readonly waitMs?: number;
 }
 
-/** The steps, signals and messages of a TaskTester. A timeout is stored when the woken job asks again. */
+/** The steps, signals and messages of a TaskTester. */
 export class MemorySteps {
   readonly #clock: Clock;
   /** By the app's name and the signal's. */
@@ -41,6 +41,12 @@ export class MemorySteps {
 
   /** Returns a job's steps to a request for them, or for its undos. */
   read(job: MemoryJob, asksForUndos: boolean): StoredSteps {
+    // A broker ends these when it wakes the job.
+    const sleeps = [...job.steps.values()].filter(({ kind, state }) => kind === "sleep" && state === "waiting");
+    for (const wait of this.over(job, sleeps)) {
+      this.#endIfOver(job, wait);
+    }
+
     const steps = [...job.steps.values()];
     if (asksForUndos) {
       return { steps, undos: job.undos.pending };

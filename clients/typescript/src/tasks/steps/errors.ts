@@ -42,6 +42,8 @@ interface Received {
 export class StepErrors {
   readonly #declared: readonly ErrorClass[];
   readonly #received: Received[] = [];
+  /** Keeps a long replay linear. */
+  #hasHadPending = false;
   readonly #lasting = new Set<unknown>();
   readonly #asked = new Set<string>();
   /** The errors with a substitute, by the step or wait that the handler should now ask for. */
@@ -62,6 +64,7 @@ export class StepErrors {
   /** Notes that the handler gets a new error. */
   receivePending(thrown: Thrown): void {
     this.#received.push({ key: thrown.key, pending: { ...thrown, failure: captureFailure(thrown.error) } });
+    this.#hasHadPending = true;
     this.#lasting.delete(thrown.error); // an earlier try may have thrown the same value
   }
 
@@ -85,6 +88,9 @@ export class StepErrors {
   goOn(name: string, key: string): Caught[] {
     this.#asked.add(key);
     this.#substituted.delete(key);
+    if (!this.#hasHadPending) {
+      return [];
+    }
 
     const caught: Caught[] = [];
     let after: string | undefined;

@@ -3,6 +3,7 @@ import { checkOptions } from "../../check.js";
 import { ConflictError, InvalidRequestError } from "../../errors.js";
 import type { StepKind, WireStep } from "../../handle/step.js";
 import { RawJson } from "../../json.js";
+import { abortable } from "../../wait.js";
 import { DeadLetter } from "../../worker/outcomes.js";
 import type { Flow, FlowJob } from "../flow.js";
 import { currentStep, inStep } from "../flow-id.js";
@@ -243,7 +244,7 @@ export class Steps {
       return this.#replay(asked, stored, wait.decode);
     }
     if (this.undo !== undefined) {
-      return this.undo.hold(call);
+      return abortable(this.undo.hold(call), wait.signal);
     }
     return waits.add(wait, stored, call, (step) => this.#handOver(asked, wait.decode(step)));
   }

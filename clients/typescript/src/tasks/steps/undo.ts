@@ -92,8 +92,8 @@ export class Undo {
     let remaining = this.#undos.size;
     for (const [name, undo] of this.#undos) {
       if (undo === undefined) {
-        const problem = `the handler no longer has the step ${quote(name)} with an undo`;
-        throw new WaggleError(`${problem}; keep it until the jobs that have run it have ended`);
+        const problem = `the handler has not reached a step ${quote(name)} with an undo`;
+        throw new WaggleError(`${problem}; keep such a step until the jobs that have run it have ended`);
       }
       unwinding.throwIfAborted();
 

@@ -136,7 +136,12 @@ export class Unwinding {
       ended.resolve();
       this.#onChange();
     };
+    const succeed = (value: unknown): void => {
+      release();
+      outcome.resolve(value);
+    };
     const fail = (error: unknown): void => {
+      release();
       if (!(error instanceof Suspended)) {
         this.#failures.push({ promise, error });
       }
@@ -146,7 +151,7 @@ export class Unwinding {
     this.#hasOverlapped ||= this.#running.size > 0;
     this.#running.add(ended.promise);
     this.#onChange();
-    void work({ promise, release }).finally(release).then(outcome.resolve, fail);
+    void work({ promise, release }).then(succeed, fail);
     return promise;
   }
 
