@@ -1,5 +1,6 @@
 // Package step lets the job of a task continue where it stopped. It stores the job's steps, suspends it while it
 // waits, and wakes it for a deadline, a signal, a message or the end of a flow.
+// It also serves the workers that undo steps.
 //
 // # State
 //
@@ -18,6 +19,16 @@
 // A send stores the message, marks the job's waits for its topic, and wakes the job (message.go). A marked wait does
 // not let its job be suspended. Only a worker's request for the wait takes the message, because only the worker knows
 // whether the handler has abandoned that wait. A running job watches its waits without changing them (watch.go).
+//
+// # Undo
+//
+// A step with an undo gets a second row, in the same commit. When its job would end without completing, the group's
+// round gives it a mark instead, and delivers it again; package leasework describes those rows, and package delivery
+// the rules. Handlers see neither: a job with the mark refuses reads, steps and messages, so that its worker asks for
+// the undos (undo.go). The mark belongs to the idempotency key, so it outlasts a seek or a replay, but not a restart.
+//
+// At the end the undone steps are deleted. Their undos stay for the status, until the step is stored again or the job
+// is undone once more.
 //
 // # Locking
 //

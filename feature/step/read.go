@@ -14,6 +14,7 @@ import (
 	"waggle/internal/domain/stepinfo"
 	"waggle/internal/domain/taskinfo"
 	"waggle/internal/storage/migration"
+	"waggle/pg"
 )
 
 // maxShownBytes is the size limit of a value in a status, and sealedMargin more than encryption adds to it.
@@ -92,7 +93,7 @@ func (s *Service) ReadSmall(
 
 // read sets only Steps unless the job is undoing.
 func (s *Service) read(ctx context.Context, r reading, maxBytes int) (stored stepinfo.Undoing, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
 
 	app, err := grantedApp(ctx, r.queue)
@@ -107,6 +108,9 @@ func (s *Service) read(ctx context.Context, r reading, maxBytes int) (stored ste
 		return stored, err
 	}
 
+	if err := s.requireUndos(ctx, rows); err != nil {
+		return stored, err
+	}
 	if stored, err = readUndos(rows, r.undoing); err != nil {
 		return stored, err
 	}

@@ -1,5 +1,6 @@
 // Package leasework describes writes that take effect only while a lease holds a job. A feature supplies the
 // statements, and the round of the job's group runs them in its own transaction, after it has checked the lease.
+// It also names the rows of undos, which both of them use.
 package leasework
 
 import (

@@ -48,7 +48,7 @@ func (g *Group) Adopt(ctx context.Context, partition int64, jobs []leasework.Ado
 				return err
 			}
 		case errors.Is(refusal, errCannotUndo):
-			if err := g.enable(ctx, store.EnableUndos); err != nil {
+			if err := g.enable(ctx, leasework.EnableUndos); err != nil {
 				return err
 			}
 		default:

@@ -68,6 +68,7 @@
 //	  receipt.go                  deletes and deadlines of single deliveries, for SQS
 //	replay.go                     replayed dead letters and woken jobs: open messages with their own body
 //	suspend.go                    writes under a lease; suspended jobs, which are replays that are not due
+//	undo.go undo_end.go           jobs that are undone before they end; undo_log.go reads and writes their rows
 //	rate.go                       the rate limit
 //	feed.go                       partitions that may have unread messages
 //	log.go reader*.go             access to the log within a transaction
@@ -132,6 +133,26 @@
 //   - Woken jobs go before others. Once one has been leased, those of its task go last in that broker's next claim that
 //     could take one. In a fair group, they go first in every other share of their partition.
 //   - The jobs of one key go in the order of their offsets.
+//
+// # Undoing
+//
+// A job with a step to undo is not settled when it fails for good or is cancelled. The round stores a mark with that
+// ending among the job's steps, and the job goes again like a woken one, with fresh counts of failures and expiries. It
+// stays an open message, so it keeps its key. Each undo ends in one of two ways, and both reset the counts:
+//
+//   - Its worker stores it under the lease, which goes on.
+//   - The round gives up on it, for any cause that would have ended a job. The job is delivered again for the others.
+//
+// After the last undo, the same commit settles the job as the mark says, or as a dead letter if an undo has failed.
+//
+// Such a job becomes a replay when it begins to undo or waits for a retry, so that retention cannot remove it. A
+// completion of an undoing replay counts as a failure. The job stays in the log if the group has reached its limit of
+// replays, or if it is cancelled while its body is unreadable. A seek back, or a copy of its dead letter, also leaves a
+// marked job there. It is undone all the same, but a completion then settles it, and so does retention.
+//
+// The first step with an undo sets a flag in the group's row. Only such a group reads undos: for negative acks,
+// cancellations, suspensions, inspections, the delivery limit and completions of replays. The requests of a round
+// share that query. If the round has queued a write for the same job, it sends that first.
 //
 // # Leasing and removal
 //

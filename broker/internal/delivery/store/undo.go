@@ -17,11 +17,6 @@ import (
 // All statements of this file need migration.Workflows and the lock of the job's group. Package leasework describes
 // the rows.
 
-// EnableUndos sets JobSettings.Undoes and JobSettings.Suspends.
-func EnableUndos(batch *pgx.Batch, group int64) {
-	batch.Queue(statements.Text("enable_undos"), group)
-}
-
 // Undoable is what the undos of a job say of it.
 type Undoable struct {
 	Place
