@@ -1,6 +1,7 @@
 package step
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -257,4 +258,19 @@ func TestAGroupThatIsCreatedAgainUndoesItsJobs(t *testing.T) {
 	require.Len(t, f.read(j), 3)
 	f.fail(j, 0, "declined")
 	f.undoCharge(f.pop("1"))
+}
+
+func TestARoundCopiesOnlySomeOfManyLargeBodies(t *testing.T) {
+	f := newFixture(t)
+	jobs := make([]delivered, 40)
+	for i := range jobs {
+		jobs[i] = f.start(strings.Repeat("1", 1<<20))
+		f.store(jobs[i], undoable("charge"))
+		f.cancel(jobs[i], jobinfo.Cancelling)
+	}
+	f.expireLeases()
+
+	require.Empty(t, f.popBatch(normal, 1, "unknown"))
+	require.Equal(t, len(jobs), f.count("job_step where kind = 'undoing'"))
+	require.Less(t, f.count("replay"), len(jobs))
 }

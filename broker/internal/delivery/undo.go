@@ -13,7 +13,7 @@ import (
 )
 
 // A job with a step to undo does not end when it fails for good or is cancelled. It gets a mark instead, which holds
-// that ending, and is delivered again with fresh counts. This file begins such an undoing, and undo_end.go continues it.
+// that ending, and is delivered again with fresh counts. This file begins that, and undo_end.go continues it.
 //
 // The functions of both do all that can be unreadable before they change anything.
 
@@ -130,14 +130,14 @@ func (r *rules) giveUp(m *message, job store.Undoable, attempt entry, ending job
 }
 
 // undoCancelled makes a cancelled open job undoing, and reports false if it must end instead. A cancellation cannot
-// wait for a body. If that is unreadable here, it stays in the log.
+// wait for a body, so that stays in the log if it is unreadable, or if the transaction has read enough.
 func (r *rules) undoCancelled(m *message) (isUndoing bool, _ error) {
 	job, err := r.undos.find(m.place())
 	if err != nil || !needsUndo(job) {
 		return false, err
 	}
 
-	if !m.replayed {
+	if !m.replayed && !r.log.exhausted() {
 		record, err := r.log.content(m)
 		if record == nil && err == nil {
 			return false, nil
