@@ -205,6 +205,22 @@ func TestAFlowWaitsForTheUndosOfItsJob(t *testing.T) {
 	}
 }
 
+// The poller has passed the suspended job, and no broker gives a hint.
+func TestAFlowFindsTheUndoneEndOfItsSuspendedJob(t *testing.T) {
+	f := newFixture(t)
+	f.must(f.flows.Submit(t.Context(), f.tenant, "ana", planOf("f", "1")))
+	j := f.charge(f.pop("1"))
+	f.await(j, sleep("nap"))
+	f.must(f.flows.Submit(t.Context(), f.tenant, "ana", planOf("witness", "2")))
+	f.ack(f.pop("2"), broker.AckCompleted, "")
+	f.background(f.flows.Lead)
+	testkit.Eventually(t, "a poll", func() bool { return f.count("flow where ended_at is not null") == 1 })
+
+	f.cancel(j, jobinfo.Cancelling)
+	f.undoCharge(f.pop("1"))
+	testkit.Eventually(t, "the flow to end", func() bool { return f.count("flow where ended_at is null") == 0 })
+}
+
 func TestTheChildrenOfAnUndoingJobAreCancelledAndUndone(t *testing.T) {
 	f := newFixtureWithFlows(t)
 	parent := f.charge(f.start("0"))

@@ -154,6 +154,7 @@ func TestAReplayRunsTheUndoneStepsAgain(t *testing.T) {
 			f.fail(j, 0, "first")
 			f.fail(f.pop("1"), 0, "no courier")
 			f.undoCharge(f.pop("1"))
+			require.Equal(t, 1, f.count("job_step where name = 'ship' and ordinal = 2"))
 			require.Equal(t, 1, f.count(`stepped_job where steps = 2 and bytes = length('1"ship result"')`))
 
 			// A deploy has taken the undo of reserve away.
@@ -273,4 +274,17 @@ func TestARoundCopiesOnlySomeOfManyLargeBodies(t *testing.T) {
 	require.Empty(t, f.popBatch(normal, 1, "unknown"))
 	require.Equal(t, len(jobs), f.count("job_step where kind = 'undoing'"))
 	require.Less(t, f.count("replay"), len(jobs))
+}
+
+func TestAJobThatIsReadAgainAndUndoneLeavesNoLetterOfASeek(t *testing.T) {
+	f := newFixture(t)
+	f.await(f.charge(f.start("1")), sleep("nap"))
+	removals["seek"](f)
+	f.exec(`with reloaded as (update waggle.consumer_group set generation = generation + 1)
+		update waggle.cursor set committed = -1, attempt_offset = -1`)
+	f = f.peer(nil)
+
+	jobEndings["cancelled and failed"].end(f, f.pop("1"))
+	f.undoCharge(f.pop("1"))
+	require.Zero(t, f.count("dead_letter"))
 }
