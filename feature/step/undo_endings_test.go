@@ -153,7 +153,14 @@ func TestAnUndoingJobKeepsItsKey(t *testing.T) {
 	f.push(items[1])
 	f.ack(j, broker.AckDLQ, "")
 
-	j = f.pop("1")
+	answer, err := f.env.Broker.Pop(t.Context(), broker.PopRequest{
+		Tenant: f.tenant, Queue: normal, Group: taskinfo.Group, Batch: 2, PerKey: 2, Delivery: broker.PerKey,
+	})
+	require.NoError(t, err)
+	defer answer.Release()
+	require.Len(t, answer.Parts[0].Messages, 1)
+
+	j.Lease = answer.Lease
 	f.undo(j, "charge", 1)
 	f.popNothing()
 	f.undo(j, "reserve", 0)
