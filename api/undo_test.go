@@ -46,7 +46,7 @@ func TestUndosAreAsDescribed(t *testing.T) {
 	s.expect("GET tasks/undo"+query, `409 …not_undoing`)
 	post("tasks/suspend", `"name":"nap"`, `200 {"suspended":true}`)
 
-	s.expect(`POST tasks/cancel {"job":{"queue":"shop.low","id":"`+job.ID+`"}}`, `200 …"cancelling"`)
+	s.expect(`POST consumer-groups/tasks/queues/shop.low/messages/cancel {"id":"`+job.ID+`"}`, `200 …"cancelling"`)
 	pop()
 	s.expect(status, `200 {"state":"leased"…"undoing":true…"kind":"undo","state":"waiting"`)
 	s.expect("GET tasks/steps"+query, `409 …job_undoing`)

@@ -10,8 +10,10 @@ import (
 	"waggle/broker"
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/stepinfo"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
+	"waggle/pg"
 )
 
 var scopes = map[string]broker.ReplayScope{"group": broker.ScopeGroup, "queue": broker.ScopeQueue}
@@ -206,16 +208,43 @@ func TestTheMarkOfAJobWithoutPendingUndosLetsItEnd(t *testing.T) {
 
 func TestAJobWithATieredBodyIsUndone(t *testing.T) {
 	t.Parallel()
-	names := []string{"retries", "cancelled and expired", "cancelled after a crash", "cancelled when unread"}
-	for _, name := range names {
+	// A request by the job's ID would read its body first.
+	cancel := func(f *fixture, j delivered) {
+		f.must(f.env.Broker.CancelJob(pg.OneHistory(f.t.Context()), f.placeOf(j)))
+	}
+	cases := map[string]struct {
+		// before runs while the body is in the database.
+		before, end func(f *fixture, j delivered)
+		state       jobinfo.State
+	}{
+		"retries": {state: jobinfo.DeadLettered, end: jobEndings["retries"].end},
+		"delivery limit": {
+			state: jobinfo.DeadLettered, before: jobEndings["delivery limit"].end, end: func(*fixture, delivered) {},
+		},
+		"cancelled and expired": {
+			state: jobinfo.Cancelled, before: cancel, end: func(f *fixture, _ delivered) { f.expireLeases() },
+		},
+		"cancelled when unread": {
+			state: jobinfo.Cancelled, before: func(f *fixture, _ delivered) { f.seekBack() }, end: cancel,
+		},
+	}
+	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			j := f.charge(f.start("1"))
+			if c.before != nil {
+				c.before(f, j)
+			}
 			cold := f.coldPeer()
 
-			jobEndings[name].end(cold, j)
-			cold.undoCharge(cold.pop("1"))
-			cold.status(j, jobEndings[name].state)
+			c.end(cold, j)
+			var jobs []delivered
+			testkit.Eventually(t, "the job", func() bool {
+				jobs = cold.popFrom(normal)
+				return len(jobs) > 0
+			})
+			cold.undoCharge(jobs[0])
+			cold.status(j, c.state)
 			cold.popNothing()
 		})
 	}

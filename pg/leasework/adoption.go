@@ -19,8 +19,6 @@ var (
 // job that is leased, suspended or settled, or that has had more attempts.
 type Adoption struct {
 	copyinfo.Job
-	// Undoes says that the job has undos, which its group must look for from now on.
-	Undoes bool
 	// Suspend, unless it is nil, is the Write of a Call that Suspends.
 	Suspend func(tx *pg.BundleTx, job *Held) error
 }

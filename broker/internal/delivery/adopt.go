@@ -47,10 +47,6 @@ func (g *Group) Adopt(ctx context.Context, partition int64, jobs []leasework.Ado
 			if err := g.enable(ctx, store.EnableSuspensions); err != nil {
 				return err
 			}
-		case errors.Is(refusal, errCannotUndo):
-			if err := g.enable(ctx, leasework.EnableUndos); err != nil {
-				return err
-			}
 		default:
 			return refusal
 		}
@@ -61,8 +57,6 @@ func (g *Group) Adopt(ctx context.Context, partition int64, jobs []leasework.Ado
 // adopt returns either why the adoption is refused, or an error that ends the transaction.
 func (g *Group) adopt(r *rules, partition int64, job *leasework.Adoption) (refusal, _ error) {
 	switch {
-	case job.Undoes && !r.jobs.Undoes:
-		return errCannotUndo, nil
 	case job.Suspend != nil && !r.jobs.Suspends:
 		return errCannotSuspend, nil
 	case r.log.exhausted():
