@@ -19,6 +19,9 @@ def test_the_worker_command_under_gevent(host, flags, patches):
     with Client(os.environ["WAGGLE_TEST_BROKERS"]) as client:
         assert run("plain", text="x" * 500_000) == 500_000
         assert [run(task) for task in ("awaited", "hidden", "nested")] == [3, 3, 2]
+        assert run("overlapping") == [None, 2, 3]
+        with pytest.raises(JobFailedError, match="no refund of 7"):
+            run("undone")
         with pytest.raises(JobFailedError, match="HandlerTimeoutError"):
             run("patient")
         assert run("plain", text="x") == 1

@@ -4,7 +4,7 @@ import os
 import uuid
 
 import pytest
-from steps_support import steps_rig  # noqa: F401
+from steps_support import steps_rig, without_workflows  # noqa: F401
 from values_support import shop, shop_harness  # noqa: F401
 from worker_support import prefetching, rig  # noqa: F401
 

@@ -6,6 +6,7 @@ import pytest
 from tasks_support import WAIT, until, working
 
 from waggle import Client
+from waggle._steps.history import History
 from waggle.tasks import App
 from waggle.testing import TaskHarness
 
@@ -35,10 +36,26 @@ class Rig:
         assert status.state == "dead_lettered"
         return [attempt.outcome for attempt in status.attempts], status.attempts[-1].error
 
+    def waiting_for(self, handle, *names):
+        """Return the status once the job is suspended with these waits, and perhaps others."""
+
+        def status():
+            found = self.suspended(handle)
+            return {step.name for step in found.steps if step.state == "waiting"} >= set(names) and found
+
+        return until(status)
+
     def suspended(self, handle):
         if self._harness is not None:
             self._harness.run(0)
         return until(lambda: (status := handle.status()).state == "suspended" and status)
+
+
+@pytest.fixture
+def without_workflows(monkeypatch):
+    """Make runs take their brokers for those of release 0.7.0."""
+    load = History.load
+    monkeypatch.setattr(History, "load", lambda history, steps, _: load(history, steps, False))
 
 
 @pytest.fixture(params=["brokers", "harness"])

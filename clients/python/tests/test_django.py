@@ -315,3 +315,13 @@ def test_a_suspended_task_is_not_finished(tasks, kind):
     app.signal(kind, "woken")
     assert finished(result).return_value == "woken"
     assert signals_of(result) == [["SUCCESSFUL", [], True]]
+
+
+def test_an_undo_run_is_not_reported_as_successful(tasks):
+    result = tasks.undone.enqueue()
+    until(lambda: result.refresh() or len(result.errors) > 1)
+    assert [status for status, *_ in signals_of(result)] == ["FAILED"]
+
+
+def test_a_large_result_is_restored(tasks):
+    assert finished(tasks.echo.enqueue("x" * 100_000)).return_value == [["x" * 100_000], {}]

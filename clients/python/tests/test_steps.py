@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Awaitable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import date, timedelta
+from datetime import UTC, date, datetime, timedelta
 
 import pytest
 from tasks_support import WAIT, until
@@ -186,15 +186,6 @@ def test_misuse_dead_letters_the_job_even_if_it_is_caught(rig, kind):
     assert problem in error
 
 
-def test_two_waits_at_once_dead_letter_the_job(rig):
-    async def both():
-        await asyncio.gather(current_job().sleep_async("a", 60), current_job().wait_for_async("b"))
-
-    outcomes, error = rig.failure(both)
-    assert outcomes == ["dlq"]
-    assert "the waits 'a' and 'b' overlap" in error
-
-
 def test_an_uncaught_timeout_or_failure_of_a_child_is_not_retried(rig):
     child = rig.app.task(decline, retries=0)
 
@@ -259,7 +250,7 @@ async def in_task_group(*coroutines):
 
 
 @pytest.mark.parametrize("together", [asyncio.gather, in_task_group])
-def test_async_steps_finish_before_the_job_is_suspended(rig, together):
+def test_async_steps_finish_before_an_older_broker_suspends_the_job(rig, together, without_workflows):
     calls = []
 
     async def slow(job, turns):
@@ -305,7 +296,7 @@ def test_a_failure_waits_for_the_async_steps_beside_it(rig):
     assert (rig.result(concurrent), calls) == (2, ["slow"])
 
 
-def test_an_error_that_comes_before_the_suspension_fails_the_attempt(rig):
+def test_an_error_that_comes_before_the_suspension_fails_the_attempt(rig, without_workflows):
     seen = []
 
     @rig.app.handler_middleware
@@ -376,7 +367,7 @@ def test_an_error_of_middleware_does_not_replace_the_suspension(rig, is_async):
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-def test_a_step_in_another_thread_finishes_before_the_job_is_suspended(rig, is_async):
+def test_a_step_in_another_thread_finishes_before_an_older_broker_suspends_the_job(rig, is_async, without_workflows):
     def slow(job, began):
         began.set()
         until(lambda: job.suspending)
@@ -489,13 +480,13 @@ def test_a_name_keeps_its_kind(rig):
 def test_a_job_over_the_size_limit_is_dead_lettered_even_if_it_catches_the_error(rig):
     def hoarder():
         with contextlib.suppress(Exception):
-            for number in range(70):
-                current_job().step(str(number), lambda: "x" * 65_000)
+            for number in range(9):
+                current_job().step(str(number), lambda: "x" * 4_000_000)
 
     outcomes, error = rig.failure(hoarder)
-    assert (outcomes, "4 MiB" in error) == (["dlq"], True)
+    assert (outcomes, "32 MiB" in error) == (["dlq"], True)
     steps = next(rig.app.jobs()).handle.status().steps
-    assert [(step.value, step.value_omitted) for step in steps] == [(None, True)] * 64
+    assert [(step.value, step.value_omitted) for step in steps] == [(None, True)] * 8
 
 
 def test_bad_input_is_refused_and_stores_nothing(rig):
@@ -513,7 +504,18 @@ def test_bad_input_is_refused_and_stores_nothing(rig):
         ("remove id", lambda job: job.run("a", rig.app.flow(child.job(), id="own"))),
         ("delay", lambda job: job.run("a", child.options(delay=1).job())),
         ("name must have", lambda job: rig.app.signal("\n")),
-        ("the limit is 65536", lambda job: rig.app.signal("a", "x" * 65_535)),
+        ("the limit is 4194304", lambda job: rig.app.signal("a", "x" * (4 << 20))),
+        ("needs the name of a signal", lambda job: job.wait_for()),
+        ("name must have", lambda job: job.wait_for("", name="a")),
+        ("name must have", lambda job: job.patched("")),
+        ("retries must be an integer from 0 to 100", lambda job: job.step("a", list, retries=101)),
+        ("undo of the step 'a' must be a function", lambda job: job.step("a", list, undo=7)),
+        ("1 to 16 topics", lambda job: job.receive("a")),
+        ("1 to 16 topics", lambda job: job.receive("a", *"abcdefghijklmnopq")),
+        ("topic must have 1 to 128 bytes", lambda job: job.receive("a", "t" * 129)),
+        ("with a time zone", lambda job: job.receive("a", "t", until=datetime(2030, 1, 1))),
+        ("timeout or until", lambda job: job.receive("a", "t", timeout=1, until=datetime.now(UTC))),
+        ("unique must not be empty", lambda job: child.find("")),
     ]
     jobs = []
 

@@ -295,7 +295,7 @@ def test_a_timeout_does_not_replace_an_outcome_that_an_earlier_run_has_got(rig, 
 
 @pytest.mark.parametrize(
     ("value", "problem"),
-    [("x" * 70_000, "the limit is 65536"), (object(), "the type object"), (b"x", "as str"), ({1: 2}, "a key")],
+    [("x" * (4 << 20), "the limit is 4194304"), (object(), "the type object"), (b"x", "as str"), ({1: 2}, "a key")],
     ids=["large", "object", "bytes", "key"],
 )
 def test_a_result_that_cannot_be_stored_dead_letters_the_job_even_if_it_is_caught(rig, effects, value, problem):

@@ -1,13 +1,14 @@
 """Steps, waits and signals in simulated time."""
 
 import asyncio
+import contextlib
 import hashlib
 from datetime import timedelta
 
 import pytest
 from tasks_support import ROOT, WAIT, python
 
-from waggle import WaitTimeoutError
+from waggle import ConflictError, WaitTimeoutError
 from waggle.tasks import App, JobFailedError, current_job
 from waggle.testing import TaskHarness
 
@@ -116,12 +117,48 @@ def test_a_child_needs_a_handler_or_a_stub_and_inherits_tags(app, harness):
 
 def test_a_child_that_is_too_slow_or_too_large_fails_its_parent_at_once(app, harness):
     slow = app.task(name="slow")(lambda: [current_job().sleep(name, 60 * DAY) for name in "ab"])
-    large = app.task(name="large")(lambda: "x" * 65_000)
-    children = {"after 90 days": slow.job(), "exceed 1 MiB": app.flow([large.job()] * 17)}
+    large = app.task(name="large")(lambda: "x" * 4_000_000)
+    children = {"after 90 days": slow.job(), "too large together": app.flow([large.job()] * 5)}
     parent = app.task(name="parent")(lambda problem: current_job().run("child", children[problem]))
     for problem in children:
         (attempt,) = parent.submit(problem).wait().attempts
         assert (attempt.outcome, problem in attempt.error) == ("dlq", True)
+
+
+def test_now_and_the_pauses_of_a_step_follow_the_clock(app, harness):
+    @app.task
+    def timed() -> float:
+        job = current_job()
+        began = job.now("began")
+        with contextlib.suppress(ZeroDivisionError):
+            job.step("flaky", lambda: 1 / 0, retries=16)
+        return (job.now("ended") - began).total_seconds()
+
+    assert timed.submit().result() == pytest.approx(sum(2**count for count in range(14)) + 2 * 4 * 3600)
+
+
+def test_a_message_before_the_deadline_counts_even_if_the_job_runs_later(app, harness):
+    blocker = app.task(name="blocker", backoff=3600, retries=1)(lambda: current_job().sleep("nap", 1) or 1 / 0)
+    receiver = app.task(name="receiver")(lambda: current_job().receive("a", "t", timeout=60).value)
+    blocker.options(key="k").submit()
+    early, late = [receiver.options(key="k").submit() for _ in range(2)]
+    harness.run(30)
+    early.send("t", "in time")
+    harness.run(60)
+    late.send("t", "too late")
+
+    assert early.result() == "in time"
+    with pytest.raises(JobFailedError, match="SignalTimeout"):
+        late.result()
+
+
+def test_a_job_has_up_to_1000_unread_messages(app, harness, waiter):
+    handle = waiter.submit()
+    for number in range(1000):
+        handle.send("t", number)
+    with pytest.raises(ConflictError) as refusal:
+        handle.send("t")
+    assert refusal.value.code == "mailbox_full"
 
 
 def test_a_job_has_up_to_1000_steps(app, harness):
@@ -171,10 +208,8 @@ def test_the_id_of_a_flow_in_a_step_follows_the_documented_rule(app, harness):
     assert flow_ids == [hashlib.sha256(text.encode()).hexdigest() for text in texts]
 
 
-def test_the_checkout_example_is_short_and_passes_its_tests(monkeypatch):
-    folder = ROOT.parent.parent / "examples" / "checkout"
-    assert len((folder / "checkout.py").read_text().splitlines()) <= 25
-
+def test_the_review_example_passes_its_tests(monkeypatch):
+    folder = ROOT.parent.parent / "examples" / "review"
     monkeypatch.setenv("WAGGLE_TEST_BROKERS", "")
-    with python("-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "test_checkout.py", cwd=folder) as tests:
+    with python("-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "test_review.py", cwd=folder) as tests:
         assert tests.wait(WAIT) == 0

@@ -2,24 +2,28 @@
 
 Each step gives another outcome every time it runs. A handler notes what it has seen, and a step or child that begins
 acts on the notes from the time of its call. No two actions of a job may rest on different notes about the same thing.
+
+The job gets each message once and in order. If it fails in the end, each stored step is undone, latest first.
 """
 
 import asyncio
+import contextlib
 import itertools
 import random
 from collections import Counter, defaultdict
-from functools import partial
+from functools import partial, partialmethod
 
 import pytest
 
-from waggle import ConflictError
+from waggle import ConflictError, DeadLetter
 from waggle._testing.model_steps import ModelSteps
 from waggle.tasks import App, JobFailedError, SignalTimeout, current_job
 from waggle.testing import TaskHarness
 
-CONCURRENT = ["race", "as_completed", "gather", "timeout"]
-SEQUENTIAL = ["step", "catch", "tries"]
-WAITS = ["sleep", "signal", "child"]
+CONCURRENT = ["race", "as_completed", "gather", "timeout", "waits", "listen"]
+SEQUENTIAL = ["step", "catch", "tries", "retries", "patch"]
+WAITS = ["sleep", "signal", "child", "receive"]
+MESSAGES = 3
 
 
 class Flaky(Exception):
@@ -31,7 +35,7 @@ def generate(chance, kinds, length):
     program = []
     for _ in range(length):
         kind = chance.choice(kinds)
-        inner = SEQUENTIAL if kind == "gather" else kinds
+        inner = SEQUENTIAL + WAITS[:3] if kind == "gather" else kinds
         has_branches = length > 1 and kind in ("catch", "gather", "race")
         program.append((kind, *(generate(chance, inner, int(has_branches)) for _ in range(2))))
     return program
@@ -58,6 +62,11 @@ class Trial:
         self.runs = 0
         self.executions = Counter()
         self.acted_on = defaultdict(set)
+        # The steps with an undo in the order of their storage, and the calls of the undos.
+        self.stored = {}
+        self.undone = []
+        self.received = []
+        self.is_at_end = False
         self.app = App("shop")
         self.child = self.app.task(name="child", retries=0)(lambda name: self.outcome(name))
 
@@ -65,10 +74,12 @@ class Trial:
         self.points += 1
         return self.points == self.interrupt_at
 
-    def store(self, original, model, request):
+    def store(self, model, original, request):
         """Crash before or after a store. The rest of that run stores nothing."""
         if self.crashed_run != self.runs and not self.is_interrupted():
             row = original(model, request)
+            if request.get("undo"):
+                self.stored[row["name"]] = tuple(row["value"])
             if not self.is_interrupted():
                 return row
         self.crashed_run = self.runs
@@ -87,7 +98,10 @@ class Trial:
         for subject, note in notes.items():
             self.acted_on[subject].add(note)
 
-    def run(self, program, pause_after):
+    def undo(self, result):
+        self.undone.append(tuple(result))
+
+    def run(self, program, pause_after, fails):
         async def handle():
             self.runs += 1
             run = Run(self)
@@ -95,14 +109,25 @@ class Trial:
                 await run.block([statement], str(index))
                 if index == pause_after:
                     await run.call("sleep", "pause", 1)
+            await run.drain()
             self.act(run.notes)
+            self.received = run.received
+            self.is_at_end = True
+            if fails:
+                raise DeadLetter("Flaky at the end")
 
         handler = handle if self.is_async else lambda: finish(handle())
         task = self.app.task(name="generated", retries=100, backoff=0)(handler)
-        original = ModelSteps.store
-        with pytest.MonkeyPatch.context() as patch, TaskHarness(self.app):
-            patch.setattr(ModelSteps, "store", lambda *arguments: self.store(original, *arguments))
-            return task.submit().wait()
+        with pytest.MonkeyPatch.context() as patch, TaskHarness(self.app) as harness:
+            for method in (ModelSteps.store, ModelSteps.undo):
+                patch.setattr(ModelSteps, method.__name__, partialmethod(lambda *call: self.store(*call), method))
+
+            sent = task.submit()
+            for number in range(MESSAGES):
+                with contextlib.suppress(ConflictError):  # A stored error has ended the job.
+                    sent.send("event", number)
+                harness.run(self.chance(f"message {number}").choice([0, 20, 70]))
+            return sent.wait()
 
 
 class Run:
@@ -112,11 +137,12 @@ class Run:
         self.trial = trial
         self.job = current_job()
         self.notes = {}
+        self.received = []
 
-    async def call(self, method, *arguments):
+    async def call(self, method, *arguments, **options):
         if self.trial.is_async:
-            return await getattr(self.job, f"{method}_async")(*arguments)
-        return getattr(self.job, method)(*arguments)
+            return await getattr(self.job, f"{method}_async")(*arguments, **options)
+        return getattr(self.job, method)(*arguments, **options)
 
     async def block(self, program, path):
         for index, (kind, first, second) in enumerate(program):
@@ -127,12 +153,12 @@ class Run:
             if self.trial.is_interrupted():
                 raise OSError("a failed attempt")
 
-    async def step(self, name, *_, subject=None, may_hang=False):
+    async def step(self, name, *_, subject=None, may_hang=False, retries=0):
         trial, notes = self.trial, dict(self.notes)
 
         def plain():
             trial.act(notes)
-            return trial.outcome(name)
+            return [name, trial.outcome(name)]
 
         async def in_loop():
             trial.act(notes)
@@ -142,10 +168,12 @@ class Run:
                 await asyncio.Event().wait()
             for _ in range(chance.choice([0, 3, 100])):
                 await asyncio.sleep(0)
-            return trial.outcome(name)
+            return [name, trial.outcome(name)]
 
         try:
-            self.notes[subject or name] = await self.call("step", name, in_loop if trial.is_async else plain)
+            function = in_loop if trial.is_async else plain
+            result = await self.call("step", name, function, retries=retries, undo=trial.undo)
+            self.notes[subject or name] = tuple(result)
         except Flaky as error:
             error.note = (subject or name, f"failed {error}")
             raise
@@ -165,6 +193,48 @@ class Run:
         for number in range(3):
             if await self.caught(name, subject=f"{name} try {number}"):
                 return
+
+    async def retries(self, name, *_):
+        await self.caught(name, retries=1)
+
+    async def patch(self, name, *_):
+        self.notes[name] = await self.call("patched", name)
+
+    async def receive(self, name, *_, timeout=30):
+        try:
+            message = await self.call("receive", name, "event", timeout=timeout)
+        except SignalTimeout:
+            self.notes[name] = "timed out"
+        else:
+            self.notes[name] = message.value
+            self.received.append(message.value)
+
+    async def drain(self):
+        for number in range(MESSAGES - len(self.received)):
+            await self.receive(f"rest {number}", timeout=1000)
+
+    async def first_of(self, name, *branches):
+        runners = [asyncio.ensure_future(branch) for branch in branches]
+        try:
+            done, _ = await asyncio.wait(runners, return_when=asyncio.FIRST_COMPLETED)
+            (winner,) = {runner.result() or runners.index(runner) for runner in done}
+        finally:
+            for runner in runners:
+                runner.cancel()
+                runner.add_done_callback(lambda task: task.cancelled() or task.exception())
+
+        self.notes[name] = winner
+        return winner
+
+    async def waits(self, name, *_):
+        await self.first_of(
+            name, self.receive(f"{name} m", timeout=100), self.sleep(f"{name} s"), self.signal(f"{name} g")
+        )
+        await self.caught(f"{name} book")
+
+    async def listen(self, name, *_):
+        await self.first_of(name, self.named(f"{name} x"), self.receive(f"{name} m"))
+        await self.caught(f"{name} book")
 
     async def sleep(self, name, *_):
         await self.call("sleep", name, 60)
@@ -189,16 +259,7 @@ class Run:
         return name
 
     async def race(self, name, first, second):
-        runners = [asyncio.ensure_future(self.named(f"{name} {side}")) for side in "xy"]
-        try:
-            done, _ = await asyncio.wait(runners, return_when=asyncio.FIRST_COMPLETED)
-            (winner,) = {runner.result() for runner in done}
-        finally:
-            for runner in runners:
-                runner.cancel()
-                runner.add_done_callback(lambda task: task.cancelled() or task.exception())
-
-        self.notes[name] = winner
+        winner = await self.first_of(name, self.named(f"{name} x"), self.named(f"{name} y"))
         await (first if winner.endswith("x") else second)()
 
     async def as_completed(self, name, *_):
@@ -228,12 +289,18 @@ def test_no_handler_acts_on_two_outcomes(is_async, seed, caplog):
 
     for point in itertools.count(1):
         trial = Trial(seed, is_async, point)
-        status = trial.run(program, pause_after=point % (len(program) + 1))
+        status = trial.run(program, pause_after=point % (len(program) + 1), fails=seed % 2 == 1)
 
         context = f"interrupted at point {point} of {program}"
         assert {subject: notes for subject, notes in trial.acted_on.items() if len(notes) > 1} == {}, context
         # A branch that runs beside a failed step may store its error before that ends the handler.
-        is_final_error = "Flaky" in status.attempts[-1].error and "gather" in str(program)
-        assert status.state == "completed" or is_final_error, f"{context}: {status.attempts[-1].error}"
+        is_final_error = "Flaky" in str(status.attempts) and "gather" in str(program)
+        assert trial.is_at_end or is_final_error, f"{context}: {status.attempts[-1].error}"
+        assert trial.received == list(range(MESSAGES)) or not trial.is_at_end, context
+
+        # Only the undo at the interruption may run twice.
+        undone = [result for result, _ in itertools.groupby(trial.undone)]
+        assert undone == ([] if status.state == "completed" else list(reversed(trial.stored.values()))), context
+        assert len(trial.undone) <= len(undone) + 1, context
         if trial.points < point:
             break

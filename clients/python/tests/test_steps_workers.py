@@ -1,5 +1,6 @@
 """Steps and waits in each kind of worker, and when their requests fail."""
 
+import asyncio
 import contextlib
 import json
 import logging
@@ -36,7 +37,7 @@ def requests(monkeypatch):
 
     async def request(self, method, path, **options):
         name = f"{method} {path.removeprefix('/api/v1/tasks/')}"
-        if name.endswith((" steps", " suspend", " signal")):
+        if name.endswith((" steps", " suspend", " signal", " waits", " undo")):
             seen.append(name)
         if name == "POST steps/batch":
             batch = json.loads(options["body"])
@@ -82,6 +83,159 @@ def test_a_deploy_adds_removes_and_reorders_steps(app, command):
         app.signal("go", "woken")
         assert handle.result(WAIT) == {"n": "2", "c": "1", "a": "1", "go": "woken", "z": "2"}
     assert outcomes(handle) == ["completed"]
+
+
+@pytest.fixture
+def effects(tmp_path):
+    return tmp_path / "effects"
+
+
+@pytest.mark.parametrize("ending", ["crash", "timeout"])
+def test_a_last_attempt_that_is_killed_is_undone(app, command, effects, ending):
+    with command("--processes", "1", JOURNEYS_EFFECTS=str(effects)):
+        assert journeys.define(app).doomed.submit(ending).wait(WAIT).state == "dead_lettered"
+    assert effects.read_text().splitlines() == [f"{ending}: undo b", f"{ending}: undo a"]
+
+
+@pytest.mark.parametrize("killed", ["child", "worker"])
+def test_each_message_and_undo_takes_effect_once_although_processes_are_killed(app, command, effects, killed):
+    handle = journeys.define(app).fragile.submit()
+    for number in range(3):
+        handle.send("event", number)
+
+    flags = ("--processes", "1") if killed == "child" else ("--processes", "0", "--lease", "1")
+    while not handle.status().final:
+        with command(*flags, JOURNEYS_EFFECTS=str(effects)) as worker:
+            until(lambda worker=worker: worker.poll() is not None or handle.status().final)
+
+    assert handle.status().state == "dead_lettered"
+    assert effects.read_text().splitlines() == ["book 0", "book 1", "book 2", "undo 2", "undo 1", "undo 0"]
+
+
+def test_large_values_pass_through_a_child_process(app, command):
+    with command("--processes", "1"):
+        handle = journeys.define(app).large.submit(2_000_000)
+        handle.send("t", "m" * 2_000_000)
+        assert handle.result(WAIT) == "s" * 2_000_000 + "m" * 2_000_000
+
+
+@pytest.mark.parametrize("processes", ["0", "1"])
+def test_a_stop_ends_the_lingering(app, command, processes):
+    handle = journeys.define(app).listener.submit()
+    with command("--processes", processes, "--stop-timeout", "3600") as worker:
+        until(lambda: handle.status().steps)
+        worker.terminate()
+        assert worker.wait(WAIT) == 0
+    assert (handle.status().state, handle.status().attempts) == ("suspended", ())
+
+
+@pytest.fixture
+def lingering(monkeypatch):
+    monkeypatch.setattr("waggle._steps.patience._LINGER_FACTOR", 1e9)
+    monkeypatch.setattr("waggle._steps.patience._MAX_LINGER", 1e9)
+
+
+def test_a_lingering_run_receives_messages_without_a_replay(app, requests, lingering):
+    task = app.task(name="listener")(lambda: [current_job().receive(name, "t").value for name in "abc"])
+    with working(app):
+        handle = task.submit()
+        for number in range(3):
+            until(lambda number=number: len(handle.status().steps) > number)
+            handle.send("t", number)
+        assert handle.result(WAIT) == [0, 1, 2]
+    assert (requests.count("GET steps"), "POST suspend" in requests) == (1, False)
+
+
+def test_a_lingering_run_is_suspended_before_its_timeout(app, lingering):
+    task = app.task(name="listener", timeout=3, retries=0)(lambda: current_job().receive("a", "t"))
+    with working(app):
+        handle = task.submit()
+        until(lambda: handle.status().state in ("suspended", "dead_lettered"))
+    assert handle.status().attempts == ()
+
+
+def test_a_woken_run_checks_all_its_waits_with_one_request(app, requests):
+    @app.task
+    async def waiter():
+        await asyncio.gather(*(current_job().wait_for_async(name) for name in "abcdef"))
+
+    with working(app):
+        handle = waiter.submit()
+        until(lambda: handle.status().state == "suspended")
+        requests.clear()
+        app.signal("c")
+        until(lambda: "POST suspend" in requests)
+    assert sorted(requests) == ["GET steps", "POST signal", "POST suspend", "POST waits"]
+
+
+def test_a_woken_run_submits_the_children_that_a_failure_has_left_out(app, requests):
+    child = app.task(name="child")(lambda number: number)
+
+    @app.task(backoff=0)
+    async def parent():
+        job = current_job()
+        return await asyncio.gather(job.wait_for_async("go"), job.run_async("child", child.job(7)))
+
+    requests.refuse("POST /api/v1/flows", 403, "forbidden")
+    with working(app):
+        handle = parent.submit()
+        until(lambda: list(app.jobs(task="child")))
+        app.signal("go")
+        assert handle.result(WAIT) == [None, 7]
+
+
+def test_a_short_pause_of_a_step_suspends_no_job(app, requests):
+    errors = [OSError(), OSError()]
+
+    def flaky():
+        if errors:
+            raise errors.pop()
+
+    task = app.task(name="stepper", backoff=0.2)(lambda: current_job().step("flaky", flaky, retries=2))
+    with working(app):
+        assert outcomes(task.submit()) == ["completed"]
+    assert "POST suspend" not in requests
+
+
+def test_a_run_that_has_used_half_its_timeout_leaves_the_other_undos_to_the_next(app, requests):
+    @app.task(retries=0, timeout=3)
+    def slow():
+        for name in "ab":
+            current_job().step(name, list, undo=lambda _: current_job().cancelled.wait(1.6))
+        raise OSError
+
+    with working(app):
+        status = slow.submit().wait(WAIT)
+    assert [step.state for step in status.steps if step.kind == "undo"] == ["completed"] * 2
+    assert requests.count("GET undo") == 2
+
+
+def test_a_large_result_is_acknowledged_alone_and_dead_letters_its_job_if_it_is_refused(app, monkeypatch):
+    async def older_broker(self, method, path, **options):
+        if path.endswith("/ack/batch") and len(options["body"].encode()) > 64 << 10:
+            refused.append(json.loads(options["body"]))
+            raise error_of_response(400, '{"error": "a result has at most 64 KiB"}')
+        return await original(self, method, path, **options)
+
+    refused, original = [], Transport.request
+    monkeypatch.setattr(Transport, "request", older_broker)
+    task = app.task(name="sized")(lambda size: "é" * size)
+    handles = [task.submit(size) for size in (1, 40_000) * 4]
+    with working(app):
+        statuses = [handle.wait(WAIT) for handle in handles]
+
+    assert [status.state for status in statuses] == ["completed", "dead_lettered"] * 4
+    assert "at most 64 KiB" in statuses[1].attempts[-1].error
+    assert [(len(body["acknowledgments"]), "pop" in body) for body in refused] == [(1, False)] * 4
+
+
+def test_a_large_step_is_sent_alone(app, requests, monkeypatch):
+    shared = []
+    monkeypatch.setattr("waggle._steps.routes.share", lambda *call: asyncio.sleep(0, shared.append(call[2])))
+    task = app.task(name="stepper")(lambda: len(current_job().step("large", lambda: "x" * 70_000)))
+    with working(app):
+        assert task.submit().result(WAIT) == 70_000
+    assert shared == ["reads"]
 
 
 def test_a_run_reads_its_steps_once_and_sends_only_what_is_new(app, requests):

@@ -67,7 +67,7 @@ def test_verdicts_apply_and_hopeless_jobs_are_not_retried(app):
     app.task(day, name="tolerant", ignore_unknown_args=True)
     queue = app.client.queue(f"{app.name}.normal")
     hopeless = {
-        "the limit is 65536": app.task(name="large")(lambda: "x" * 70_000).submit(),
+        "the limit is 4194304": app.task(name="large")(lambda: "x" * (4 << 20)).submit(),
         "result[0] has the type object": app.task(name="odd")(lambda: [object()]).submit(),
         "number must be int": queue.submit({"number": "1"}, group="tasks", headers={"waggle-task": "day"}),
     }

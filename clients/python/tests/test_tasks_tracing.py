@@ -64,6 +64,18 @@ def test_spans_have_the_messaging_attributes(app, spans, urls, options):
     assert expected.items() <= dict(send.attributes).items()
 
 
+def test_an_undo_run_has_a_span_of_another_name(app, spans):
+    @app.task(retries=0)
+    def trip():
+        current_job().step("hotel", list, undo=print)
+        raise OutOfStock
+
+    with working(app):
+        trip.submit().wait(WAIT)
+    assert [span.status.status_code.name for span in spans("process")] == ["ERROR"]
+    assert [span.name for span in spans("undo")] == ["undo trip"]
+
+
 def test_only_a_failure_has_an_error_type(app, spans):
     @app.task(retries=0, timeout=1)
     async def endless():

@@ -90,8 +90,8 @@ def test_a_value_over_a_limit_raises_in_the_handler():
         job.set_result("kept")
         job.progress(1)
         job.progress("x" * 4094)
-        with pytest.raises(TooLargeError, match="65536"):
-            job.set_result("é" * 32767 + "x")
+        with pytest.raises(TooLargeError, match="4194304"):
+            job.set_result("é" * ((2 << 20) - 1) + "x")
         with pytest.raises(TooLargeError, match="4096"):
             job.progress("x" * 4095)
         with pytest.raises(InvalidRequestError, match="500 levels"):

@@ -9,11 +9,13 @@ monkey.patch_all(**json.loads(os.environ["PATCHES"]))
 
 # ruff: noqa: E402
 import asyncio
+import contextlib
 import time
 
 import gevent
 
-from waggle.tasks import App, current_job
+from waggle import DeadLetter
+from waggle.tasks import App, Suspended, current_job
 
 app = App(os.environ["QUEUE"])
 
@@ -42,6 +44,28 @@ def hidden() -> int:
 @app.task(retries=0)
 def nested() -> int:
     return plain.submit("ab").result()
+
+
+@app.task(retries=0)
+def overlapping() -> list[object]:
+    job = current_job()
+    calls = [(job.sleep, "pause", 0.5), (job.run, "child", plain.job("ab")), (job.step, "step", lambda: 3)]
+    return [each.get() for each in [gevent.spawn(outcome_of, *call) for call in calls]]
+
+
+def outcome_of(function, *arguments):
+    """gevent would print the Suspended that ends a greenlet."""
+    with contextlib.suppress(Suspended):
+        return function(*arguments)
+
+
+@app.task(retries=0)
+def undone() -> None:
+    def refuse(charge: int) -> None:
+        raise DeadLetter(f"no refund of {charge}")
+
+    current_job().step("charge", lambda: 7, undo=refuse)
+    raise DeadLetter
 
 
 @app.task(retries=0, timeout=0.1)

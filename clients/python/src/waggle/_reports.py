@@ -10,7 +10,9 @@ from ._exchange import Response
 from ._json import dumps
 from .errors import TooLargeError
 
-MAX_RESULT_BYTES = 64 << 10
+MAX_RESULT_BYTES = 4 << 20
+LARGE_VALUE_BYTES = 64 << 10
+"""A larger value needs brokers of release 0.8.0, and gets a request of its own."""
 MAX_PROGRESS_BYTES = 4 << 10
 # The brokers' limit of 512 levels also counts those of the request around the value.
 _MAX_DEPTH = 500
@@ -38,6 +40,8 @@ class Reports:
     listener: Listener | None = None
     """Set while the worker waits for the handler."""
     result: str | None = None
+    is_worker_stopping: bool = False
+    """Set by the worker, so that a run does not go on with what a later one can do."""
 
     # There is no lock: the handler writes the value and then reads the flag, and the worker does the reverse.
     _progress: str = "null"
@@ -72,6 +76,11 @@ def reports_of(job: object) -> Reports:
     """Return the reports of a Job, or empty ones for anything else that can be acknowledged."""
     reports = getattr(job, "_reports", None)
     return reports if isinstance(reports, Reports) else Reports()
+
+
+def is_large(text: str) -> bool:
+    """Report whether JSON text exceeds LARGE_VALUE_BYTES."""
+    return len(text) > LARGE_VALUE_BYTES // 4 and len(text.encode()) > LARGE_VALUE_BYTES
 
 
 def encode_report(value: object, name: str, limit: int) -> str:

@@ -1,11 +1,15 @@
 """Tasks with steps and waits, in two releases, for the tests of the worker command."""
 
 import asyncio
+import contextlib
 import functools
 import os
+import signal
 import time
 from types import SimpleNamespace
 
+from waggle import DeadLetter
+from waggle._steps import patience
 from waggle.tasks import App, current_job
 
 RELEASE = os.environ.get("JOURNEYS_RELEASE", "1")
@@ -59,10 +63,62 @@ def stubborn():
             time.sleep(0.01)
 
 
+def note(effect):
+    """Append a line to a file, which outlasts the process."""
+    with open(os.environ["JOURNEYS_EFFECTS"], "a") as effects:
+        print(effect, file=effects)
+
+
+def die_once(place):
+    """Kill the process that runs the handler, the first time that it comes here."""
+    with contextlib.suppress(FileExistsError):
+        os.mkdir(f"{os.environ['JOURNEYS_EFFECTS']}.{place}")
+        os.kill(os.getpid(), signal.SIGKILL)
+
+
+def doomed(ending: str):
+    job = current_job()
+    for name in "ab":
+        job.step(name, lambda name=name: name, undo=lambda result: note(f"{ending}: undo {result}"))
+    if ending == "crash":
+        os.kill(os.getpid(), signal.SIGKILL)
+    time.sleep(3600)
+
+
+def fragile():
+    """Its process is killed between messages, and in an undo."""
+
+    def undo(message):
+        if message == 1:
+            die_once("undo")
+        note(f"undo {message}")
+
+    job = current_job()
+    for number in range(3):
+        message = job.receive(f"event {number}", "event").value
+        die_once(number)
+        job.step(f"book {number}", lambda message=message: note(f"book {message}") or message, undo=undo)
+    raise DeadLetter("it has ended")
+
+
+def large(size: int):
+    job = current_job()
+    return job.step("large", lambda: "s" * size) + job.receive("message", "t").value
+
+
+def listener():
+    """It would linger for as long as it may."""
+    patience._LINGER_FACTOR = patience._MAX_LINGER = 1e9
+    current_job().receive("never", "t")
+
+
 def define(app):
-    tasks = {each.__name__: app.task(retries=0)(each) for each in (order, pid, greedy, gathered, hidden)}
+    tasks = {each.__name__: app.task(retries=0)(each) for each in (order, pid, greedy, gathered, hidden, large)}
     return SimpleNamespace(
         **tasks,
+        doomed=app.task(retries=0, timeout=3)(doomed),
+        fragile=app.task(retries=9, backoff=0)(fragile),
+        listener=app.task(timeout=None)(listener),
         patient=app.task(retries=0, timeout=5)(patient),
         stubborn=app.task(retries=0, timeout=2)(stubborn),
     )

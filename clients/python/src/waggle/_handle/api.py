@@ -3,6 +3,7 @@
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
 from .._duration import milliseconds
@@ -20,11 +21,16 @@ SPOOL_WAIT = 30.0
 """The seconds for which `status` and `cancel` wait for the replay of a spooled job."""
 
 
-async def status(transport: Transport, ref: JobRef, *, with_steps: bool = False) -> JobStatus:
-    """Return the job's status now."""
+async def status(
+    transport: Transport, ref: JobRef, *, with_steps: bool = False, with_result: bool = False
+) -> JobStatus:
+    """Return the job's status now. It leaves out a large result, unless `with_result` is true."""
     query = {**ref.request_fields(), "details": with_steps or None}
     response = await _request_after_replay(transport, ref, "GET", "status", query=query)
-    return response.read(_read_status)
+    found = response.read(_read_status)
+    if with_result and found.result_omitted:
+        return await poll(transport, ref, 0, with_steps=with_steps)
+    return found
 
 
 async def cancel(transport: Transport, ref: JobRef) -> CancelState:
@@ -41,8 +47,11 @@ async def poll(transport: Transport, ref: JobRef, wait: float, *, with_steps: bo
     query: dict[str, str | int] = {**ref.request_fields(), "wait": wait > 0, "timeout": milliseconds(wait)}
     if with_steps:
         query["details"] = True
-    response = await _request(transport, ref, "GET", "status", query=query, timeout=transport.timeout + wait, rounds=1)
-    return response.read(_read_status)
+    request = partial(_request, transport, ref, "GET", "status", timeout=transport.timeout + wait, rounds=1)
+    status = (await request(query=query)).read(_read_status)
+    if status.result_omitted:  # Only a wait has a large result.
+        status = (await request(query=query | {"wait": True})).read(_read_status)
+    return status
 
 
 def may_be_in_spool(ref: JobRef, error: WaggleError) -> bool:

@@ -24,7 +24,7 @@ JobState = Literal[
 """Where a job stands. The last five are final, and "settled" stands for any of them if there is no history."""
 
 CancelState = Literal["cancelled", "cancelling", "settled"]
-"""The result of a cancellation. A job is "cancelling" while a worker holds it, and "settled" if it had ended before."""
+"""The result of a cancellation. A job is "cancelling" while it runs or is undone, and "settled" if it had ended."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -48,13 +48,13 @@ class JobStep:
     """A stored step or wait of a task's job."""
 
     name: str
-    """Unique within the job. For a wait for a signal, it is the signal's."""
-    kind: Literal["step", "error", "sleep", "signal", "run"]
-    """An "error" is a step whose error the handler has caught. The last three are waits."""
+    """Unique within the job, except that an undo has the name of its step."""
+    kind: Literal["step", "error", "patch", "undo", "sleep", "signal", "run", "receive", "retry"]
+    """An "error" is a step whose error was caught. The last five are waits, "retry" for the next repeat of a step."""
     state: Literal["completed", "failed", "waiting", "timed_out"]
-    """Only "waiting" can change, and only an "error" is "failed"."""
+    """Only "waiting" can change, and only an "error" or "undo" is "failed"."""
     value: Any = field(default=None, repr=False)
-    """The step's result or error, the signal's value or the child's outcome, as JSON values."""
+    """The step's result or error, the signal's value, the message or the child's outcome, as JSON values."""
     value_omitted: bool = False
     """Whether the value exceeds 4 KiB, or cannot be read."""
     started_at: datetime
@@ -65,6 +65,10 @@ class JobStep:
     """The deadline of a wait."""
     flow: str | None = None
     """The ID of the flow that runs the child of a "run"."""
+    signal: str | None = None
+    """The signal of a wait that has another name."""
+    topics: tuple[str, ...] = ()
+    """The topics of a "receive"."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -77,6 +81,8 @@ class JobStatus:
     """What removed a "dropped" job, such as "timer_dead", "size_limit" or "purged", if that is known."""
     result: Any = field(default=None, repr=False)
     """The value of the handler's `set_result`, or None."""
+    result_omitted: bool = False
+    """Whether `result` is left out, because it exceeds 64 KiB. A handle's `wait` and `result` return it."""
     progress: Any = field(default=None, repr=False)
     """The last value of the handler's `progress` that reached a broker, or None."""
     attempts: tuple[JobAttempt, ...] = ()
@@ -89,10 +95,12 @@ class JobStatus:
     """The number of deliveries so far, until the job is final."""
     cancelling: bool = False
     """Whether the job is leased and has been cancelled."""
+    undoing: bool = False
+    """Whether the job has failed for good or is cancelled, and ends when its steps are undone."""
     due_at: datetime | None = None
     """The end of the delay, the lease or the retry delay, or the deadline of a suspended job."""
     last_error: str | None = None
-    """The error of the last failure, until the job is final, or that of its timer."""
+    """The error of the last failure until the job is final, or that of its dead letter or timer."""
     started_at: datetime | None = None
     """When the attempt of a leased job began. Brokers before release 0.7.0 do not report it."""
     steps: tuple[JobStep, ...] = ()
@@ -110,12 +118,14 @@ def read_status(fields: Mapping[str, Any]) -> JobStatus:
         state=fields["state"],
         reason=fields.get("reason"),
         result=fields.get("result"),
+        result_omitted=fields.get("resultOmitted", False),
         progress=fields.get("progress"),
         attempts=tuple(map(_read_attempt, fields.get("attempts") or ())),
         partition=fields.get("partition"),
         offset=fields.get("offset"),
         attempt=fields.get("attempt", 0),
         cancelling=fields.get("cancelling", False),
+        undoing=fields.get("undoing", False),
         due_at=parse_optional_time(fields.get("dueAt")),
         last_error=fields.get("lastError"),
         started_at=parse_optional_time(fields.get("startedAt")),
@@ -135,6 +145,8 @@ def read_step(fields: Mapping[str, Any]) -> JobStep:
         ended_at=parse_optional_time(fields.get("endedAt")),
         due_at=parse_optional_time(fields.get("dueAt")),
         flow=fields.get("flow") or None,
+        signal=fields.get("signal") or None,
+        topics=tuple(fields.get("topics") or ()),
     )
 
 

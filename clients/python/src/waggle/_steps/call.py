@@ -20,6 +20,9 @@ _REACTION_TURNS = 32
 _REACTION_SLEEPS = (0.002,) * 5
 _DIGEST_LENGTH = 16
 
+WAIT_KINDS = ("sleep", "signal", "run", "receive")
+"""The kinds of waits that end in an outcome."""
+
 
 def current_line() -> Hashable:
     """Identify the caller's line of execution: its asyncio task, or else its thread or greenlet."""
@@ -40,6 +43,11 @@ def with_suffix(name: str, suffix: str) -> str:
     return name.encode()[: MAX_NAME_BYTES - len(ending)].decode(errors="ignore") + ending
 
 
+def pause_key(key: str) -> str:
+    """Return the name under which the pause before a step's next repeat is stored."""
+    return with_suffix(key, "retry")
+
+
 class BlockingCaller:
     """Waits by blocking. Its coroutines never suspend, so `run_blocking` can run the code that asyncio callers use."""
 
@@ -52,7 +60,7 @@ class BlockingCaller:
         """Run a coroutine function on the client's thread."""
         return self._connection.call(function)
 
-    async def wait(self, promise: Promise[None], limit: float) -> None:
+    async def wait(self, promise: Promise[None], limit: float | None) -> None:
         """Wait until a promise is done, or for `limit` seconds."""
         promise.block(limit)
 
@@ -88,7 +96,7 @@ class AsyncCaller:
         finally:
             self._request.cancel()
 
-    async def wait(self, promise: Promise[None], limit: float) -> None:
+    async def wait(self, promise: Promise[None], limit: float | None) -> None:
         """See BlockingCaller."""
         await promise.wait(limit)
 
@@ -126,6 +134,8 @@ class Call:
     """When the step's function was called, in monotonic seconds."""
     is_storing: bool = False
     """Whether that function has returned a result."""
+    is_taking: bool = False
+    """Whether it is a receive that has its turn, and whose request may take a message."""
     has_left: bool = False
     """Whether it has no more claim to a place in the order."""
     outcomes_before: int = 0

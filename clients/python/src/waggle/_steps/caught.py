@@ -7,6 +7,7 @@ A call that the handler cancels is abandoned, which counts as an error. Later ru
 """
 
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from .._client import AsyncClient
@@ -17,6 +18,7 @@ from .._worker.job import DeadLetter
 from ..errors import ConflictError
 from . import failures
 from .call import Call
+from .history import History
 from .order import Order
 from .routes import Routes
 from .rules import Rules
@@ -40,9 +42,10 @@ class PendingError:
 class CaughtErrors:
     """Stores pending errors, and restores those of earlier runs. Each access to its lists is one atomic operation."""
 
-    def __init__(self, rules: Rules, order: Order, routes: Routes) -> None:
+    def __init__(self, rules: Rules, order: Order, history: History, routes: Routes) -> None:
         self._rules = rules
         self._order = order
+        self._history = history
         self._routes = routes
         self._began = time.monotonic()
         self._pending: list[PendingError] = []
@@ -66,7 +69,7 @@ class CaughtErrors:
 
     def abandon(self, call: Call, cancellation: BaseException) -> None:
         """Record that the handler has cancelled a call."""
-        stored = self._routes.loaded(call)
+        stored = self._history.loaded(call)
         if stored is not None and failures.abandoned_after(stored) is not None:
             self._repeat(call, stored, cancellation, is_abandoned=True)
             return
@@ -123,10 +126,10 @@ class CaughtErrors:
         then = failures.text_field(stored, "then")
         expected = [] if then is None else [then]
         if stored.name in self._substituted and not self._order.is_concurrent:
-            expected += self._routes.names_after(stored.name)
+            expected += self._history.names_after(stored.name)
         return expected
 
-    async def store(self, errors: list[PendingError], then: Call, client: AsyncClient) -> None:
+    async def store(self, errors: Sequence[PendingError], then: Call, client: AsyncClient) -> None:
         """Store those of the errors that are still pending. This runs on the client's thread."""
         for pending in errors:
             async with self._routes.storing:
@@ -139,7 +142,7 @@ class CaughtErrors:
                 self._pending.remove(pending)
 
     async def _store(self, pending: PendingError, then: Call, client: AsyncClient) -> None:
-        earlier = self._routes.loaded(pending.call)
+        earlier = self._history.loaded(pending.call)
         if earlier is not None and failures.abandoned_after(earlier) is not None:
             return  # The call was cancelled again, before the steps had been read.
         if earlier is not None and earlier.state != "waiting" and not pending.follows_outcome:

@@ -51,7 +51,9 @@ class Child:
         if outcome["state"] != "completed":
             return failure(subject, outcome["state"], "")
         if outcome.get("tooLarge"):
-            return TooLargeError(f"the results of {subject} exceed 1 MiB; add a last stage that combines them")
+            return TooLargeError(
+                f"the results of {subject} are too large together; add a last stage that combines them"
+            )
         if failed is not None:
             return failure(f"a job of {subject} ({failed['task']})", failed["state"], failed.get("error", ""))
         return None

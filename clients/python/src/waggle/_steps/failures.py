@@ -10,7 +10,7 @@ from typing import Any
 from uuid import UUID
 
 from .._handle.status import JobStep
-from .._reports import MAX_RESULT_BYTES, encode_report
+from .._reports import LARGE_VALUE_BYTES, encode_report
 from .._tasks import codec
 from .._tasks.api import Row
 from .._tasks.signature import encode_result
@@ -19,8 +19,9 @@ from ..errors import WaggleError
 
 # These leave room for JSON's escapes and for the names of other steps.
 _MAX_MESSAGE_BYTES = 8 << 10
+_MAX_SUMMARY_BYTES = 1 << 10
 _MAX_TYPE_BYTES = 256
-_MAX_DESCRIPTION_BYTES = MAX_RESULT_BYTES - (4 << 10)
+_MAX_DESCRIPTION_BYTES = LARGE_VALUE_BYTES - (4 << 10)
 _MAX_GROUP_DEPTH = 8
 
 # The types besides JSON's that an error's data keeps.
@@ -48,6 +49,11 @@ def describe(error: BaseException) -> Row:
     except Exception:
         return _without_data(error)
     return description
+
+
+def summarize(error: BaseException) -> Row:
+    """Return only the name of an error's class and the start of its text."""
+    return {"type": _cut(type_name(error), _MAX_TYPE_BYTES), "message": _cut(_message(error), _MAX_SUMMARY_BYTES)}
 
 
 def rebuild(step: JobStep) -> tuple[BaseException, bool]:

@@ -4,7 +4,7 @@ The order is a queue of places. It begins with the outcomes of earlier runs, and
 gets its outcome when no place is ahead of its own, and the handler has had time to react to the previous outcome.
 
 A deploy may have removed or moved a step. A place that no call has asked for is therefore skipped after a grace period.
-It counts again once it is asked for.
+It counts again once it is asked for. The place of an abandoned wait is skipped from the start.
 """
 
 import math
@@ -16,7 +16,8 @@ from .._handle.status import JobStep
 from .._promise import Promise
 from .._threads import new_lock
 from . import failures
-from .call import Call, current_line
+from .call import Call, current_line, pause_key
+from .history import replaced_by
 
 GRACE = 1.0
 """The seconds for which an outcome waits for earlier ones that the handler has not asked for."""
@@ -28,6 +29,8 @@ class _Place:
     # None for an outcome of this run.
     stored: JobStep | None = None
     is_skipped: bool = False
+    # How many outcomes this run had stored when the place was added.
+    stores_before: int = 0
 
 
 class Order:
@@ -46,38 +49,78 @@ class Order:
         # The lock guards what follows, and is never held while anything waits.
         self._lock = new_lock()
         self._places: dict[str, _Place] = {}
-        # The latest call for each key and marker.
+        # The latest call for each key and marker. The key of a call that an earlier run has abandoned is left out.
         self._calls: dict[str, Call] = {}
+        self._asked: set[str] = set()
+        self._stored_errors: set[str] = set()
+        self._stores = 0
         self._last_name: str | None = None
         self._last_at = 0.0
 
     def load(self, steps: Sequence[JobStep]) -> None:
         """Give the outcomes of earlier runs their places."""
+        replaced = set(map(replaced_by, steps))
         with self._lock:
+            self._stored_errors = {step.name for step in steps if step.kind == "error"}
             for step in in_handed_order(steps):
-                call = self._calls.get(step.name)
-                if call is None or not call.has_left:
-                    self._places[step.name] = _Place(step.name, step)
+                self._places[step.name] = _Place(step.name, step, is_skipped=step.name in replaced)
+
+            calls, self._calls = self._calls, {}
+            for call in dict.fromkeys(calls.values()):
+                self._register(call)
+                if call.has_left:
+                    self._remove_places(call)
 
     def ask(self, call: Call) -> None:
         """Record that the handler has asked for an outcome."""
         with self._lock:
             self.is_concurrent = self.is_concurrent or call.line not in self.own_lines
             call.outcomes_before = self.outcomes
-            for name in (call.key, call.marker):
-                self._calls[name] = call
-                if name in self._places:
-                    self._places[name].is_skipped = False
+            self._register(call)
+
+    def rename(self, call: Call, key: str) -> bool:
+        """Give a call another key, for which it gives up its place. Report whether it could, or has left."""
+        with self._lock:
+            if call.has_left:
+                return False
+
+            self._places.pop(call.key, None)
+            call.key = key
+            self._register(call)
+            promises = [each.woken for each in self._foremost_calls()]
+        _fulfill(promises)
+        return True
 
     def was_asked(self, name: str) -> bool:
         """Report whether the handler has asked for what is stored under a name."""
-        return name in self._calls
+        return name in self._asked
+
+    def was_pause_asked(self, name: str) -> bool:
+        """Report whether the handler has asked for the step whose pause is stored under a name."""
+        with self._lock:
+            return any(pause_key(key) == name for key in self._asked)
+
+    def open_names(self) -> set[str]:
+        """Return the names of the calls that have no outcome yet."""
+        with self._lock:
+            return {name for name, call in self._calls.items() if not call.has_left}
 
     def join(self, call: Call) -> None:
         """Give a call the last place, unless it has one."""
         with self._lock:
             if not call.has_left and call.marker not in self._places:
-                self._places.setdefault(call.key, _Place(call.key))
+                self._places.setdefault(call.key, _Place(call.key, stores_before=self._stores))
+
+    def join_stored(self, call: Call) -> None:
+        """Do the same for a call whose outcome the broker has just stored."""
+        self._stores += 1  # Only the client's thread writes this.
+        self.join(call)
+
+    def is_overtaken(self, call: Call) -> bool:
+        """Report whether a call has left, or the broker has stored an outcome since it took its place."""
+        with self._lock:
+            place = self._places.get(call.key)
+            return place is None or place.stores_before != self._stores
 
     async def await_turn(self, call: Call) -> None:
         """Return when the handler may get a call's outcome. Later places wait until the call leaves."""
@@ -113,23 +156,39 @@ class Order:
                 self.outcomes += 1
             return previous
 
-    def leave(self, call: Call) -> None:
-        """Give up a call's place, with or without an outcome."""
+    def step_aside(self, call: Call) -> None:
+        """Give up a call's place. It can take another."""
         with self._lock:
-            if call.has_left:
-                return
-
-            call.has_left = True
-            self._places.pop(call.key, None)
-            self._places.pop(call.marker, None)
+            self._remove_places(call)
             promises = [each.woken for each in self._foremost_calls()]
         _fulfill(promises)
+
+    def leave(self, call: Call) -> None:
+        """Give up a call's place for good, with or without an outcome."""
+        if not call.has_left:
+            call.has_left = True
+            self.step_aside(call)
 
     def close(self) -> None:
         """End all waits for a turn, because the handler has ended."""
         with self._lock:
             promises = [call.woken for call in self._calls.values() if not call.has_left]
         _fulfill([self.closed, *promises])
+
+    def _names_of(self, call: Call) -> tuple[str, ...]:
+        """A wait that an earlier run has abandoned leaves its key's place to its next try."""
+        return (call.marker,) if call.marker in self._stored_errors else (call.key, call.marker)
+
+    def _register(self, call: Call) -> None:
+        self._asked.update((call.key, call.marker))
+        for name in self._names_of(call):
+            self._calls[name] = call
+            if name in self._places:
+                self._places[name].is_skipped = False
+
+    def _remove_places(self, call: Call) -> None:
+        for name in self._names_of(call):
+            self._places.pop(name, None)
 
     def _foremost_calls(self) -> Iterator[Call]:
         for place in self._places.values():
@@ -175,12 +234,13 @@ class Order:
 
 def in_handed_order(steps: Sequence[JobStep]) -> list[JobStep]:
     """Sort stored outcomes as the handler got them. An error is stored later than that, and names its predecessor."""
-    errors = [step for step in steps if step.kind == "error"]
-    replaced = {failures.abandoned_key(error) for error in errors}
+    replaced = set(map(replaced_by, steps))
 
     ordered: list[JobStep] = []
     for step in steps:
-        if step.state == "waiting" or step.name in replaced:
+        # The next try of a step or receive has another name.
+        is_void = step.name in replaced and step.kind in ("step", "receive")
+        if is_void or step.state == "waiting" or step.kind in ("patch", "retry"):
             continue
 
         position = len(ordered)
@@ -193,7 +253,8 @@ def in_handed_order(steps: Sequence[JobStep]) -> list[JobStep]:
 def _position_after(ordered: list[JobStep], name: str | None) -> int:
     if name is None:
         return 0
-    return next((index + 1 for index, step in enumerate(ordered) if step.name == name), len(ordered))
+    backwards = range(len(ordered), 0, -1)
+    return next((position for position in backwards if ordered[position - 1].name == name), len(ordered))
 
 
 def _head_start(step: JobStep | None, overtaker: JobStep | None) -> float:

@@ -3,6 +3,8 @@
 A run is free until a wait has to suspend the job, or until it has a verdict: a dead letter for misuse, or an
 interruption such as a lost lease, a cancellation or a failed request. From then on no step or wait begins, and the run
 ends that way whatever its handler returns or raises. A verdict takes precedence over a suspension.
+
+A run that finds its job undoing is not free either. Its handler only replays, and the undos decide how it ends.
 """
 
 import contextlib
@@ -21,7 +23,7 @@ class Suspended(BaseException):
 
 
 class SignalTimeout(WaggleError, TimeoutError):
-    """A signal did not arrive before the deadline of `wait_for`. Unless it is caught, the job is dead-lettered."""
+    """Nothing arrived before the deadline of `wait_for` or `receive`. Unless it is caught, the job is dead-lettered."""
 
 
 class HandlerEnded(InvalidRequestError):
@@ -36,8 +38,10 @@ class Rules:
 
     def __init__(self, job: Job[Any]) -> None:
         self.verdict: Exception | None = None
-        # The name of the wait for which the job must be suspended.
-        self.suspends_for: str | None = None
+        # The names of the waits for which the job must be suspended.
+        self.suspends_for: list[str] | None = None
+        # The names of the steps to undo, latest first, if the job is undoing.
+        self.undos: list[str] | None = None
         self.has_handler_ended = False
         # Whether its middleware has ended too.
         self.is_over = False
@@ -50,20 +54,26 @@ class Rules:
         # The number of the next try, for each name that has had an error.
         self._tries: dict[str, int] = {}
         self._running: dict[str, Promise[None]] = {}
-        self._wait: str | None = None
+        self._patches: set[str] = set()
 
     @property
     def is_decided(self) -> bool:
         """Whether the handler has no more say in how the run ends."""
-        return self.verdict is not None or self.suspends_for is not None
+        return self.verdict is not None or self.suspends_for is not None or self.is_undoing
+
+    @property
+    def is_undoing(self) -> bool:
+        """Whether the job has failed for good or is cancelled, and this run must undo its steps."""
+        return self.undos is not None
 
     @contextlib.contextmanager
-    def step(self, name: str, inside: str | None) -> Iterator[str]:
-        """Surround a step, and yield the name of this try. `inside` names the step whose function is calling."""
+    def call(self, name: str, kind: str, inside: str | None) -> Iterator[str]:
+        """Surround a call, and yield the name of this try. `inside` names the step whose function is calling."""
         ended: Promise[None] = Promise()
         with self._lock:
-            try_name = self._claim(name, inside)
-            self._running[try_name] = ended
+            try_name = self._claim(name, kind, inside)
+            if kind == "step":
+                self._running[try_name] = ended
 
         try:
             with self._freeing_on_error(name, try_name):
@@ -73,21 +83,6 @@ class Rules:
                 if self._running.get(try_name) is ended:
                     del self._running[try_name]
             ended.fulfill(lambda: None)
-
-    @contextlib.contextmanager
-    def wait(self, name: str, inside: str | None) -> Iterator[str]:
-        """Do the same for the requests of a wait."""
-        with self._lock:
-            try_name = self._claim(name, inside)
-            if self._wait is not None:
-                self._refuse(f"the waits {self._wait!r} and {name!r} overlap; wait for one after the other")
-            self._wait = name
-
-        try:
-            with self._freeing_on_error(name, try_name):
-                yield try_name
-        finally:
-            self._wait = None
 
     def count_try(self, name: str) -> None:
         """Let the handler try a name again whose outcome was an error."""
@@ -104,11 +99,15 @@ class Rules:
             self.raise_if_decided()
             raise HandlerEnded
 
-    def suspend(self, name: str) -> NoReturn:
-        """Begin to unwind the handler, because a wait has not ended."""
+    def suspend(self, names: list[str]) -> None:
+        """Have each further call unwind the handler, because it cannot go on before one of these waits has ended."""
         with self._lock:
-            self.suspends_for = name
-        raise Suspended(name)
+            self.suspends_for = names
+
+    def end_replay(self) -> None:
+        """Forget how the handler of an undoing job has ended, and let none of its calls go on."""
+        self.suspend([])
+        self.verdict = None
 
     def decide(self, verdict: Exception) -> NoReturn:
         """End the run with a verdict, unless it has one."""
@@ -127,7 +126,7 @@ class Rules:
         if self.verdict is not None:
             raise self.verdict
         if self.suspends_for is not None:
-            raise Suspended(self.suspends_for)
+            raise Suspended(*self.suspends_for)
 
     def overrides(self, error: BaseException) -> bool:
         """Report whether an error of the handler has no effect on how the run ends."""
@@ -163,16 +162,19 @@ class Rules:
                     unvisited.append(other)
         return any(id(final) in related for final in self._final_errors)
 
-    def _claim(self, name: str, inside: str | None) -> str:
+    def _claim(self, name: str, kind: str, inside: str | None) -> str:
+        if inside is not None and self.verdict is None:
+            self._refuse(f"{name!r} begins inside the step {inside!r}; move it out of that step's function")
         self.raise_if_decided()
         self._raise_if_cancelled()
-        if inside is not None:
-            self._refuse(f"{name!r} begins inside the step {inside!r}; move it out of that step's function")
 
+        # A patch gives the same answer each time.
         try_name = self._try_name(name)
-        if try_name in self._names:
+        if try_name in self._names and not (kind == "patch" and name in self._patches):
             self._refuse(f"the name {try_name!r} is used twice in one run; make it unique, as with a loop's index")
         self._names.add(try_name)
+        if kind == "patch":
+            self._patches.add(name)
         return try_name
 
     def _try_name(self, name: str) -> str:

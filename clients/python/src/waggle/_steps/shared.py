@@ -34,6 +34,8 @@ class _Lane:
     """The calls that wait while one request is in flight."""
 
     calls: deque[_Call] = dataclasses.field(default_factory=deque)
+    # Whether the last response has said that the brokers support workflows.
+    has_workflows: bool = False
     # An eager sender runs before `sender` is set.
     is_sending: bool = False
     sender: asyncio.Task[None] | None = None
@@ -57,12 +59,17 @@ async def share(transport: Transport, queue: str, part: Part, body: str) -> Any:
     return await call.response
 
 
+def has_workflows(transport: Transport, queue: str) -> bool:
+    """Return what the response to a shared read has said of the brokers."""
+    return _lanes[transport][queue].has_workflows
+
+
 async def _send_all(transport: Transport, queue: str, lane: _Lane) -> None:
     calls: list[_Call] = []
     try:
         lane.is_sending = True
         while calls := _take(lane):
-            await _send(transport, queue, calls)
+            await _send(transport, queue, lane, calls)
             if lane.calls:
                 await _let_answered_join(lane, len(calls))
     except WaggleError:
@@ -96,15 +103,18 @@ def _take(lane: _Lane) -> list[_Call]:
     return calls
 
 
-async def _send(transport: Transport, queue: str, calls: list[_Call]) -> None:
+async def _send(transport: Transport, queue: str, lane: _Lane, calls: list[_Call]) -> None:
     by_part = {part: [call for call in calls if call.part == part] for part in _PARTS}
     members = (f'"{part}":[{",".join(call.body for call in by_part[part])}]' for part in _PARTS)
     body = "{" + ",".join(members) + "}"
 
     response = await api.request(transport, "POST", "tasks/steps/batch", body=body, affinity=queue, rounds=1)
-    pairs = response.read(
-        lambda fields: [pair for part in _PARTS for pair in zip(by_part[part], fields[part], strict=True)]
-    )
+
+    def read(fields: api.Row) -> tuple[list[tuple[_Call, Any]], bool]:
+        pairs = [pair for part in _PARTS for pair in zip(by_part[part], fields[part], strict=True)]
+        return pairs, fields.get("workflows") is True
+
+    pairs, lane.has_workflows = response.read(read)
     for call, element in pairs:
         _respond(call, element)
 

@@ -18,13 +18,51 @@ from ..errors import InvalidRequestError
 MAX_WAIT_MS = 90 * 86400 * 1000
 MAX_NAME_BYTES = 256
 
+NEEDS_STEPS = (
+    "the broker does not support steps, waits and signals; "
+    "upgrade all brokers to 0.7.0 or later, then run `waggle migrate finalize`"
+)
+NEEDS_WORKFLOWS = "needs brokers of release 0.8.0 or later; upgrade all of them, then run `waggle migrate finalize`"
+
+_MAX_TOPIC_BYTES = 128
+_MAX_TOPICS = 16
+_MAX_RETRIES = 100
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 
 
 def check_name(name: str) -> None:
     """Raise InvalidRequestError unless brokers accept the name for a step, a wait or a signal."""
-    if not 0 < len(utf8(name, "name")) <= MAX_NAME_BYTES or _CONTROL.search(name):
-        raise InvalidRequestError(f"name must have 1 to {MAX_NAME_BYTES} bytes, without control characters")
+    _check_text(name, "name", MAX_NAME_BYTES)
+
+
+def check_topic(topic: str) -> None:
+    """Do the same for the topic of a message."""
+    _check_text(topic, "topic", _MAX_TOPIC_BYTES)
+
+
+def check_topics(topics: abc.Sequence[str]) -> list[str]:
+    """Return the topics of a receive, each once."""
+    if not 0 < len(topics) <= _MAX_TOPICS:
+        raise InvalidRequestError(f"receive needs 1 to {_MAX_TOPICS} topics after its name")
+    for topic in topics:
+        check_topic(topic)
+    return list(dict.fromkeys(topics))
+
+
+def check_step(name: str, function: object, retries: int, undo: object) -> None:
+    """Raise InvalidRequestError unless these can be the arguments of a step."""
+    check_name(name)
+    if not callable(function):
+        raise InvalidRequestError(f"the step {name!r} needs a function, not its result; write lambda: CALL")
+    if undo is not None and not callable(undo):
+        raise InvalidRequestError(f"the undo of the step {name!r} must be a function that takes the step's result")
+    if type(retries) is not int or not 0 <= retries <= _MAX_RETRIES:
+        raise InvalidRequestError(f"retries must be an integer from 0 to {_MAX_RETRIES}")
+
+
+def result_path(name: str) -> str:
+    """Return what errors call the result of a step."""
+    return f"step {name!r}: result"
 
 
 def wait_ms(duration: Duration, field: str) -> int:
@@ -60,7 +98,12 @@ def result_type(function: abc.Callable[[], object], warn: abc.Callable[[str], No
     return hint
 
 
-def encode(hint: Any, value: object, path: str, *, only_declared: bool = False) -> str:
+def encode(hint: Any, value: object, path: str, *, only_declared: bool = False, limit: int = MAX_RESULT_BYTES) -> str:
     """Return JSON text. Raises InvalidRequestError or TooLargeError, which begin with `path`."""
     encoded = encode_result(hint, value, path, only_declared=only_declared)
-    return encode_report(encoded, path, MAX_RESULT_BYTES)
+    return encode_report(encoded, path, limit)
+
+
+def _check_text(text: str, field: str, limit: int) -> None:
+    if not 0 < len(utf8(text, field)) <= limit or _CONTROL.search(text):
+        raise InvalidRequestError(f"{field} must have 1 to {limit} bytes, without control characters")

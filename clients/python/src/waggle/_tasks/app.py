@@ -1,10 +1,10 @@
 """An app: a set of tasks that share three queues."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Concatenate, Protocol, Unpack, cast, overload
 
-from .._client import AsyncClient, Client
+from .._client import Client
 from .._deadline import check_send_timeout
 from .._duration import Duration
 from .._eager import eager
@@ -15,7 +15,7 @@ from .middleware import HandlerMiddleware, SendMiddleware
 from .options import TASK_HEADER, WEIGHTS, TaskOptions, check_name
 from .outcomes import Outcomes
 from .task import Definition, FlowJob, Task
-lazy from .._steps import routes, values
+lazy from .._steps import sending
 lazy from .flow import Flow, OnFailure
 lazy from .flow_handle import FlowHandle
 lazy from .job_list import JobFilter, JobList, ListedJob
@@ -138,12 +138,21 @@ class App:
 
         The first value wins: the result is False if the name already has one. A value has the limits of a result.
         """
-        return self._connection.call(self._encode_signal(name, value))
+        return self._connection.call(sending.signal(self.name, name, value, self._send_timeout))
 
     @eager
     def signal_async(self, name: str, value: object = None) -> Coroutine[Any, Any, bool]:
         """Do the same as `signal` in asyncio."""
-        return self._connection.call_async(self._encode_signal(name, value))
+        return self._connection.call_async(sending.signal(self.name, name, value, self._send_timeout))
+
+    def forget_signal(self, name: str) -> bool:
+        """Remove a signal's value, and report whether it had one. Waits that have ended keep their outcome."""
+        return self._connection.call(sending.forget_signal(self.name, name, self._send_timeout))
+
+    @eager
+    def forget_signal_async(self, name: str) -> Coroutine[Any, Any, bool]:
+        """Do the same as `forget_signal` in asyncio."""
+        return self._connection.call_async(sending.forget_signal(self.name, name, self._send_timeout))
 
     def send_middleware(self, middleware: SendMiddleware) -> SendMiddleware:
         """Wrap each send in the context manager that this function returns for a Send. The first is the outermost.
@@ -156,8 +165,8 @@ class App:
     def handler_middleware(self, middleware: HandlerMiddleware) -> HandlerMiddleware:
         """Wrap each handler in the context manager that this function returns for a Job. The first is the outermost.
 
-        If it suppresses the handler's exception, the job is completed. A run that ends in a wait raises none; see
-        `TaskJob.suspending`.
+        If it suppresses the handler's exception, the job is completed. A run that ends in a wait, or undoes steps,
+        raises none; see `TaskJob.suspending` and `TaskJob.undoing`.
         """
         self._handler_middleware.append(middleware)
         return middleware
@@ -175,12 +184,6 @@ class App:
         """Return the declared result of the task of a flow's job, or Any if this app does not know the task."""
         task = self._tasks.get(row.get("task", "")) if row.get("queue") in self._queues else None
         return Any if task is None else task.signature.result_type
-
-    def _encode_signal(self, name: str, value: object) -> Callable[[AsyncClient], Awaitable[bool]]:
-        values.check_name(name)
-        # The type that the waiting job declares is not known here, so any form of the value will do.
-        text = values.encode(Any, value, "value", only_declared=True)
-        return lambda client: routes.signal(client, self.name, name, text, self._send_timeout)
 
     def _define(
         self, is_external: bool, function: Callable[..., Any] | None = None, /, **options: Unpack[TaskOptions]

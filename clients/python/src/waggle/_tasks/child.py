@@ -2,9 +2,9 @@
 
 The parent sends a Loader, and the child responds with "ready" or "failed". Each "job" then gets one "done", after any
 number of "progress", "settlement", "cancelled", "wait" and "waited". The parent responds to "wait" with "answer". It
-may send "cancel" during a job, and "brokers" and "exit" between jobs.
+may send "cancel" and "stopping" during a job, and "brokers" and "exit" between jobs.
 
-"answer" and "cancel" have a pipe of their own, which a thread reads. So a job wakes only the main thread.
+"answer", "cancel" and "stopping" have a pipe of their own, which a thread reads. So a job wakes only the main thread.
 
 The parent never writes to a third pipe, the lifeline. It closes when the parent ends, in whatever way.
 """
@@ -133,6 +133,7 @@ class _Server:
         self._receiving = threading.Lock()
         self._job_number = -1
         self._cancellations: dict[int, WaggleError] = {}
+        self._is_worker_stopping = False
 
     def serve(self) -> None:
         threading.Thread(target=self._read_answers, name="waggle-parent", daemon=True).start()
@@ -209,6 +210,7 @@ class _Server:
         with self._receiving:
             self._job = job
             self._job_number += 1
+            job._reports.is_worker_stopping = self._is_worker_stopping
             self._apply_cancellation()
         return job
 
@@ -222,6 +224,14 @@ class _Server:
                         with self._receiving:
                             self._cancellations = {number: reason}
                             self._apply_cancellation()
+                    case ("stopping",):
+                        self._note_stop()
+
+    def _note_stop(self) -> None:
+        with self._receiving:
+            self._is_worker_stopping = True
+            if self._job is not None:
+                self._job._reports.is_worker_stopping = True
 
     def _apply_cancellation(self) -> None:
         if self._job is not None and self._job_number in self._cancellations:

@@ -33,6 +33,8 @@ class Connection:
 
     sequential_grace: float | None = None
     """Replaces the time for which a sequential handler waits for stored steps that it has left out."""
+    is_simulated = False
+    """Whether time passes only between runs, so that a run must not wait for a short pause or a message."""
 
     def __init__(self, client: Client | None, schema: str, outbox: str | None = None, discovery: bool = True) -> None:
         self._discovery = discovery

@@ -10,7 +10,7 @@ from ..errors import LeaseLostError
 def failure_of(job: Job[Any], raised: BaseException | None) -> BaseException | None:
     """Return why an attempt fails, given what its handler raised. It follows `rejection_for`.
 
-    There is no failure if the job is completed, snoozed, suspended, cancelled, or handed back because of its worker.
+    There is no failure if the job is completed, snoozed, suspended, cancelled, undone, or handed back by its worker.
     """
     reason = job.cancel_reason
     timed_out = isinstance(reason, HandlerTimeoutError)

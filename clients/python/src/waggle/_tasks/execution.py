@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._client import AsyncClient
+from .._steps.finish import Finish
 from .._steps.job import TaskJob
 from .._steps.rules import Rules, Suspended
 from .._steps.run import Steps
@@ -28,29 +29,29 @@ _INPUTS_RETRY_FOR = 2.0
 
 def run(task: Definition, job: Job[Any]) -> None:
     """Call a plain function, and set the job's result. Raises a verdict, which holds only text and numbers."""
-    with _attempt(task, job) as steps:
-        with _unless_decided(steps.rules), steps.checking_the_end():
-            _call(task, job, steps, task.app._handler_middleware)
-        steps.conclude()
+    with _attempt(task, job) as finish:
+        with _unless_decided(finish.rules), finish.checking_the_end():
+            _call(task, job, finish, task.app._handler_middleware)
+        finish.conclude()
 
 
 async def run_async(task: Definition, job: Job[Any]) -> None:
     """Do the same for an async function. A cancellation of its asyncio task is passed on."""
-    with _attempt(task, job) as steps:
-        with _unless_decided(steps.rules), steps.checking_the_end():
-            await _call_async(task, job, steps, task.app._handler_middleware)
-        await steps.conclude_async()
+    with _attempt(task, job) as finish:
+        with _unless_decided(finish.rules), finish.checking_the_end():
+            await _call_async(task, job, finish, task.app._handler_middleware)
+        await finish.conclude_async()
 
 
 def complete_handler(job: Job[Any], work: Work) -> Any:
     """Run the coroutine that a plain handler has returned, as that of an async handler."""
     assert isinstance(job, TaskJob)
     with contextlib.closing(work):  # It may not start.
-        return complete(job._running().run_handler(work))
+        return complete(job._running().finish.run_handler(work))
 
 
 @contextlib.contextmanager
-def _attempt(task: Definition, job: Job[Any]) -> Iterator[Steps]:
+def _attempt(task: Definition, job: Job[Any]) -> Iterator[Finish]:
     """Make the job the current one, and reduce what the block raises to a verdict."""
     assert isinstance(job, TaskJob)
     steps = Steps(task, job)
@@ -58,7 +59,7 @@ def _attempt(task: Definition, job: Job[Any]) -> Iterator[Steps]:
 
     token = current_attempt.set(Attempt(job))
     try:
-        yield steps
+        yield steps.finish
     except (Exception, SystemExit) as error:
         raise _verdict(task, job, steps.rules, error) from None
     finally:
@@ -79,10 +80,10 @@ def _unless_decided(rules: Rules) -> Iterator[None]:
             raise
 
 
-def _call(task: Definition, job: Job[Any], steps: Steps, middleware: list[HandlerMiddleware]) -> None:
+def _call(task: Definition, job: Job[Any], finish: Finish, middleware: list[HandlerMiddleware]) -> None:
     if middleware:
         with middleware[0](job):
-            _call(task, job, steps, middleware[1:])
+            _call(task, job, finish, middleware[1:])
         return
 
     rows = []
@@ -93,19 +94,19 @@ def _call(task: Definition, job: Job[Any], steps: Steps, middleware: list[Handle
         result = task.function(**_arguments(task, job, rows))
         if inspect.iscoroutine(result):  # A plain decorator hides an async function.
             result = complete_handler(job, result)
-        _set_result(task, job, steps.rules, result)
+        _set_result(task, job, finish.rules, result)
     except BaseException as error:
-        if not steps.rules.overrides(error):
+        if not finish.rules.overrides(error):
             raise
     finally:
-        steps.end_handler()
-    steps.after_handler()
+        finish.end_handler()
+    finish.after_handler()
 
 
-async def _call_async(task: Definition, job: Job[Any], steps: Steps, middleware: list[HandlerMiddleware]) -> None:
+async def _call_async(task: Definition, job: Job[Any], finish: Finish, middleware: list[HandlerMiddleware]) -> None:
     if middleware:
         with middleware[0](job):
-            await _call_async(task, job, steps, middleware[1:])
+            await _call_async(task, job, finish, middleware[1:])
         return
 
     rows = []
@@ -113,12 +114,12 @@ async def _call_async(task: Definition, job: Job[Any], steps: Steps, middleware:
         rows = await task.app._connection.call_async(lambda client: _read_inputs(client, job))
 
     try:
-        result = await steps.run_handler(task.function(**_arguments(task, job, rows)))
-        _set_result(task, job, steps.rules, result)
+        result = await finish.run_handler(task.function(**_arguments(task, job, rows)))
+        _set_result(task, job, finish.rules, result)
     except BaseException as error:
-        if not steps.rules.overrides(error):
+        if not finish.rules.overrides(error):
             raise
-    await steps.after_handler_async()
+    await finish.after_handler_async()
 
 
 def _verdict(task: Definition, job: Job[Any], rules: Rules, error: BaseException) -> Exception:
@@ -140,7 +141,8 @@ def _verdict(task: Definition, job: Job[Any], rules: Rules, error: BaseException
 
     if job.cancel_reason is None and not isinstance(error, JobCancelledError):
         details = (task.name, job.transaction_id, job.attempt)
-        logging.getLogger("waggle").warning("task %r: job %r failed in attempt %d", *details, exc_info=error)
+        subject = "an undo of job" if rules.is_undoing else "job"
+        logging.getLogger("waggle").warning(f"task %r: {subject} %r failed in attempt %d", *details, exc_info=error)
     return LoggedFailure(describe(error))
 
 

@@ -1,11 +1,12 @@
 """The handle of a task's job."""
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from typing import Any, cast
 
 from .._client import AsyncClient
 from .._duration import Duration
+from .._eager import eager
 from .._handle import api as job_api
 from .._handle.handles import JobHandle
 from .._handle.ref import JobRef
@@ -15,6 +16,7 @@ from .._json import dumps
 from . import api, codec
 from .connection import Connection
 from .outcomes import failure
+lazy from .._steps import sending
 
 _NO_HISTORY = "its outcome is not stored; read results sooner, or raise history_seconds of the group 'tasks'"
 
@@ -48,6 +50,18 @@ class TaskHandle[R](JobHandle):
     def cancel(self) -> CancelState:
         """Cancel the job. The grant `produce` is enough for a job that the same subject submitted."""
         return self._connection.call(self._cancel)
+
+    def send(self, topic: str, value: object = None, *, id: str | None = None) -> bool:
+        """Queue a message for this job's `receive`. Raises ConflictError if the job has ended, or its mailbox is full.
+
+        A value has the limits of a result. A further send with the same `id` has no effect, and returns False.
+        """
+        return self._connection.call(sending.message(self._ref, topic, value, id))
+
+    @eager
+    def send_async(self, topic: str, value: object = None, *, id: str | None = None) -> Coroutine[Any, Any, bool]:
+        """Do the same as `send` in asyncio."""
+        return self._connection.call_async(sending.message(self._ref, topic, value, id))
 
     async def result_async(self, timeout: Duration | None = None) -> R:
         """Do the same as `result` in asyncio."""
@@ -98,5 +112,6 @@ class TaskHandle[R](JobHandle):
         if status.state == "settled":
             raise failure("the job", status.state, _NO_HISTORY)
 
-        last_error = status.attempts[-1].error if status.attempts else status.last_error
-        raise failure("the job", status.state, status.reason or last_error or "")
+        # The last attempt of an undone job may be that of an undo, which has succeeded since.
+        last_error = status.last_error or (status.attempts[-1].error if status.attempts else "")
+        raise failure("the job", status.state, status.reason or last_error)

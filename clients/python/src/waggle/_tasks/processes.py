@@ -346,6 +346,7 @@ class _Child:
     def _follow(self, job: Job[Any], on_wait: WaitListener) -> Exception | None:
         loans: dict[int, Loan] = {}
         kill_at = None
+        knows_of_stop = False
         while kill_at is None or time.monotonic() < kill_at:
             match self._receive():
                 case ("progress", text):
@@ -369,6 +370,9 @@ class _Child:
                         self.kill()
                     return cast(Exception | None, verdict)
 
+            if job._reports.is_worker_stopping and not knows_of_stop:
+                knows_of_stop = True
+                self._answers.send(("stopping",))
             if kill_at is None and job.cancelled.is_set():
                 kill_at = time.monotonic() + _KILL_AFTER
                 self._answers.send(("cancel", self.jobs, job.cancel_reason))

@@ -41,6 +41,7 @@ from .options import (
 )
 from .routing import task_partition, value_number
 from .signature import Signature, check_function
+lazy from .._steps.sending import find
 lazy from .app import App
 
 
@@ -136,7 +137,22 @@ class Task[**P, R]:
 
     def handle(self, text: str) -> TaskHandle[R]:
         """Restore the handle of one of this task's jobs from its string, without a request."""
-        return TaskHandle(self._definition.app._connection, parse_ref(text), self._definition.signature.result_type)
+        return self._handle_of(parse_ref(text))
+
+    def find(self, unique: str) -> TaskHandle[R] | None:
+        """Return the handle of the unfinished job that was submitted with this `unique` value, or None."""
+        app = self._definition.app
+        ref = app._connection.call(find(app.name, self.name, unique, app._send_timeout))
+        return None if ref is None else self._handle_of(ref)
+
+    async def find_async(self, unique: str) -> TaskHandle[R] | None:
+        """Do the same as `find` in asyncio."""
+        app = self._definition.app
+        ref = await app._connection.call_async(find(app.name, self.name, unique, app._send_timeout))
+        return None if ref is None else self._handle_of(ref)
+
+    def _handle_of(self, ref: JobRef) -> TaskHandle[R]:
+        return TaskHandle(self._definition.app._connection, ref, self._definition.signature.result_type)
 
 
 class FlowJob[R]:

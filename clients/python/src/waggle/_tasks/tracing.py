@@ -108,6 +108,8 @@ def _consumer_span(connection: Connection, job: Job[Any]) -> Iterator[None]:
         raised = error
         raise
     finally:
+        if getattr(job, "undoing", False):  # The span must not pass for that of a completed job.
+            span.update_name(f"undo {job.headers[TASK_HEADER]}")
         failure = failure_of(job, raised)
         if failure is not None:
             _record_failure(span, failure)

@@ -43,9 +43,11 @@ class TaskHarness:
     """Within its `with` block, the apps send to memory, and their jobs run when the test asks for that.
 
     Waiting on a handle runs jobs until it has ended. Delays, back-offs, sleeps and the timeouts of waits pass on a
-    simulated clock, on which signals and the keys of `app.client.kv` also expire. To send a signal while a job waits,
-    first call `run` with a duration. A task's timeout, limit and schedule do not apply, and a job with a `transaction`
-    is sent without it. For an external task, call `stub`, or also pass an app of the same name that has its handler.
+    simulated clock, on which signals and the keys of `app.client.kv` also expire. To send a signal or message while a
+    job waits, first call `run` with a duration. A cancelled job is undone when jobs next run.
+
+    A task's timeout, limit and schedule do not apply, and a job with a `transaction` is sent without it. For an
+    external task, call `stub`, or also pass an app of the same name that has its handler.
     """
 
     def __init__(self, app: App, *others: App) -> None:
@@ -102,6 +104,7 @@ class TaskHarness:
 
 class _ModelConnection(Connection):
     sequential_grace = 0.02
+    is_simulated = True
 
     def __init__(self, apps: list[App]) -> None:
         self.apps = apps
@@ -249,7 +252,7 @@ class _Delivery:
         rejection = None if error is None else rejection_for(self._options, self.job, self._message, error)
         with self._connection.lock:
             self._stored.progress = loads(self.job._reports.take_progress())
-            if not self.job._settlement.settled:  # Otherwise it is suspended.
+            if not self.job._settlement.settled:  # Otherwise it is suspended or undone.
                 self._acknowledge(rejection)
         return isinstance(error, Exception)
 

@@ -14,6 +14,7 @@ from .._worker.job import Job, JobCancelledError
 from .._worker.outcome import Rejection
 from ..errors import NotFoundError
 from .model_kv import ModelKV
+from .model_undo import ModelUndo, Undoing
 from .sent import SentMessage, read_item
 
 # The defaults of an app's queues.
@@ -49,6 +50,9 @@ class ModelJob:
     position: int = 0
     # The IDs of the flows that are cancelled with it.
     children: list[str] = field(default_factory=list)
+    # The names of its finished steps that have an undo, in order.
+    undoable: list[str] = field(default_factory=list)
+    undoing: Undoing | None = None
 
     @property
     def ref(self) -> JobRef:
@@ -62,13 +66,20 @@ class ModelJob:
 
     @property
     def error(self) -> str:
-        """The error of its last attempt."""
+        """The error of its last attempt, or that with which its undos have ended it."""
+        if self.undoing is not None and self.ending is not None:
+            return self.undoing.outcome()[1]
         return self.attempts[-1][1] if self.attempts else ""
 
     @property
     def is_cancelling(self) -> bool:
         """Whether it was cancelled while its handler runs."""
         return self.running is not None and self.running.cancelled.is_set()
+
+    @property
+    def is_undoing(self) -> bool:
+        """Whether it ends when its steps are undone."""
+        return self.undoing is not None and self.ending is None
 
     @property
     def has_failed(self) -> bool:
@@ -131,6 +142,10 @@ class Model:
             raise NotFoundError("the flow does not exist; submit it inside this TaskHarness", code="flow_not_found")
         return self._flows[flow_id]
 
+    def has_flow(self, flow_id: str) -> bool:
+        """Report whether a flow has been submitted."""
+        return flow_id in self._flows
+
     def push(self, item: Row) -> ModelJob:
         """Add the item of a push."""
         job = ModelJob(item["transactionId"], read_item(item))
@@ -159,6 +174,11 @@ class Model:
         self._unique[value] = self.push(item)
         return self._unique[value], False
 
+    def find(self, request: Row) -> ModelJob | None:
+        """Return the unfinished job with a unique value."""
+        holder = self._unique.get((request["app"], request["task"], request["unique"]))
+        return holder if holder is not None and holder.ending is None else None
+
     def start_flow(self, request: Row) -> bool:
         """Start a flow, unless it exists. Report whether it is a duplicate."""
         if request["id"] in self._flows:
@@ -185,9 +205,11 @@ class Model:
         """Cancel a job with its children, and return the state of the cancellation."""
         if job.ending is not None:
             return "cancelled" if job.ending == "cancelled" else "settled"
+        if job.is_undoing:
+            return "cancelling"
 
         if job.running is None:
-            self._end(job, "cancelled")
+            self._give_up(job, "cancelled")
         else:
             job.running.cancel_reason = JobCancelledError("the job was cancelled")
             job.running.cancelled.set()
@@ -224,10 +246,15 @@ class Model:
         """Apply the ack of a running job."""
         is_cancelled = job.is_cancelling
         job.running = None
-        if rejection is None or is_cancelled:
-            ending = "completed" if rejection is None else "cancelled"
-            job.attempts.append((ending, ""))
-            self._end(job, ending)
+        if rejection is None and job.is_undoing:
+            rejection = Rejection("failed", error="the handler has returned without its undos", is_default_delay=True)
+        if rejection is None:
+            job.attempts.append(("completed", ""))
+            self._end(job, "completed")
+            return
+        if is_cancelled:
+            job.attempts.append(("cancelled", ""))
+            self._give_up(job, "cancelled")
             return
 
         error = rejection.error.encode()[:_MAX_ERROR_BYTES].decode(errors="ignore")
@@ -237,13 +264,26 @@ class Model:
 
         limit = _RETRY_LIMIT if rejection.retry_limit is None else rejection.retry_limit
         if rejection.status == "dlq" or (has_failed and job.failures > limit):
-            self._end(job, "dead_lettered")
+            self._give_up(job, "dead_lettered")
         elif rejection.is_default_delay:
             job.due = self.now + min(2 ** (job.failures - 1), _MAX_BACKOFF)
         elif has_failed:
             job.due = self.now + rejection.delay
         else:
             job.due = self.now + max(rejection.delay, _MIN_SNOOZE)
+
+    def end_undo(self, job: ModelJob, state: str) -> None:
+        """End the first pending undo as "completed" or "failed", and with the last one the job."""
+        assert job.undoing is not None
+        undo, *others = job.undoing.pending()
+        undo.state = state
+        undo.error = job.error if state == "failed" else ""
+        undo.ended_at = self.now
+        job.failures = 0
+
+        if not others:
+            job.running = None
+            self._end(job, job.undoing.outcome()[0])
 
     def suspend(self, job: ModelJob, kind: str, deadline: float) -> None:
         """End the delivery of a running job without an attempt. It leaves its key to others until it is due."""
@@ -277,6 +317,18 @@ class Model:
         job.due = job.arrival
         self.jobs[job.id] = job
         self.open[job.id] = job
+
+    def _give_up(self, job: ModelJob, ending: str) -> None:
+        """End a job that has not completed, unless it has steps to undo. For one that is undoing, the undo fails."""
+        job.due = self.now
+        if job.undoing is not None:
+            self.end_undo(job, "failed")
+        elif job.undoable:
+            undos = [ModelUndo(name) for name in reversed(job.undoable)]
+            job.undoing = Undoing(ending, "" if ending == "cancelled" else job.error, self.now, undos)
+            job.failures = 0
+        else:
+            self._end(job, ending)
 
     def _end(self, job: ModelJob, ending: str) -> None:
         job.ending = ending

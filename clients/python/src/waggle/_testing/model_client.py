@@ -1,6 +1,8 @@
 """A client whose requests go to a Model. Only the producer and the transport are replaced."""
 
+import asyncio
 import threading
+import time
 from typing import Any
 
 from .._client import AsyncClient, Client
@@ -13,6 +15,8 @@ from .._json import dumps, loads
 from .._loop import Loop
 from .._message import Item, SendResult
 from .._producer import Producer
+from .._reports import is_large
+from .._steps.routes import LONGEST_WATCH
 from .._tasks.api import Row
 from .._tasks.options import TASK_HEADER
 from .._token import TokenSource
@@ -21,6 +25,9 @@ from ..errors import InvalidRequestError, UnsupportedError
 from .model import Model, ModelFlow, ModelJob
 from .model_list import list_jobs
 from .model_steps import ModelSteps
+
+# The seconds between the checks of a poll of waits.
+_WATCH_INTERVAL = 0.005
 
 
 class ModelClient(Client):
@@ -36,14 +43,21 @@ def status_of(model: Model, job: ModelJob) -> JobStatus:
 
 
 def _job_status(model: Model, job: ModelJob) -> Row:
-    time = format_time(model.time_at(0))
+    start = format_time(model.time_at(0))
     attempts = [
-        {"attempt": number, "startedAt": time, "endedAt": time, "outcome": outcome, "error": error}
+        {"attempt": number, "startedAt": start, "endedAt": start, "outcome": outcome, "error": error}
         for number, (outcome, error) in enumerate(job.attempts, 1)
     ]
     state = model.state_of(job)
-    due_at = format_time(model.time_at(job.due)) if state == "suspended" else None
-    return {"state": state, "dueAt": due_at, "result": job.result, "progress": job.progress, "attempts": attempts}
+    return {
+        "state": state,
+        "dueAt": format_time(model.time_at(job.due)) if state == "suspended" else None,
+        "undoing": job.is_undoing,
+        "lastError": job.error if state == "dead_lettered" else None,
+        "result": job.result,
+        "progress": job.progress,
+        "attempts": attempts,
+    }
 
 
 class _AsyncClient(AsyncClient):
@@ -74,9 +88,44 @@ class _Transport(Transport):
 
     async def request(self, method: str, path: str, **options: Any) -> Response:
         fields = loads(options["body"]) if options.get("body") else options.get("query") or {}
-        with self._lock:
-            body = dumps(self._respond(method, path, fields))
+        if path.endswith("/tasks/waits"):
+            body = dumps(await self._watch(fields))
+        else:
+            with self._lock:
+                body = dumps(self._respond(method, path, fields))
         return Response(200, {}, body.encode(), "the test harness")
+
+    async def _watch(self, request: Row) -> Row:
+        """Let real time count while a handler is busy, so that a sleep can win against a slow step."""
+        began, clock = time.monotonic(), self._model.now
+        length = request["waitMs"] / 1000
+        while True:
+            with self._lock:
+                waits, deadline = self._steps.watch(request)
+                elapsed = time.monotonic() - began
+                if waits["over"]:
+                    return waits
+
+                if clock + elapsed >= deadline:
+                    self._model.now = max(self._model.now, deadline)
+                elif elapsed >= length:
+                    if length == LONGEST_WATCH:  # The next poll goes on from there.
+                        self._model.now = max(self._model.now, clock + length)
+                    return waits
+            await asyncio.sleep(_WATCH_INTERVAL)
+
+    def _job_of(self, handle: str) -> ModelJob:
+        ref = parse_ref(handle)
+        return self._model.job(ref.id or ref.transaction_id)
+
+    def _status(self, query: Row) -> Row:
+        job = self._model.job(query.get("id") or query["transactionId"])
+        status = _job_status(self._model, job)
+        if query.get("details"):
+            status["steps"] = self._steps.status_rows(job)
+        if not query.get("wait") and is_large(dumps(job.result)):
+            status |= {"result": None, "resultOmitted": True}
+        return status
 
     def _respond(self, method: str, path: str, fields: Any) -> Row:
         model = self._model
@@ -87,14 +136,24 @@ class _Transport(Transport):
                 job, duplicate = model.submit(fields)
                 return {"job": job.ref.encode(), "duplicate": duplicate}
             case ["tasks", "cancel"]:
-                ref = parse_ref(fields["job"])
-                return {"state": model.cancel(model.job(ref.id or ref.transaction_id))}
+                return {"state": model.cancel(self._job_of(fields["job"]))}
+            case ["tasks", "send"]:
+                return {"duplicate": self._steps.send(self._job_of(fields["job"]), fields)}
+            case ["tasks", "find"]:
+                found = model.find(fields)
+                return {"job": None if found is None else found.ref.encode()}
             case ["tasks", "jobs"]:
                 return list_jobs(model, fields)
             case ["tasks", "steps"] if method == "GET":
-                return {"steps": self._steps.rows(fields["idempotencyKey"])}
+                return self._steps.read(fields["idempotencyKey"])
             case ["tasks", "steps"]:
                 return self._steps.store(fields)
+            case ["tasks", "undo"] if method == "GET":
+                return self._steps.read_undos(fields["idempotencyKey"])
+            case ["tasks", "undo"]:
+                return {"pending": self._steps.undo(fields)}
+            case ["tasks", "signal", "forget"]:
+                return {"forgotten": self._steps.forget_signal(fields)}
             case ["tasks", "suspend"]:
                 return {"suspended": self._steps.suspend(fields)}
             case ["tasks", "signal"]:
@@ -104,9 +163,7 @@ class _Transport(Transport):
             case ["resources", "kv", "list"]:
                 return model.kv.page(fields)
             case [*_, "messages", "status"]:
-                job = model.job(fields.get("id") or fields["transactionId"])
-                steps = self._steps.status_rows(job.id) if fields.get("details") else []
-                return _job_status(model, job) | {"steps": steps}
+                return self._status(fields)
             case ["flows"]:
                 return {"id": fields["id"], "duplicate": model.start_flow(fields)}
             case ["flows", flow_id]:

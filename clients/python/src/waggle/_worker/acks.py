@@ -6,11 +6,12 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from .._reports import is_large
 from .api import Ack, AckFailure
 from .compact import Message
 from .lease import Lease, Run
 from .options import Options, retry_delay
-from .outcome import Rejection
+from .outcome import Rejection, error_text
 
 MAX_ACKS_PER_REQUEST = 2000
 # Bounds the variable parts of one request, in characters.
@@ -27,6 +28,8 @@ class PendingAck:
     covers: int
     # The run's count when the ack was queued. A later transaction makes the ack needless.
     transactions: int
+    # Whether its result needs a request of its own.
+    is_large: bool
 
 
 class Acks:
@@ -90,6 +93,9 @@ class Acks:
         taken: list[PendingAck] = []
         text = 0
         while self.pending and len(taken) < MAX_ACKS_PER_REQUEST and text < _MAX_TEXT_PER_REQUEST:
+            if taken and (taken[0].is_large or self.pending[0].is_large):
+                break
+
             pending = self.pending.popleft()
             text += len(pending.ack["transactionId"]) + len(pending.ack.get("error", ""))
             text += len(pending.ack.get("result", ""))
@@ -107,6 +113,9 @@ class Acks:
         for pending, failure in zip(sent, failures, strict=True):
             if failure is not None and pending.transactions == pending.run.transactions:
                 cause = failure.text or cause
+                if failure.is_invalid and pending.is_large:
+                    again.append(_without_result(pending, failure.text))
+                    continue
                 if failure.temporary and self.may_retry and pending.run.lease.is_held():
                     again.append(pending)
                     continue
@@ -133,7 +142,18 @@ class Acks:
     def _add(self, run: Run, ack: Ack, covers: int) -> None:
         if not self.pending:
             self.waiting_since = time.monotonic()
-        self.pending.append(PendingAck(ack, run, covers, run.transactions))
+        self.pending.append(PendingAck(ack, run, covers, run.transactions, is_large(ack.get("result", ""))))
+
+
+def _without_result(refused: PendingAck, reason: str) -> PendingAck:
+    """Dead-letter a job whose result the broker refuses, because a retry would return the same."""
+    ack = refused.ack.copy()
+    del ack["result"]
+    ack["status"] = "dlq"
+    ack.setdefault("error", error_text(f"the handler's result cannot be stored: {reason}"))
+
+    refused.run.refused = True  # A negative ack returns the run's later messages.
+    return PendingAck(ack, refused.run, refused.covers, refused.transactions, is_large=False)
 
 
 def _completion(run: Run, message: Message, result: str | None) -> Ack:

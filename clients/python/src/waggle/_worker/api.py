@@ -70,6 +70,8 @@ class AckFailure:
 
     text: str
     temporary: bool = False
+    # Whether the broker has refused the content of the request.
+    is_invalid: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +104,8 @@ class Exchange:
         """Return the outcome of a request that failed as a whole."""
         # Either part may be why a combined request failed. Both are then repeated, each on its own.
         hopeless = pop is None and (is_permanent(error) or isinstance(error, TooLargeError))
-        failure = AckFailure(describe(error), temporary=not hopeless)
+        is_invalid = isinstance(error, InvalidRequestError | TooLargeError | UnsupportedError)
+        failure = AckFailure(describe(error), temporary=not hopeless, is_invalid=is_invalid)
         return Exchange([failure] * acks, pop_error=None if acks else error)
 
 

@@ -80,7 +80,7 @@ class Engine:
         if self.slots.stopping:
             return
 
-        self.slots.stopping = True
+        self.slots.stop()
         if self._popping is not None:
             self._popping.progress.stop.set()
         self._stop_timer = self._loop.call_later(self.options.stop_timeout, self.abort)
@@ -131,8 +131,8 @@ class Engine:
         acks_at = self._acks_due_at(with_pop=pop is not None)
         acks = self._acks.take() if acks_at is not None and now >= acks_at else []
 
-        # The results of acks would arrive only at the end of a long poll.
-        if acks and pop is not None and pop.wait:
+        # The results of acks would arrive only at the end of a long poll. A large result may be refused.
+        if acks and pop is not None and (pop.wait or acks[0].is_large):
             self._send(acks, None)
             acks = []
         if acks or pop is not None:

@@ -82,7 +82,7 @@ class Job[T = Any]:
     def set_result(self, value: object) -> None:
         """Set the JSON value that is stored when the job is completed, or given up with DeadLetter.
 
-        It is encoded at once, and raises TooLargeError above 64 KiB. The group needs `history_seconds`.
+        It is encoded at once, and raises TooLargeError above 4 MiB. The group needs `history_seconds`.
         """
         self._reports.set_result(value)
 

@@ -119,6 +119,12 @@ class Slots:
             self.held_bytes -= run.charge
             self._shared.pace = Pace()  # the estimate was wrong
 
+    def stop(self) -> None:
+        """Start no more jobs, and tell the running ones."""
+        self.stopping = True
+        for call in self._calls:
+            call.job._reports.is_worker_stopping = True
+
     def cancel_lease(self, lease: Lease) -> None:
         """Cancel the handlers of a lost lease."""
         for call in self._calls:

@@ -17,7 +17,7 @@ from .._client import AsyncClient
 from .._handle import api as job_api
 from .._handle.ref import JobRef
 from .._handle.status import JobStatus
-from .._steps.rules import rules_of
+from .._steps.rules import Suspended, rules_of
 from .._tasks import codec
 from .._tasks.connection import Connection
 from .._tasks.ending import failure_of, is_abandoned
@@ -88,10 +88,11 @@ class Attempt:
             return None
 
     def _raise_if_decided(self) -> None:
-        """Keep a task that has caught Suspended from being reported as finished."""
+        """Keep a task that has caught Suspended, or is being undone, from being reported as finished."""
         rules = rules_of(self._job)
-        if rules is not None:
+        if rules is not None and rules.is_decided:
             rules.raise_if_decided()
+            raise Suspended
 
     def _store(self, returned: object) -> Any:
         """Return the value as Django reports it. Raises DeadLetter, because a retry would return the same."""

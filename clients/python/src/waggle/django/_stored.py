@@ -88,12 +88,12 @@ async def read_job(client: AsyncClient, app: str, result_id: ResultId, partition
     queue = f"{app}.{result_id.priority}"
     ref = JobRef(queue, GROUP, partition=partition, transaction_id=result_id.transaction_id)
     try:
-        status = await job_api.status(client._transport, ref)
+        status = await job_api.status(client._transport, ref, with_result=True)
         if status.offset is None:
             timer = await client.timers(queue).get(_timer_key(partition, result_id.transaction_id))
             if timer is not None:
                 return StoredJob(status, timer.headers.get(TASK_HEADER, ""), timer.data)
-            status = await job_api.status(client._transport, ref)  # The timer may just have fired.
+            status = await job_api.status(client._transport, ref, with_result=True)  # The timer may just have fired.
     except NotFoundError:
         return None
 

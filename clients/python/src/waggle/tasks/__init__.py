@@ -21,7 +21,7 @@ from .._tasks.options import SubmitOptions, TaskOptions
 from .._tasks.outcomes import JobFailedError, Outcome, Outcomes
 from .._tasks.task import FlowJob, Task
 lazy from .._steps.failures import StepFailed
-lazy from .._steps.job import TaskJob
+lazy from .._steps.job import JobMessage, TaskJob
 lazy from .._steps.rules import SignalTimeout, Suspended
 lazy from .._tasks.flow import Flow
 lazy from .._tasks.flow_handle import FlowHandle, FlowStatus, StageStatus
@@ -36,6 +36,7 @@ __all__ = [
     "FlowStatus",
     "JobFailedError",
     "JobFilter",
+    "JobMessage",
     "Limit",
     "ListedJob",
     "Outcome",

@@ -8,6 +8,7 @@ from django.db import connection
 from django.dispatch import receiver
 from django.tasks import signals, task
 
+from waggle import DeadLetter
 from waggle.tasks import current_job
 
 events = []
@@ -63,7 +64,7 @@ def echo(*args, **kwargs):
 
 @task
 def unstorable(kind):
-    return {"large": "x" * 100_000, "object": object(), "nan": float("nan")}[kind]
+    return {"large": "x" * (4 << 20), "object": object(), "nan": float("nan")}[kind]
 
 
 @task(takes_context=True)
@@ -123,3 +124,14 @@ def waiter(signal):
 @task
 async def async_waiter(signal):
     return await current_job().wait_for_async(signal)
+
+
+@task
+def undone():
+    """Its undo run returns, because the step is gone."""
+    job = current_job()
+    job.step("open", list)
+    if job.undoing:
+        return "caught"
+    job.step("charge", list, undo=print)
+    raise DeadLetter
