@@ -172,7 +172,8 @@ func TestAnUndoingJobKeepsItsUniqueValue(t *testing.T) {
 	isDuplicate := func(id string) bool {
 		item := itemOf("1")
 		item.TransactionID, item.HasTransactionID = id, true
-		submitted, err := f.tasks.Submit(t.Context(), task.Caller{Tenant: f.tenant}, task.Unique{Value: "v", Message: item})
+		unique := task.Unique{Value: "v", Message: item}
+		submitted, err := f.tasks.Submit(t.Context(), task.Caller{Tenant: f.tenant}, unique)
 		require.NoError(t, err)
 		return submitted.Duplicate
 	}

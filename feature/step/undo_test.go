@@ -118,7 +118,8 @@ func TestAFailedJobIsUndoneBeforeItEnds(t *testing.T) {
 	f.undo(j, "charge", 1)
 	f.undo(j, "charge", 1)
 	require.Equal(t, []string{"reserve"}, f.undoing(j).Undos)
-	require.Equal(t, []string{"undo charge completed", "undo reserve waiting"}, timeline(f.status(j, jobinfo.Leased))[3:])
+	undos := timeline(f.status(j, jobinfo.Leased))[3:]
+	require.Equal(t, []string{"undo charge completed", "undo reserve waiting"}, undos)
 
 	f.undo(j, "reserve", 0)
 	status := f.status(j, jobinfo.DeadLettered)
@@ -128,7 +129,8 @@ func TestAFailedJobIsUndoneBeforeItEnds(t *testing.T) {
 	require.Len(t, status.Attempts, 2)
 	require.Equal(t, jobinfo.AttemptFailed, status.Attempts[1].Outcome)
 	require.Equal(t, "declined", status.Attempts[1].Error)
-	require.Equal(t, []string{"step log completed", "undo charge completed", "undo reserve completed"}, timeline(status))
+	require.Equal(t,
+		[]string{"step log completed", "undo charge completed", "undo reserve completed"}, timeline(status))
 	require.Equal(t, 1, f.count("dead_letter where retry_count = 1"))
 	require.Zero(t, f.count("replay"))
 	f.popNothing()

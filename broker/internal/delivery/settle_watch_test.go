@@ -17,17 +17,19 @@ func TestAWatchHearsOnlyOfItsOwnJobsEnd(t *testing.T) {
 	stop := engine.WatchSettling(-1, place, watching)
 	engine.WatchSettling(-1, place, stopped)()
 
-	engine.watches.notify(-2, []entry{{Place: place, Happening: completed}})
-	engine.watches.notify(-1, []entry{
+	engine.notifyWatches(-2, []entry{{Place: place, Happening: completed}})
+	engine.notifyWatches(-1, []entry{
 		{Place: store.Place{Partition: 1, Offset: 3}, Happening: completed},
 		{Place: place, Happening: store.Happening{Attempt: 1}},
 	})
 	require.Empty(t, watching)
 
-	engine.watches.notify(-1, []entry{{Place: place, Happening: completed}})
+	engine.notifyWatches(-1, []entry{{Place: place, Happening: completed}})
 	require.Len(t, watching, 1)
 	require.Empty(t, stopped)
 
+	<-watching
 	stop()
-	require.Empty(t, engine.watches.byJob)
+	engine.notifyWatches(-1, []entry{{Place: place, Happening: completed}})
+	require.Empty(t, watching)
 }
