@@ -3,6 +3,8 @@ package flow
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
@@ -12,7 +14,6 @@ import (
 	"waggle/feature/job"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/grant"
-	"waggle/internal/domain/taskinfo"
 	"waggle/pg"
 )
 
@@ -36,11 +37,6 @@ func (s *Service) Cancel(ctx context.Context, tenant uuid.UUID, subject, id stri
 	ctx, work := audit.Begin(ctx, audit.Change{Tenant: tenant, Action: "flow.cancel", Target: id})
 	defer func() { work.End(ctx, err) }()
 
-	return s.stop(ctx, flow)
-}
-
-// stop is Cancel without a check of the caller.
-func (s *Service) stop(ctx context.Context, flow *store.Flow) (client.FlowState, error) {
 	cancelled, err := store.Cancel(ctx, s.env.DB, flow.Ref)
 	if err != nil {
 		return "", err
@@ -48,28 +44,53 @@ func (s *Service) stop(ctx context.Context, flow *store.Flow) (client.FlowState,
 	if !cancelled {
 		return client.FlowCompleted, nil
 	}
-	return client.FlowCancelled, s.cancelJobs(ctx, flow)
+	_, err = s.cancelJobs(ctx, []*store.Flow{flow})
+	return client.FlowCancelled, err
 }
 
-func (s *Service) cancelJobs(ctx context.Context, flow *store.Flow) error {
-	const all = taskinfo.MaxFlowJobs
-	selection := store.Selection{Flow: flow.Ref, End: all, Limit: all, States: store.RunningStates}
-	running, err := store.ListJobs(ctx, s.env.DB, selection)
+// cancelJobs cancels the running jobs of the flows side by side. It returns the flows that have none left to cancel,
+// also with an error.
+func (s *Service) cancelJobs(ctx context.Context, flows []*store.Flow) (done []*store.Flow, _ error) {
+	running, err := store.RunningJobs(ctx, s.env.DB, flows)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
+	// A group's first cancellation changes its settings, and so would every other that shared its round.
+	var firsts, others []store.RunningJob
+	hasFirst := map[int64]bool{}
+	for _, row := range running {
+		if hasFirst[row.Group] {
+			others = append(others, row)
+		} else {
+			firsts = append(firsts, row)
+		}
+		hasFirst[row.Group] = true
+	}
+
+	failed := map[uuid.UUID]bool{}
+	err = s.cancelEach(ctx, firsts, failed)
+	err = errors.Join(err, s.cancelEach(ctx, others, failed))
+	done = slices.DeleteFunc(slices.Clone(flows), func(flow *store.Flow) bool { return failed[flow.Ref] })
+	return done, err
+}
+
+// cancelEach adds the flows of the jobs that it cannot cancel to failed.
+func (s *Service) cancelEach(ctx context.Context, jobs []store.RunningJob, failed map[uuid.UUID]bool) error {
+	var mu sync.Mutex // guards failed
 	var cancels errgroup.Group
 	cancels.SetLimit(cancelsAtOnce)
-	for _, row := range running {
-		if row.QueueID == 0 {
-			continue
-		}
+	for _, row := range jobs {
 		cancels.Go(func() error {
-			if _, err := s.env.Broker.CancelJob(ctx, row.Place()); !errors.Is(err, pg.ErrNoGroup) {
-				return err
+			_, err := s.env.Broker.CancelJob(ctx, row.Place)
+			if err == nil || errors.Is(err, pg.ErrNoGroup) {
+				return nil
 			}
-			return nil
+
+			mu.Lock()
+			defer mu.Unlock()
+			failed[row.Flow] = true
+			return err
 		})
 	}
 	return cancels.Wait()

@@ -141,7 +141,7 @@ func (s *Service) page(ctx context.Context, flow *store.Flow, query client.FlowJ
 }
 
 func (s *Service) jobAt(ctx context.Context, flow *store.Flow, position int) (*store.Listed, error) {
-	if _, end := flow.Positions(len(flow.StageSizes) - 1); position < 0 || position >= end {
+	if position < 0 || position >= flow.Jobs() {
 		return nil, job.Invalid("position must be that in the job's header waggle-flow")
 	}
 

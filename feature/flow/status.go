@@ -52,10 +52,9 @@ func (s *Service) status(
 }
 
 func summaryOf(flow *store.Flow) client.Flow {
-	_, jobs := flow.Positions(len(flow.StageSizes) - 1)
 	summary := client.Flow{
 		ID: flow.ID, Name: flow.Name, State: flow.State(), OnFailure: "stop", Queues: flow.Queues, Stage: flow.Stage,
-		StageCount: len(flow.StageSizes), Jobs: jobs, CreatedAt: flow.CreatedAt.UTC(), Blocked: flow.Blocked,
+		StageCount: len(flow.StageSizes), Jobs: flow.Jobs(), CreatedAt: flow.CreatedAt.UTC(), Blocked: flow.Blocked,
 	}
 	if flow.Continues {
 		summary.OnFailure = "continue"

@@ -36,7 +36,9 @@ func InsertCancelled(tx *pg.BundleTx, child Child) {
 	tx.Queue(sql("insert_cancelled"), uuid.Must(uuid.NewV7()), child.Tenant, child.ID)
 }
 
-// ForgetChild records that the child and its jobs have been cancelled.
-func ForgetChild(tx *pg.BundleTx, child Child) {
-	tx.Queue(sql("forget_child"), child.Tenant, child.ID)
+// ForgetChildren records that the flows and their jobs have been cancelled.
+func ForgetChildren(tx *pg.BundleTx, flows []*Flow) {
+	tx.Queue(sql("forget_children"),
+		column(flows, func(f *Flow) [16]byte { return f.Tenant }),
+		column(flows, func(f *Flow) string { return f.ID }))
 }

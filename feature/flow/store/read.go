@@ -97,6 +97,22 @@ func ListJobs(ctx context.Context, db *pg.DB, s Selection) ([]*Listed, error) {
 		s.Flow, s.First, s.End, s.States, s.Limit, s.MaxBytes, s.OmitsLarge, jobinfo.LargeBodyBytes)
 }
 
+// RunningJob is where a job of a flow runs.
+type RunningJob struct {
+	// Flow is the flow's Ref.
+	Flow uuid.UUID
+	jobinfo.Place
+}
+
+// RunningJobs returns those of the flows, except the jobs whose partitions are gone.
+func RunningJobs(ctx context.Context, db *pg.DB, flows []*Flow) ([]RunningJob, error) {
+	scan := func(row pgx.CollectableRow) (j RunningJob, err error) {
+		err = row.Scan(&j.Flow, &j.Queue, &j.Group, &j.Partition, &j.GroupName, &j.Offset)
+		return j, err
+	}
+	return pg.ReadIndexed(ctx, db, scan, sql("running_jobs"), refsOf(flows))
+}
+
 // NextJobs returns the jobs of the flows' next stages, in order.
 func NextJobs(ctx context.Context, db *pg.DB, flows []*Flow) ([]*Job, error) {
 	firsts, ends := make([]int, len(flows)), make([]int, len(flows))

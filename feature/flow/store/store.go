@@ -82,6 +82,12 @@ func (f *Flow) Positions(stage int) (first, end int) {
 	return first, first + f.StageSizes[stage]
 }
 
+// Jobs counts those of all stages.
+func (f *Flow) Jobs() int {
+	_, end := f.Positions(len(f.StageSizes) - 1)
+	return end
+}
+
 // StageAfter returns the next stage that has jobs, or else the last.
 func (f *Flow) StageAfter(stage int) int {
 	last := len(f.StageSizes) - 1

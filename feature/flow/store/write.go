@@ -109,12 +109,18 @@ func Cancel(ctx context.Context, db *pg.DB, flow uuid.UUID) (cancelled bool, err
 			return err
 		}
 
-		tag, err := tx.Exec(ctx, sql("cancel"), flow)
+		tag, err := tx.Exec(ctx, sql("cancel"), [][16]byte{flow})
 		audit.Count(tx, "flows", tag.RowsAffected())
 		cancelled = before[0] || tag.RowsAffected() > 0
 		return err
 	})
 	return cancelled, err
+}
+
+// CancelAll is Cancel for several flows, without a result.
+func CancelAll(tx *pg.BundleTx, flows []*Flow) {
+	tx.Queue(sql("lock"), refsOf(flows))
+	tx.Queue(sql("cancel"), refsOf(flows))
 }
 
 // Expire deletes a batch of flows that ended a week ago, with their jobs.
