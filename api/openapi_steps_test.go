@@ -45,7 +45,7 @@ func TestStepsAndSignalsAreAsDescribed(t *testing.T) {
 	post("tasks/steps", leased(`"name":"paid","kind":"signal","timeoutMs":3600000`), `200 …"waiting"…"dueAt"`)
 	read := `{"queue":"shop.low","idempotencyKey":"other"}`
 	steps := leased(`"name":"charge","kind":"step"`) + "," + leased(`"name":"charge","kind":"run"`)
-	post("tasks/steps/batch", `{"reads":[`+read+`],"steps":[`+steps+`]}`, `200 {"reads":[[]]…"value":7…,null]}`)
+	post("tasks/steps/batch", `{"reads":[`+read+`],"steps":[`+steps+`]}`, `200 {"reads":[[]]…"value":7…,null],"workflows":true}`)
 	post("tasks/suspend", leased(`"name":"paid"`), `200 {"suspended":true}`)
 	post("tasks/suspend", leased(`"name":"paid"`), `409 …lease_lost`)
 
