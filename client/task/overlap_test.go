@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -217,32 +218,30 @@ func TestAReceiveThatLosesARaceTakesNoMessage(t *testing.T) {
 	}
 }
 
+// The worker's looks fail, so it does not learn of the signal while the step runs.
 func TestAWaitThatEndsUnseenComesAfterTheStepThatTheHandlerHasSeen(t *testing.T) {
 	t.Parallel()
-	stepsInBoth(t, func(t *testing.T, w stepWorld) {
-		var job *task.Handle[int]
-		seen := make(chan string, 4)
-		job = submit(t, define(w.app, "both", func(ctx context.Context) (int, error) {
-			ended := make(chan string, 2)
-			go func() { ended <- fmt.Sprint("signal ", errorOf(waitForGo(ctx))) }()
-			go func() {
-				ended <- fmt.Sprint("step ", errorOf(task.Step(ctx, "step", func(context.Context) (bool, error) {
-					testkit.Eventually(t, "the wait has begun", func() bool { return len(describeSteps(t, w.app, job)) > 0 })
-					return w.app.Signal(ctx, "go", nil)
-				})))
-			}()
-			seen <- <-ended + <-ended
-			return 1, nap(ctx)
-		}))
-		w.start()
+	app := appBehind(refusing(watchWaits, 1000, http.StatusBadRequest, "invalid_request"))
+	var job *task.Handle[int]
+	signal := func(ctx context.Context) (bool, error) {
+		testkit.Eventually(t, "the wait has begun", func() bool { return len(describeSteps(t, app, job)) > 0 })
+		return app.Signal(ctx, "go", nil)
+	}
+	job = submit(t, define(app, "race", func(ctx context.Context) (int, error) {
+		return task.Race(ctx,
+			func(ctx context.Context) error { return errorOf(waitForGo(ctx)) },
+			func(ctx context.Context) error { return errorOf(task.Step(ctx, "step", signal)) },
+		)
+	}))
+	work(t, app)
 
-		resultOf(t, job)
-		close(seen)
-		first := <-seen
-		for later := range seen {
-			require.Equal(t, first, later)
-		}
-	})
+	require.Equal(t, 1, resultOf(t, job))
+	require.Equal(t, []string{"step=completed", "go=completed"}, describeSteps(t, app, job))
+}
+
+func slowAfterwards(ctx context.Context, _ *task.Delivery, next func(context.Context) error) error {
+	defer time.Sleep(time.Minute)
+	return next(ctx)
 }
 
 func TestAHandlerThatReturnsWithAPendingWaitCompletes(t *testing.T) {
@@ -250,7 +249,7 @@ func TestAHandlerThatReturnsWithAPendingWaitCompletes(t *testing.T) {
 	for name, pause := range map[string]time.Duration{"at once": 0, "after other work": time.Second} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				app := newApp("shop", nil)
+				app := task.NewApp("shop", task.Config{HandlerMiddleware: []task.HandlerMiddleware{slowAfterwards}})
 				tasks := waggletest.NewTasks(t, app)
 				submit(t, define(app, "main", func(ctx context.Context) (int, error) {
 					go func() { _, _ = waitForGo(ctx) }()

@@ -67,10 +67,10 @@ func Step[R any](
 	if err == nil && !found {
 		stored, err = runStep(use, run, o)
 	}
-	if err != nil {
-		return result, err
+	if unwinding := use.collectUndos(o.undo); unwinding != nil {
+		return result, unwinding
 	}
-	if err := use.collectUndo(o.undo, stored.Value); err != nil {
+	if err != nil {
 		return result, err
 	}
 
@@ -106,16 +106,21 @@ func runStep[R any](use *stepUse, run func(context.Context) (R, error), o stepOp
 	if err != nil {
 		return client.JobStep{}, err
 	}
-	if err := use.keepResult(); err != nil {
-		return client.JobStep{}, err
+	abandoned := use.keepResult()
+	if abandoned != nil && o.undo == nil {
+		return client.JobStep{}, abandoned
 	}
 
 	value, err := encodeValue(computed, taskjson.SameType, use.history.maxValueBytes())
 	if err != nil { // a retry would repeat the step's effect, and fail in the same way
 		return client.JobStep{}, use.run.interrupt(worker.DeadLetter(fmt.Errorf("store step %q: %w", use.name, err)))
 	}
-	took := time.Since(use.began)
-	return use.storeResult(client.StepRequest{Value: value, DurationMs: took.Milliseconds(), Undo: o.undo != nil})
+	request := client.StepRequest{Value: value, DurationMs: time.Since(use.began).Milliseconds(), Undo: o.undo != nil}
+	if abandoned != nil {
+		use.storeLate(request)
+		return client.JobStep{}, abandoned
+	}
+	return use.storeResult(request)
 }
 
 // callStep makes a panic a pending error, because the handler may recover and go on.

@@ -84,7 +84,7 @@ func newHistory(list client.StepList, grace time.Duration) *history {
 	}
 
 	for _, e := range outcomes {
-		e.turn = h.order.Expect(e.JobStep, h.wasAbandoned(e))
+		e.turn = h.order.Expect(e.JobStep, h.wasAbandoned(e) || strings.HasSuffix(e.Name, lateSuffix))
 	}
 	return h
 }

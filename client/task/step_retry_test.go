@@ -60,6 +60,8 @@ func TestALongPauseSuspendsTheJobAndKeepsTheCount(t *testing.T) {
 
 		require.Equal(t, 7, resultOf(t, job))
 		require.Equal(t, []int32{3, 2}, []int32{calls.Load(), runs.Load()})
+		require.Equal(t, []string{"card#retry=completed", "card=failed", "invoice=completed"},
+			describeSteps(t, w.app, job))
 	})
 }
 

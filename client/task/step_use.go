@@ -145,7 +145,7 @@ func (u *stepUse) noteAsked() {
 
 	u.run.mu.Lock()
 	defer u.run.mu.Unlock()
-	for _, name := range []string{u.storedName(), u.errorKey(), u.retryName()} {
+	for _, name := range []string{u.storedName(), u.errorKey(), u.retryName(), u.lateName()} {
 		if e := u.history.entries[name]; e != nil {
 			e.isAsked = true
 		}

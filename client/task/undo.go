@@ -15,7 +15,11 @@ import (
 	"waggle/internal/domain/stepinfo"
 )
 
-const codeUndoing = "job_undoing"
+const (
+	codeUndoing = "job_undoing"
+	// lateSuffix ends the name of a result that came after its step was abandoned. It is stored only for its undo.
+	lateSuffix = "#late"
+)
 
 // ErrUndoing matches the error of steps and waits in a run that only collects the functions of [Undo]. The handler
 // should return it, but whatever it returns is ignored. Middleware gets the error from next once the last undo is done
@@ -35,7 +39,8 @@ type undoFunc func(context.Context, json.RawMessage) error
 //
 // To find these functions, the handler runs again as far as the last such step; see [ErrUndoing]. Each undo is stored
 // when it is done, and retried like the task. One that fails for good is named in a dead letter, and the others still
-// run. An undo must not use steps or waits. A step that has failed or been abandoned is not undone.
+// run. An undo must not use steps or waits. A step that has failed is not undone, but one that succeeds after it was
+// abandoned is.
 func Undo[R any](undo func(ctx context.Context, result R) error) StepOption[R] {
 	call := func(ctx context.Context, stored json.RawMessage) error {
 		result, err := decodeWhole[R](stored)
@@ -87,17 +92,31 @@ func (r *stepRun) undoing() *undoing {
 	return r.history.undoing
 }
 
-// collectUndo keeps the undo of a stored step if that is to be undone. With the last one it interrupts the run, before
-// the handler can come to what has made the job fail.
-func (u *stepUse) collectUndo(undo undoFunc, result json.RawMessage) error {
-	state := u.history.undoing
-	if state == nil || undo == nil || !slices.Contains(state.names, u.key) {
+func (u *stepUse) lateName() string { return withSuffix(u.key, lateSuffix) }
+
+// storeLate stores the result of a step that the handler has gone on without.
+func (u *stepUse) storeLate(request client.StepRequest) {
+	defer u.history.lockStoring()()
+
+	request.Kind = u.kind
+	_, _ = u.run.store(u.lateName(), request) // a failure interrupts the run
+}
+
+// collectUndos keeps the undo of a stored step if that is to be undone. With the job's last one it interrupts the run,
+// before the handler can come to what has made the job fail.
+func (u *stepUse) collectUndos(undo undoFunc) error {
+	if undo == nil || u.history == nil || u.history.undoing == nil {
 		return nil
 	}
-
 	u.run.mu.Lock()
 	defer u.run.mu.Unlock()
-	state.collected[u.key] = func(ctx context.Context) error { return undo(ctx, result) }
+
+	state := u.history.undoing
+	for _, name := range []string{u.key, u.lateName()} {
+		if stored := u.history.entries[name]; stored != nil && slices.Contains(state.names, name) {
+			state.collected[name] = func(ctx context.Context) error { return undo(ctx, stored.Value) }
+		}
+	}
 	if len(state.collected) < len(state.names) {
 		return nil
 	}

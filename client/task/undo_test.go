@@ -200,6 +200,37 @@ func TestAGoroutineComesToItsUndoWhileAnotherCanGoNoFurther(t *testing.T) {
 	})
 }
 
+func TestAStepThatSucceedsAfterItWasAbandonedIsUndone(t *testing.T) {
+	t.Parallel()
+	stepsInBoth(t, func(t *testing.T, w stepWorld) {
+		var undone journal
+		job := submit(t, define(w.app, "order", func(ctx context.Context) (int, error) {
+			brief, cancel := context.WithCancel(ctx)
+			defer cancel()
+			fellBack := make(chan struct{})
+			var running sync.WaitGroup
+			running.Go(func() {
+				defer cancel()
+				_, _ = task.Step(brief, "card", func(context.Context) (int, error) {
+					cancel()
+					<-fellBack
+					return 7, nil
+				}, task.Undo(undone.undo("card")))
+			})
+
+			<-brief.Done()
+			_ = undone.step(ctx, "invoice", 1)
+			close(fellBack)
+			running.Wait()
+			return 0, errDeclined
+		}, task.Retries(0)))
+		w.start()
+
+		require.Contains(t, failureOf(t, job).Cause, "declined")
+		require.Equal(t, []string{"card=7", "invoice=1"}, undone.read())
+	})
+}
+
 // This test is not parallel, because it sets the global tracer provider.
 func TestNeitherMiddlewareNorSpansTakeAnUndoForACompletion(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
