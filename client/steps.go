@@ -47,7 +47,7 @@ type StepRef struct {
 	// IdempotencyKey is the job's first message ID.
 	IdempotencyKey string `json:"idempotencyKey"`
 	// Name has 1 to 256 bytes, without control characters.
-	Name string `json:"name,omitempty"`
+	Name string `json:"name"`
 }
 
 // StepRequest stores the result or the error of a step, or begins a wait.
@@ -164,8 +164,9 @@ func (c *Client) SuspendJob(
 ) (suspended bool, _ error) {
 	request := struct {
 		StepRef
+		Name  string   `json:"name,omitempty"` // hides that of StepRef, which is always sent
 		Names []string `json:"names,omitempty"`
-	}{StepRef: wait}
+	}{StepRef: wait, Name: wait.Name}
 	if len(others) > 0 {
 		request.Names = append([]string{wait.Name}, others...)
 		request.Name = ""

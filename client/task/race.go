@@ -48,6 +48,10 @@ func Race(ctx context.Context, branches ...func(context.Context) error) (winner 
 	}
 	running.Wait()
 
+	job.steps.mu.Lock()
+	job.steps.noteUnwound(r.parent)
+	job.steps.mu.Unlock()
+
 	if r.panicked != nil {
 		panic(r.panicked)
 	}
