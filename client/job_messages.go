@@ -64,7 +64,8 @@ func (c *Client) FindJob(ctx context.Context, app, task, unique string) (*JobHan
 	}
 
 	if response.Job == "" {
-		return nil, fmt.Errorf("%w: no unfinished job of task %s.%s has the unique value %q", ErrNotFound, app, task, unique)
+		return nil, fmt.Errorf("%w: no unfinished job of task %s.%s has the unique value %q",
+			ErrNotFound, app, task, unique)
 	}
 	return c.Job(response.Job)
 }

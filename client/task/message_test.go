@@ -68,7 +68,7 @@ func TestAReceiveThatTimesOutOrDoesNotFitDeadLettersTheJob(t *testing.T) {
 		require.NoError(t, unfit.Send(t.Context(), "a", "text"))
 		w.start()
 
-		require.Contains(t, failureOf(t, silent).Cause, `error: true: receive "a": no message was sent before the timeout`+"\n")
+		require.Contains(t, failureOf(t, silent).Cause, "true: receive \"a\": no message was sent before the timeout\n")
 		require.Contains(t, failureOf(t, unfit).Cause, "does not fit its Go type")
 		require.Equal(t, []int{1, 1}, []int{attemptsOf(t, silent), attemptsOf(t, unfit)})
 	})

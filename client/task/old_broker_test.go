@@ -77,7 +77,9 @@ func TestOldBrokersGetNoNewRequestAndTheFailureSaysToUpgrade(t *testing.T) {
 		},
 		"receive": func(ctx context.Context) error { return errorOf(task.Receive[int](ctx, "a", 0, "a")) },
 		"patched": func(ctx context.Context) error { return errorOf(task.Patched(ctx, "a")) },
-		"named":   func(ctx context.Context) error { return errorOf(task.WaitFor[int](ctx, "a", 0, task.WaitName("b"))) },
+		"named": func(ctx context.Context) error {
+			return errorOf(task.WaitFor[int](ctx, "a", 0, task.WaitName("b")))
+		},
 		"overlap": func(ctx context.Context) error { return errorOf(task.Run(ctx, "first", child.Job(number{1}))) },
 	} {
 		jobs[name] = submit(t, define(app, name, func(ctx context.Context) (int, error) {

@@ -226,7 +226,9 @@ func TestAWaitThatEndsUnseenComesAfterTheStepThatTheHandlerHasSeen(t *testing.T)
 	signal := func(ctx context.Context) (bool, error) {
 		testkit.Eventually(t, "the wait has begun", func() bool { return len(describeSteps(t, app, job)) > 0 })
 		stored, err := app.Signal(ctx, "go", nil)
-		testkit.Eventually(t, "the wait has ended", func() bool { return describeSteps(t, app, job)[0] == "go=completed" })
+		testkit.Eventually(t, "the wait has ended", func() bool {
+			return describeSteps(t, app, job)[0] == "go=completed"
+		})
 		return stored, err
 	}
 	job = submit(t, define(app, "race", func(ctx context.Context) (int, error) {

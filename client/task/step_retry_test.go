@@ -82,7 +82,8 @@ func TestThePausesDoubleFromASecond(t *testing.T) {
 
 func TestAnErrorWithAVerdictIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	for _, verdict := range []error{worker.DeadLetter(errDeclined), worker.RetryAfter(0, errDeclined), worker.Snooze(0)} {
+	verdicts := []error{worker.DeadLetter(errDeclined), worker.RetryAfter(0, errDeclined), worker.Snooze(0)}
+	for _, verdict := range verdicts {
 		var calls atomic.Int32
 		job := submit(t, withHarness(t, newApp("shop", nil), func(ctx context.Context) (int, error) {
 			_, _ = task.Step(ctx, "card", failingOnce(&calls, verdict), task.StepRetries(3))

@@ -101,7 +101,8 @@ func begin(ctx context.Context, kind stepinfo.Kind, name string) (*stepUse, erro
 
 	u.key = keyOfTry(name, r.failures[name]+1)
 	if enclosing := enclosingStep(ctx); enclosing != nil && !r.hasEnded {
-		return nil, r.misuse(u, fmt.Sprintf("it is inside %s %q; move it to the handler", enclosing.kind, enclosing.name))
+		problem := fmt.Sprintf("it is inside %s %q; move it to the handler", enclosing.kind, enclosing.name)
+		return nil, r.misuse(u, problem)
 	}
 	if err := r.refusal(u); err != nil {
 		r.noteLate(u.goroutine)

@@ -24,8 +24,8 @@ var (
 	//
 	// Waits may overlap with each other and with steps, on goroutines of their own, as in an errgroup or a [Race]. They
 	// block while a step runs, and the job is suspended only when all that is left are waits. A wait whose context ends
-	// is abandoned: its error is a [*StepFailedError], and it no longer holds the job. Nor do the waits of a handler that
-	// has returned. Keep slow work in steps, because a goroutine that is busy with anything else may be taken for idle.
+	// is abandoned: its error is a [*StepFailedError], and it no longer holds the job. Nor do the waits of a handler
+	// that has returned. Keep slow work in steps: a goroutine that is busy with anything else may be taken for idle.
 	//
 	// From that error on, every new step or wait returns it too, and the job is suspended whatever the handler returns.
 	// Middleware gets the error from next; worker.OutcomeOf gives it the status of a snooze.

@@ -22,9 +22,9 @@ import (
 // their tasks instead.
 //
 // Steps, sleeps, signals, messages and children work as on a broker, also their errors, repeats, order, cancellation
-// and undo. Drain and a handle's waits skip to the deadline of a wait, so a sleep passes at once, and a signal or message
-// that is not sent by then times out. Send it first, or stop at the wait with Advance(0). task.Now follows the simulated
-// clock. While a step runs beside a wait, that clock keeps real time, so the one that ends sooner wins their race.
+// and undo. Drain and a handle's waits skip to the deadline of a wait, so a sleep passes at once, and a signal or
+// message that is not sent by then times out. Send it first, or stop at the wait with Advance(0). task.Now follows the
+// simulated clock. While a step runs beside a wait, that clock keeps real time, so the sooner one wins their race.
 type Tasks struct {
 	t      testing.TB
 	broker *memorybroker.Broker

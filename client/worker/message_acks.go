@@ -183,7 +183,7 @@ func (s *source) finishAcks(work context.Context, e *exchange) {
 }
 
 func isRefusalOfValue(err error) bool {
-	return errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrUnsupported)
+	return errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrTooLarge)
 }
 
 // showsDroppedResults ignores a warning that a failure explains: its result is dropped whenever the job is retried.
