@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
-from tasks_support import WAIT
+from tasks_support import WAIT, until
 
 from waggle import DeadLetter, RetryAfter
 from waggle.tasks import current_job
@@ -79,6 +79,26 @@ def test_only_jobs_that_had_passed_a_patch_skip_it(rig):
     rig.app.signal("early")
     rig.app.signal("late")
     assert [handle.result(WAIT) for handle in handles] == [[False] * 3, [True] * 3, [True] * 3]
+
+
+@pytest.mark.parametrize("cancels", [False, True])
+def test_the_loser_of_an_earlier_race_does_not_hide_that_a_job_has_passed_a_patch(rig, cancels):
+    async def order():
+        job = current_job()
+        loser = asyncio.create_task(job.wait_for_async("loser"))
+        await asyncio.wait([loser, asyncio.create_task(job.sleep_async("winner", 0))], return_when="FIRST_COMPLETED")
+        if cancels:
+            loser.cancel()
+        if job.attempt > 1:
+            return await job.patched_async("new")
+
+        await job.step_async("later", list)
+        await rig.app.signal_async("loser")
+        handle = next(rig.app.jobs()).handle
+        await asyncio.to_thread(until, lambda: handle.status().steps[-1].name == "loser")
+        raise OSError
+
+    assert rig.result(order) is False
 
 
 def test_a_job_that_pauses_in_a_later_step_has_passed_a_patch(rig, monkeypatch):

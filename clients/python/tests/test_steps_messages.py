@@ -2,8 +2,10 @@
 
 import asyncio
 import contextlib
+import json
 import threading
 from datetime import date, timedelta
+from functools import partial
 
 import pytest
 from tasks_support import WAIT
@@ -103,19 +105,53 @@ def test_the_loser_of_a_race_takes_no_message_in_a_later_run(rig):
     assert {step.name: step.state for step in handle.status().steps}["lost"] == "waiting"
 
 
+@pytest.fixture
+def intercept(monkeypatch):
+    """Return a function that replaces the request for a name with a coroutine function, which gets the original."""
+    store = Routes._store_alone
+
+    def replace(name, replacement):
+        def request(routes, client, body, fields):
+            original = partial(store, routes, client, body, fields)
+            return replacement(original) if json.loads(body)["name"] == name else original()
+
+        monkeypatch.setattr(Routes, "_store_alone", request)
+
+    monkeypatch.setattr("waggle._steps.routes.share", lambda *_: asyncio.sleep(0))
+    return replace
+
+
+def test_a_receive_follows_a_step_that_is_stored_ahead_of_it(rig, intercept):
+    is_storing, runs = threading.Event(), []
+
+    async def slow_request(store):
+        is_storing.set()
+        await asyncio.sleep(0.2)
+        return await store()
+
+    async def racer():
+        job = current_job()
+        await job.step_async("send", lambda: next(rig.app.jobs()).handle.send_async("t"))
+        step = asyncio.create_task(job.step_async("step", list))
+        await asyncio.to_thread(is_storing.wait, WAIT)
+        message = asyncio.create_task(job.receive_async("message", "t"))
+        runs.append([await ending for ending in asyncio.as_completed([step, message])])
+        fail_once()
+
+    intercept("step", slow_request)
+    rig.result(racer)
+    assert runs == [[[], JobMessage("t", None)]] * 2
+
+
 @pytest.mark.parametrize("next_receive", ["new", "same name", "after a suspension", "waiting"])
-def test_a_message_that_is_taken_as_its_receive_is_cancelled_goes_to_the_next(rig, monkeypatch, next_receive):
+def test_a_message_that_is_taken_as_its_receive_is_cancelled_goes_to_the_next(rig, intercept, next_receive):
     is_taken, is_cancelled, runs = threading.Event(), threading.Event(), []
-    store = Routes.store
 
-    async def slow_response(self, client, name, fields, value=None):
-        if name != "lost":
-            return await store(self, client, name, fields, value)
-
+    async def slow_response(store):
         async with asyncio.timeout(WAIT):
             for number in (1, 2):
                 await handles[0].send_async("t", number)
-            step = await store(self, client, name, fields, value)
+            step = await store()
             is_taken.set()
             await asyncio.to_thread(is_cancelled.wait)
         return step
@@ -142,7 +178,7 @@ def test_a_message_that_is_taken_as_its_receive_is_cancelled_goes_to_the_next(ri
         fail_once()
 
     handles = []
-    monkeypatch.setattr(Routes, "store", slow_response)
+    intercept("lost", slow_response)
     rig.result(impatient, retries=1)
     assert runs == [[1, 2]] * 2
 

@@ -218,6 +218,20 @@ def test_threads_wait_together_and_race(rig):
     assert handle.result(WAIT) == ["A", "B", "M"]
 
 
+def test_the_handlers_thread_has_time_for_its_next_step(rig, monkeypatch):
+    monkeypatch.setattr("waggle._steps.patience._FOR_THREADS", 3600)
+
+    def threaded():
+        job = current_job()
+        with futures.ThreadPoolExecutor(1) as thread:
+            waiting = thread.submit(job.wait_for, "go")
+            futures.wait([waiting], timeout=0.2)
+            job.step("signal", lambda: rig.app.signal("go", "value"))
+            return waiting.result()
+
+    assert rig.result(threaded) == "value"
+
+
 def test_a_blocking_wait_does_not_wait_for_the_loop_that_it_blocks(rig):
     async def mixed():
         job, began = current_job(), asyncio.Event()
