@@ -53,7 +53,7 @@ export interface JobStatus<Result = unknown, Progress = unknown> {
   undoing?: true;
   /** The end of the delay, the lease or the retry delay, or the deadline of a suspended job. */
   dueAt: Date | undefined;
-  /** The last error of a job that is not settled, or of its timer. */
+  /** The last error of a job that is not settled or is a dead letter, or of its timer. */
   lastError: string | undefined;
   /** Only with `{ steps: true }`, if the job has any. A suspended job waits for `waiting` ones. */
   steps?: JobStep[];

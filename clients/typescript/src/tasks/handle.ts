@@ -45,7 +45,9 @@ function errorOf({ state, reason, attempts, lastError }: JobStatus): string | un
   if (state === "settled") {
     return "the job has ended, but its history is gone; read results sooner, or raise the group's historySeconds";
   }
-  return reason ?? attempts.findLast((attempt) => attempt.error)?.error ?? lastError;
+
+  // The last attempts of an undone job are those of its undos.
+  return reason ?? lastError ?? attempts.findLast((attempt) => attempt.error)?.error;
 }
 
 /** Cancels through the route that a sender may use for its own jobs. */

@@ -186,7 +186,7 @@ export class MemoryJob {
     const undoing = this.undos.haveBegun && !this.hasEnded ? { undoing: true as const } : {};
     const status = { state: this.state, ...result, ...undoing, progress: this.#progress, attempts };
     if (this.hasEnded) {
-      return status;
+      return this.state === "dead_lettered" ? { ...status, lastError: this.error } : status;
     }
 
     const deliveries = this.attempts.length + (this.state === "leased" || this.state === "suspended" ? 1 : 0);
@@ -258,9 +258,6 @@ export class MemoryJob {
   #endUndone(): void {
     const { state, error } = this.undos.end();
     this.error = error;
-    if (this.undos.haveFailed) {
-      this.#record("dlq", error);
-    }
     this.#end(state);
   }
 

@@ -28,11 +28,6 @@ export class MemoryUndos {
     return this.#end !== undefined;
   }
 
-  /** Whether one has failed for good. */
-  get haveFailed(): boolean {
-    return this.#inState("failed").length > 0;
-  }
-
   /** The steps that remain to be undone, latest first. */
   get pending(): string[] {
     return this.#inState("waiting").map(({ name }) => name);
