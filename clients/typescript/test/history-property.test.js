@@ -185,7 +185,8 @@ class Trial {
   async #receive(run, name) {
     try {
       const { value } = await run.job.receive(name, "a", { timeoutMs: 1000 });
-      if (run.lost.has(name)) {
+      // An interruption ends races too, but the run then fails, and the next one gets the message.
+      if (run.lost.has(name) && run.failure === undefined) {
         this.conflicts.push(`${name} takes message ${value} after its race has ended`);
       }
       return `message ${value}`;

@@ -142,15 +142,16 @@ export class Waits {
   }
 
   /** Reports whether a wait's outcome may be fetched, as of its last trace. */
-  #isWanted({ kind, interest, holdsJob }: PendingWait): boolean {
-    const { hasReturned, hasOverlapped } = this.#run.unwinding;
-    if (hasReturned) {
-      return holdsJob;
+  #isWanted(wait: PendingWait): boolean {
+    if (this.#run.unwinding.hasReturned) {
+      return wait.holdsJob;
     }
-    if (kind !== "receive") {
-      return interest !== "left";
-    }
-    return interest === "awaited" || (interest === "unseen" && !hasOverlapped);
+    return wait.kind === "receive" ? this.#isAwaited(wait) : wait.interest !== "left";
+  }
+
+  /** A hidden listener may belong to the loser of a race, unless the run has had no race. */
+  #isAwaited({ interest }: PendingWait): boolean {
+    return interest === "awaited" || (interest === "unseen" && !this.#run.unwinding.hasOverlapped);
   }
 
   #isDoubtful(wait: PendingWait): boolean {
@@ -197,19 +198,22 @@ export class Waits {
       const step = await record(wait.wait.request());
       if (step.state !== "waiting") {
         await this.#end(wait, step);
-      } else if (!hasWorkflows) {
-        // These brokers list a wait when it ends, so no later outcome may reach the handler before the suspension.
-        await order.take(wait.name, this.#start(wait, step));
-        throw unwinding.suspend([wait.name]);
       }
       return step;
     });
-
-    if (step?.state === "waiting") {
-      wait.stored = step;
-      wait.isChecked = true;
-      await this.#start(wait, step);
+    if (step?.state !== "waiting") {
+      return;
     }
+
+    wait.stored = step;
+    wait.isChecked = true;
+    if (hasWorkflows) {
+      return this.#start(wait, step);
+    }
+
+    // Older brokers list a wait when it ends, so no later outcome may reach the handler before the suspension.
+    await order.take(wait.name, this.#start(wait, step));
+    throw unwinding.suspend([wait.name]);
   }
 
   /** A step that was stored just before may be about to win the receive's race. */
@@ -268,7 +272,7 @@ export class Waits {
       return this.#watch([]);
     }
 
-    const isBlocked = wanted.some(({ interest }) => interest !== "untraced");
+    const isBlocked = wanted.some((wait) => this.#isAwaited(wait));
     this.#idleSince ??= performance.now();
     const remainingMs = this.#idleSince + this.#patienceMs(wanted, isBlocked) - performance.now();
     if (remainingMs > 0) {
