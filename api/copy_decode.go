@@ -27,6 +27,7 @@ type importRequest struct {
 var importLists = map[string]int{
 	"items": maxOperations, "ids": maxOperations, "timers": copyinfo.MaxTimers, "steps": copyinfo.PageRows,
 	"jobs": copyinfo.PageRows, "signals": copyinfo.PageRows, "unique": copyinfo.PageRows,
+	"mailboxes": copyinfo.PageRows,
 }
 
 func readImport(body []byte) (*importRequest, error) {
@@ -67,6 +68,12 @@ func (r *importRequest) checkNames() error {
 		errs = append(errs, checkName("steps: partition", job.Partition))
 		for i := range job.Steps {
 			errs = append(errs, checkName("steps: flow", job.Steps[i].Flow), checkCopiedValue(job.Steps[i].Text))
+		}
+	}
+	for _, mailbox := range r.Mailboxes {
+		errs = append(errs, checkName("mailboxes: timerKey", mailbox.TimerKey))
+		for _, message := range mailbox.Messages {
+			errs = append(errs, checkCopiedValue(message.Text))
 		}
 	}
 	for _, signal := range r.Signals {

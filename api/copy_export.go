@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -80,6 +81,8 @@ func (s *copyHandlers) exportWork(ctx context.Context, x *web.Exchange, _ []byte
 		return e.messages(ctx, partition, before)
 	case copyinfo.PartSteps:
 		return e.steps(ctx)
+	case copyinfo.PartMailboxes:
+		return e.mailboxes(ctx)
 	case copyinfo.PartSignals:
 		return e.signals(ctx)
 	case copyinfo.PartUnique:
@@ -87,7 +90,7 @@ func (s *copyHandlers) exportWork(ctx context.Context, x *web.Exchange, _ []byte
 	case copyinfo.PartTimers:
 		return e.timers(ctx)
 	default:
-		return nil, job.Invalid("part must be replays, messages, steps, signals, unique or timers")
+		return nil, job.Invalid("part must be replays, messages, steps, mailboxes, signals, unique or timers")
 	}
 }
 
@@ -128,18 +131,29 @@ func (e export) messages(ctx context.Context, partition, before string) (page co
 }
 
 func (e export) steps(ctx context.Context) (page copyinfo.Page, err error) {
-	var after, next uuid.UUID
-	if e.after != "" {
-		if after, err = uuid.Parse(e.after); err != nil {
-			return page, errBadCopyAfter
-		}
+	page.Steps, page.NextAfter, err = exportByKey(ctx, e, e.services.steps.ExportSteps)
+	return page, err
+}
+
+func (e export) mailboxes(ctx context.Context) (page copyinfo.Page, err error) {
+	page.Mailboxes, page.NextAfter, err = exportByKey(ctx, e, e.services.steps.ExportMailboxes)
+	return page, err
+}
+
+// exportByKey reads a page of a list that is in the order of the jobs' idempotency keys.
+func exportByKey[T any](
+	ctx context.Context, e export, list func(context.Context, uuid.UUID, string, uuid.UUID) ([]T, uuid.UUID, error),
+) (rows []T, nextAfter string, _ error) {
+	after, err := uuid.Parse(cmp.Or(e.after, uuid.Nil.String()))
+	if err != nil {
+		return nil, "", errBadCopyAfter
 	}
 
-	page.Steps, next, err = e.services.steps.ExportSteps(ctx, e.tenant, e.queue, after)
-	if next != uuid.Nil {
-		page.NextAfter = next.String()
+	rows, next, err := list(ctx, e.tenant, e.queue, after)
+	if next == uuid.Nil {
+		return rows, "", err
 	}
-	return page, err
+	return rows, next.String(), err
 }
 
 func (e export) signals(ctx context.Context) (page copyinfo.Page, err error) {

@@ -32,7 +32,7 @@ func (s *copyHandlers) importWork(ctx context.Context, x *web.Exchange, body []b
 		return nil, err
 	}
 
-	response := copyinfo.Imported{KeepsSubjects: mayNameSubjects(x)}
+	response := copyinfo.Imported{KeepsSubjects: mayNameSubjects(x), HasWorkflows: s.steps.HasWorkflows()}
 	if response.CanEncrypt, err = s.jobs.CheckCopies(ctx); err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (s *copyHandlers) importWork(ctx context.Context, x *web.Exchange, body []b
 			return nil, err
 		}
 	}
-	if len(request.Steps)+len(request.Jobs)+len(request.Signals)+len(request.Unique) > 0 {
+	if request.HasJobState() {
 		err = s.importJobState(ctx, x.Tenant, &request.Import)
 	}
 	return response, err
@@ -110,6 +110,9 @@ func (s *copyHandlers) importJobState(ctx context.Context, tenant uuid.UUID, req
 	if len(request.Steps) > 0 {
 		err = s.steps.ImportSteps(ctx, tenant, request.Queue, request.Steps)
 	}
+	if err == nil && len(request.Mailboxes) > 0 {
+		err = s.steps.ImportMailboxes(ctx, tenant, request.Queue, request.Mailboxes)
+	}
 	if err == nil && len(request.Jobs) > 0 {
 		err = s.steps.ImportJobs(ctx, s.jobs, in, request.Jobs)
 	}
@@ -124,7 +127,7 @@ func (s *copyHandlers) importJobState(ctx context.Context, tenant uuid.UUID, req
 	}
 
 	audit.Record(ctx, audit.Change{Tenant: tenant, Action: "queue.import", Queue: request.Queue, Details: audit.Values{
-		"jobs": len(request.Jobs), "jobsWithSteps": len(request.Steps),
+		"jobs": len(request.Jobs), "jobsWithSteps": len(request.Steps), "jobsWithMessages": len(request.Mailboxes),
 		"signals": len(request.Signals), "uniqueValues": len(request.Unique),
 	}})
 	return nil

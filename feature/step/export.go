@@ -100,13 +100,22 @@ func (s *Service) ExportSteps(
 			jobs = append(jobs, copyinfo.JobSteps{Key: row.Job, Partition: place.Partition, Offset: place.Offset})
 		}
 		job := &jobs[len(jobs)-1]
-		job.Steps = append(job.Steps, copyinfo.Step{
-			Value: copyinfo.Value{Text: step.Value, Encrypted: row.Sealed},
-			Name:  step.Name, Kind: step.Kind, State: step.State, Ordinal: row.Ordinal,
-			StartedAt: step.StartedAt, EndedAt: step.EndedAt, DueAt: step.DueAt, Flow: step.Flow,
-		})
+		job.Steps = append(job.Steps, copiedStep(row, &step))
 	}
 	return jobs, next, nil
+}
+
+// copiedStep takes a row and its decoded form.
+func copiedStep(row *store.OrderedStep, step *stepinfo.Step) copyinfo.Step {
+	copied := copyinfo.Step{
+		Value: copyinfo.Value{Text: step.Value, Encrypted: row.Sealed},
+		Name:  step.Name, Kind: step.Kind, State: step.State, Ordinal: row.Ordinal,
+		StartedAt: step.StartedAt, DueAt: step.DueAt, Flow: step.Flow, Signal: step.Signal, Topics: step.Topics,
+	}
+	if row.EndedAt != nil {
+		copied.EndedAt = row.EndedAt.UTC()
+	}
+	return copied
 }
 
 // ExportSignals returns an app's next signals by name. It needs the inspect grant for all queues of the app, unless

@@ -1,6 +1,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -25,7 +26,7 @@ import (
 // ImportSteps adds steps and waits, and ends the waits that have ended at the source. It wakes the jobs that change.
 func (s *Service) ImportSteps(ctx context.Context, tenant uuid.UUID, queue string, jobs []copyinfo.JobSteps) error {
 	ctx = pg.OneHistory(ctx)
-	if err := s.admit(ctx, tenant); err != nil {
+	if err := s.admitWorker(ctx, tenant, slices.ContainsFunc(jobs, copyinfo.JobSteps.NeedsWorkflows)); err != nil {
 		return err
 	}
 	scope, err := jobstore.FindScope(ctx, s.env.DB, tenant, queue, taskinfo.Group, "")
@@ -45,7 +46,8 @@ func (s *Service) ImportSteps(ctx context.Context, tenant uuid.UUID, queue strin
 		values := make([]store.Value, len(copied.Steps))
 		for i := range copied.Steps {
 			step := &copied.Steps[i]
-			values[i], err = encode(step.Text, seals || step.Encrypted, s.cipher(of, step.Kind, step.Name))
+			cipher := s.cipher(of, step.Kind, cmp.Or(step.Signal, step.Name))
+			values[i], err = encode(step.Text, seals || step.Encrypted, cipher)
 			if err != nil {
 				return err
 			}

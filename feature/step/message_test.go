@@ -168,7 +168,7 @@ func TestADelayedJobGetsItsMessages(t *testing.T) {
 	to := f.submitUnique("1", time.Hour)
 	f.tell(to, "t", "1")
 
-	fenced, _ := f.Lead(t)
+	fenced, _ := f.Plane.Lead(t)
 	f.exec("update waggle.job_mailbox set check_at = now()")
 	_, _, err := f.Expire(t.Context(), fenced)
 	require.NoError(t, err)
@@ -183,7 +183,7 @@ func TestMessagesAreKeptForAsLongAsTheirJob(t *testing.T) {
 	f := newFixture(t)
 	j := f.start("1")
 	f.tell(f.name(j), "t", "1")
-	fenced, _ := f.Lead(t)
+	fenced, _ := f.Plane.Lead(t)
 	expire := func() {
 		f.age("2 days")
 		f.exec("update waggle.job_mailbox set check_at = now()")
@@ -194,7 +194,7 @@ func TestMessagesAreKeptForAsLongAsTheirJob(t *testing.T) {
 	expire()
 	f.ack(j, broker.AckDLQ, "")
 	expire()
-	f.replay(broker.ReplayToGroup)
+	f.replay(broker.ScopeGroup)
 	j = f.pop("1")
 	f.requireReceives(j, receive("0", "t"), "t", "1")
 
@@ -209,7 +209,7 @@ func TestARestartAndTheQueuesDeletionForgetMessages(t *testing.T) {
 	j := f.start("1")
 	f.tell(f.name(j), "t", "1")
 	f.ack(j, broker.AckDLQ, "")
-	restart := broker.ReplayManyRequest{Tenant: f.tenant, Queue: normal, Scope: broker.ReplayToGroup, Restart: true}
+	restart := broker.ReplayManyRequest{Tenant: f.tenant, Queue: normal, Scope: broker.ScopeGroup, Restart: true}
 	f.must(f.env.Broker.ReplayMany(t.Context(), restart))
 	require.Zero(t, f.count("job_mailbox")+f.count("job_message"))
 
@@ -223,7 +223,7 @@ func TestAMessageFollowsItsJobToAReplaysCopy(t *testing.T) {
 	f := newFixture(t)
 	j := f.start("1")
 	f.ack(j, broker.AckDLQ, "")
-	f.replay(broker.ReplayToQueue)
+	f.replay(broker.ScopeQueue)
 
 	f.tell(f.name(j), "t", "1")
 	f.requireReceives(f.pop("1"), receive("0", "t"), "t", "1")

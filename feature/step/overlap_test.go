@@ -16,6 +16,7 @@ import (
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 func withPending(request Request, pending ...string) Request {
@@ -223,7 +224,14 @@ func TestLargeReadsShareALimit(t *testing.T) {
 
 func TestWorkflowsWaitForTheirMigration(t *testing.T) {
 	t.Parallel()
-	f := openFixture(t, pgtest.New(t, pgtest.AtStep(migration.Workflows-1)).URL, nil).as(uuid.New())
+	url := pgtest.New(t, pgtest.Finalized()).URL
+	migrator, err := schema.OpenMigration(t.Context(), url, schema.Options{Build: "test"})
+	require.NoError(t, err)
+	_, err = migrator.Down(t.Context(), migration.Workflows-1)
+	require.NoError(t, err)
+	migrator.Close(t.Context())
+
+	f := openFixture(t, url, nil).as(uuid.New())
 	j := f.start("1")
 	require.False(t, f.HasWorkflows())
 
@@ -235,7 +243,7 @@ func TestWorkflowsWaitForTheirMigration(t *testing.T) {
 		_, err := f.Store(t.Context(), j.Holder, request)
 		require.ErrorIs(t, err, pg.ErrNotFinalized)
 	}
-	_, err := f.SendMessage(t.Context(), f.name(j), Message{Topic: "t"})
+	_, err = f.SendMessage(t.Context(), f.name(j), Message{Topic: "t"})
 	require.ErrorIs(t, err, pg.ErrNotFinalized)
 	_, err = f.Send(t.Context(), f.tenant, Signal{App: "shop", Name: "s", Value: []byte(large)})
 	require.ErrorIs(t, err, pg.ErrNotFinalized)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"waggle/client"
 	"waggle/internal/domain/copyinfo"
 	"waggle/internal/domain/health"
@@ -121,7 +123,10 @@ func (q *Queue) checkTasks(ctx context.Context, isCompacted bool) error {
 	err = q.eachPage(ctx, copyinfo.PartSteps, func(page *copyinfo.Page) error {
 		return q.checkSteps(state.unfinished(page.Steps))
 	})
-	if err != nil || q.support.CanEncrypt {
+	if err != nil || q.support.CanEncrypt && q.support.HasWorkflows {
+		return err
+	}
+	if err := q.eachPage(ctx, copyinfo.PartMailboxes, q.checkMailboxes); err != nil {
 		return err
 	}
 	return q.eachPage(ctx, copyinfo.PartSignals, func(page *copyinfo.Page) error {
@@ -130,8 +135,29 @@ func (q *Queue) checkTasks(ctx context.Context, isCompacted bool) error {
 	})
 }
 
+func (q *Queue) checkMailboxes(page *copyinfo.Page) error {
+	for _, mailbox := range page.Mailboxes {
+		if !q.support.HasWorkflows {
+			return errNoWorkflows(mailbox.Key)
+		}
+		isEncrypted := func(message copyinfo.Mail) bool { return message.Encrypted }
+		if err := q.checkKey(slices.ContainsFunc(mailbox.Messages, isEncrypted), "messages to jobs"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func errNoWorkflows(job uuid.UUID) error {
+	return fmt.Errorf("job %s has messages, undos or other state that the target cannot store yet; "+
+		"run `waggle migrate finalize` there, and copy again", job)
+}
+
 func (q *Queue) checkSteps(jobs []copyinfo.JobSteps) error {
 	for _, job := range jobs {
+		if job.NeedsWorkflows() && !q.support.HasWorkflows {
+			return errNoWorkflows(job.Key)
+		}
 		for i := range job.Steps {
 			step := &job.Steps[i]
 			if step.Kind == stepinfo.KindRun && step.State == stepinfo.Waiting {

@@ -34,7 +34,7 @@ func exportAll(
 
 // store sends work to the target that has no items or timers.
 func (q *Queue) store(ctx context.Context, work *copyinfo.Import) error {
-	if len(work.Steps)+len(work.Jobs)+len(work.Signals)+len(work.Unique) == 0 {
+	if !work.HasJobState() {
 		return nil
 	}
 	work.Queue = q.Name
@@ -66,11 +66,17 @@ func fingerprintOf(fields ...any) fingerprint {
 	return fingerprint(sum.Sum(nil))
 }
 
-// fingerprints returns those of a page's steps, signals and unique values.
+// fingerprints returns those of a page's steps, messages, signals and unique values.
 func fingerprints(page *copyinfo.Page) (all []fingerprint) {
 	for _, job := range page.Steps {
 		for i := range job.Steps {
-			all = append(all, fingerprintOf(job.Key, job.Steps[i].Name, job.Steps[i].State))
+			step := &job.Steps[i]
+			all = append(all, fingerprintOf(job.Key, step.Name, step.Kind, step.State, step.StartedAt))
+		}
+	}
+	for _, mailbox := range page.Mailboxes {
+		for _, message := range mailbox.Messages {
+			all = append(all, fingerprintOf(mailbox.Key, message.ID))
 		}
 	}
 	for _, signal := range page.Signals {

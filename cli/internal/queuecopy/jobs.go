@@ -60,15 +60,17 @@ func (q *Queue) copySteps(ctx context.Context) (err error) {
 	})
 }
 
-// copyAppState follows the groups, so that a signal which has just been sent finds its waits.
+// copyAppState follows the groups, so that a signal or message which has just been sent finds its waits.
 func (q *Queue) copyAppState(ctx context.Context) error {
 	choose := func(page *copyinfo.Page) (*copyinfo.Import, error) {
-		return &copyinfo.Import{Signals: page.Signals, Unique: page.Unique}, nil
+		return &copyinfo.Import{Mailboxes: page.Mailboxes, Signals: page.Signals, Unique: page.Unique}, nil
 	}
-	if err := q.copyPart(ctx, copyinfo.PartSignals, choose); err != nil {
-		return err
+	for _, part := range []copyinfo.Part{copyinfo.PartMailboxes, copyinfo.PartSignals, copyinfo.PartUnique} {
+		if err := q.copyPart(ctx, part, choose); err != nil {
+			return err
+		}
 	}
-	return q.copyPart(ctx, copyinfo.PartUnique, choose)
+	return nil
 }
 
 // translateJobs returns the source's started jobs by partition and target offset. One that was not copied is newer than

@@ -109,7 +109,8 @@ func (q *Queue) Verify(ctx context.Context) error {
 
 // verifyTasks reads the jobs last, because the steps of one that has ended are no longer listed.
 func (q *Queue) verifyTasks(ctx context.Context) error {
-	for _, part := range []copyinfo.Part{copyinfo.PartSteps, copyinfo.PartSignals, copyinfo.PartUnique} {
+	parts := []copyinfo.Part{copyinfo.PartSteps, copyinfo.PartMailboxes, copyinfo.PartSignals, copyinfo.PartUnique}
+	for _, part := range parts {
 		err := q.eachPage(ctx, part, func(page *copyinfo.Page) error {
 			for _, found := range fingerprints(page) {
 				if !q.read[found] {
@@ -141,6 +142,7 @@ func (q *Queue) verifyTasks(ctx context.Context) error {
 
 var partNames = map[copyinfo.Part]string{
 	copyinfo.PartSteps: "steps", copyinfo.PartSignals: "signals", copyinfo.PartUnique: "unique values",
+	copyinfo.PartMailboxes: "messages to jobs",
 }
 
 func errChanged(what string) error {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -39,8 +40,12 @@ func (c *Imported) Add(job copyinfo.JobSteps, partition int64, values []Value) {
 	for i := range job.Steps {
 		step := &job.Steps[i]
 		awaited := step.Flow
-		if step.Kind == stepinfo.KindSignal {
-			awaited = step.Name
+		switch step.Kind {
+		case stepinfo.KindSignal:
+			awaited = cmp.Or(step.Signal, step.Name)
+		case stepinfo.KindReceive:
+			awaited = AwaitedTopics(job.Key, step.Topics)
+		default:
 		}
 
 		c.jobs = append(c.jobs, job.Key)

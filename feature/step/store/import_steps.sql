@@ -1,5 +1,6 @@
 -- ImportSteps, under lock_app.sql: stores the steps of the jobs $2 in queue $1, which are at offsets $4 of partitions $3. Of the stored
--- ones, it changes only waits that have not ended. It returns the jobs whose steps have changed.
+-- ones, it changes only waits that have not ended, and pauses that have begun again.
+-- It returns the jobs whose steps have changed.
 with copied as materialized (
   select * from unnest($2::uuid[], $3::bigint[], $4::bigint[], $5::int[], $6::text[], $7::text[], $8::text[], $9::text[],
                        $10::timestamptz[], $11::timestamptz[], $12::timestamptz[], $13::bytea[], $14::boolean[], $15::int[])
@@ -16,8 +17,10 @@ with copied as materialized (
   select $1, c.job, c.name, c.ordinal, c.kind, c.state, c.sealed, c.body, c.started_at, c.ended_at, c.deadline, nullif(c.awaits, '')
   from copied c
   on conflict (queue_id, job, name) do update
-  set ordinal = excluded.ordinal, state = excluded.state, sealed = excluded.sealed, body = excluded.body, ended_at = excluded.ended_at
-  where s.state = 'waiting' and excluded.state <> 'waiting' and s.kind = excluded.kind
+  set ordinal = excluded.ordinal, state = excluded.state, sealed = excluded.sealed, body = excluded.body, ended_at = excluded.ended_at,
+      started_at = excluded.started_at, deadline = excluded.deadline
+  where s.kind = excluded.kind
+    and (s.state = 'waiting' and excluded.state <> 'waiting' or s.kind = 'retry' and excluded.started_at > s.started_at)
   returning s.job
 )
 select distinct job from stored

@@ -1,7 +1,8 @@
 -- InsertMessage, under lock_app.sql: stores the message $3 on topic $4 for job $2 of queue $1, unless it is known or the job would exceed $8
 -- unread messages or $9 bytes. Its body is $5, which $6 says is encrypted, and which has $7 bytes as text. The job has the timer $10, or is
--- at offset $12 of partition $11. It marks the job's waits for the topic, and returns whether the message was known, whether it is stored
--- now, and whether it has marked a wait.
+-- at offset $12 of partition $11, or has neither if it is being copied. It was then sent at $13.
+-- It marks the job's waits for the topic, and returns whether the message was known, whether it is stored now, and whether it has
+-- marked a wait.
 with job as materialized (
   select (select true from waggle.job_message m where m.queue_id = $1 and m.job = $2 and m.id = $3) is true as is_known,
          $9::int - $7::int - coalesce((select j.bytes from waggle.stepped_job j where j.queue_id = $1 and j.job = $2), 0) as room
@@ -13,11 +14,11 @@ with job as materialized (
   returning b.sent
 ), inserted as (
   insert into waggle.job_message (queue_id, job, id, number, topic, stored_at, size, sealed, body)
-  select $1, $2, $3, c.sent, $4::text, statement_timestamp(), $7, $6::boolean, $5::bytea from counted c
+  select $1, $2, $3, c.sent, $4::text, least($13::timestamptz, statement_timestamp()), $7, $6::boolean, $5::bytea from counted c
 ), placed as (
   -- This row is kept while the job is needed, and the mailbox is kept with it.
   insert into waggle.stepped_job (queue_id, job, partition_id, record_offset, check_at, steps, bytes)
-  select $1, $2, $11::bigint, $12::bigint, now() + interval '1 day', 0, 0 from counted where $10 = ''
+  select $1, $2, $11::bigint, $12::bigint, now() + interval '1 day', 0, 0 from counted where $11 <> 0
   on conflict (queue_id, job) do nothing
 ), marked as (
   update waggle.job_step set ended_at = statement_timestamp()

@@ -3,7 +3,8 @@
 select r.partition, r.record_offset, r.message_id, r.attempts, r.failures,
        coalesce(r.job, '00000000-0000-0000-0000-000000000000'),
        coalesce((select s.name from (select * from waggle.job_step s where s.queue_id = r.queue_id and s.job = r.job offset 0) s
-                 where r.due_at = 'infinity' and s.state = 'waiting' order by s.deadline = r.wakes_at desc, s.ordinal desc limit 1), '')
+                 where r.due_at = 'infinity' and s.state = 'waiting' and s.deadline is not null
+                 order by s.deadline = r.wakes_at desc, s.ordinal desc limit 1), '')
 from (
   select p.name as partition, r.*
   from (

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -35,6 +36,8 @@ type NewMessage struct {
 	ID, Topic string
 	// Value is a stepinfo.Message.
 	Value Value
+	// StoredAt is nil unless it is being copied. Its job may then have neither a timer nor a place.
+	StoredAt *time.Time
 }
 
 // InsertedMessage is the result of InsertMessage. The zero value says that the mailbox is full.
@@ -49,8 +52,12 @@ type InsertedMessage struct {
 
 // InsertMessage adds a statement that follows LockApp. The batch sets the result.
 func InsertMessage(batch *pgx.Batch, m *NewMessage, result *InsertedMessage) {
+	insertMessage(batch, m, stepinfo.MaxUnread, stepinfo.MaxBytes, result)
+}
+
+func insertMessage(batch *pgx.Batch, m *NewMessage, maxUnread, maxBytes int, result *InsertedMessage) {
 	queued := batch.Queue(sql("insert_message"), m.Queue, m.Job, m.ID, m.Topic, m.Value.Body, m.Value.Sealed,
-		m.Value.Size, stepinfo.MaxUnread, stepinfo.MaxBytes, m.TimerKey, m.Partition, m.Offset)
+		m.Value.Size, maxUnread, maxBytes, m.TimerKey, m.Partition, m.Offset, m.StoredAt)
 	queued.QueryRow(func(row pgx.Row) error { return row.Scan(&result.WasKnown, &result.IsStored, &result.IsAwaited) })
 }
 

@@ -17,11 +17,14 @@ const maxSubjectBytes = 64 << 10
 
 // states has those that each kind of step can be in.
 var states = map[stepinfo.Kind][]stepinfo.State{
-	stepinfo.KindStep:   {stepinfo.Completed},
-	stepinfo.KindError:  {stepinfo.Failed},
-	stepinfo.KindSleep:  {stepinfo.Waiting, stepinfo.Completed},
-	stepinfo.KindSignal: {stepinfo.Waiting, stepinfo.Completed, stepinfo.TimedOut},
-	stepinfo.KindRun:    {stepinfo.Completed, stepinfo.TimedOut}, // a child stays in its deployment
+	stepinfo.KindStep:    {stepinfo.Completed},
+	stepinfo.KindError:   {stepinfo.Failed},
+	stepinfo.KindSleep:   {stepinfo.Waiting, stepinfo.Completed},
+	stepinfo.KindSignal:  {stepinfo.Waiting, stepinfo.Completed, stepinfo.TimedOut},
+	stepinfo.KindReceive: {stepinfo.Waiting, stepinfo.Completed, stepinfo.TimedOut},
+	stepinfo.KindRetry:   {stepinfo.Waiting, stepinfo.Completed},
+	stepinfo.KindPatch:   {stepinfo.Completed},
+	stepinfo.KindRun:     {stepinfo.Completed, stepinfo.TimedOut}, // a child stays in its deployment
 }
 
 // Check refuses jobs, steps and signals that no broker could have stored. The error begins with the field.
@@ -30,8 +33,8 @@ func (r *Import) Check() error {
 	switch {
 	case r.Queue == "":
 		return errors.New("queue is required")
-	case !isOfApp && len(r.Steps)+len(r.Signals)+len(r.Unique) > 0:
-		return errors.New("queue must be APP.high, APP.normal or APP.low to have steps, signals or unique values")
+	case !isOfApp && r.hasAppState():
+		return errors.New("queue must be APP.high, APP.normal or APP.low to have the state of tasks")
 	case slices.ContainsFunc(r.Unique, func(value Unique) bool { return len(value.Owner) > maxSubjectBytes }),
 		slices.ContainsFunc(r.Timers, func(timer Timer) bool { return len(timer.ProducerSub) > maxSubjectBytes }):
 		return fmt.Errorf("owner and producerSub must have at most %d bytes", maxSubjectBytes)
@@ -62,7 +65,7 @@ func (r *Import) Check() error {
 			return fmt.Errorf("signals[%d] needs storedAt, and a value of at most %d bytes", i, jobinfo.MaxResultBytes)
 		}
 	}
-	return nil
+	return checkMailboxes(r.Mailboxes)
 }
 
 func (j *Job) check(isOfTask bool) error {
@@ -78,12 +81,27 @@ func (j *Job) check(isOfTask bool) error {
 	}
 }
 
-func (j *JobSteps) check() error {
+func (s *Step) checkAwaited() error {
+	switch {
+	case s.Kind == stepinfo.KindReceive:
+		return stepinfo.CheckTopics(s.Topics)
+	case s.Signal != "":
+		return stepinfo.CheckName("signal", s.Signal)
+	default:
+		return nil
+	}
+}
+
+func (j JobSteps) check() error {
 	bytes := 0
 	names := map[string]bool{}
 	for i := range j.Steps {
 		step := &j.Steps[i]
 		if err := stepinfo.CheckName("name", step.Name); err != nil {
+			return err
+		}
+
+		if err := step.checkAwaited(); err != nil {
 			return err
 		}
 

@@ -6,10 +6,12 @@ package copyinfo
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
 
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/stepinfo"
 )
 
@@ -27,12 +29,13 @@ type Part string
 
 // The parts. Each fills the field of Page that has its name.
 const (
-	PartReplays  Part = "replays"
-	PartMessages Part = "messages"
-	PartSteps    Part = "steps"
-	PartSignals  Part = "signals"
-	PartUnique   Part = "unique"
-	PartTimers   Part = "timers"
+	PartReplays   Part = "replays"
+	PartMessages  Part = "messages"
+	PartSteps     Part = "steps"
+	PartMailboxes Part = "mailboxes"
+	PartSignals   Part = "signals"
+	PartUnique    Part = "unique"
+	PartTimers    Part = "timers"
 )
 
 // Page is a piece of one Part. It can be empty although more follow.
@@ -43,6 +46,8 @@ type Page struct {
 	Messages [][]byte `json:"messages,omitempty"`
 	// Steps has every unfinished job that has any, and some that have ended.
 	Steps []JobSteps `json:"steps,omitempty"`
+	// Mailboxes has every job that has been sent a message, also some that have ended.
+	Mailboxes []Mailbox `json:"mailboxes,omitempty"`
 	// Signals are those of the queue's app.
 	Signals []Signal `json:"signals,omitempty"`
 	// Unique has the values whose jobs are or were in the queue.
@@ -89,6 +94,13 @@ type JobSteps struct {
 	Steps []Step `json:"steps"`
 }
 
+// NeedsWorkflows reports whether only a deployment with migration 35 can continue the job.
+func (j JobSteps) NeedsWorkflows() bool {
+	return slices.ContainsFunc(j.Steps, func(step Step) bool {
+		return step.Kind.NeedsWorkflows() || step.Signal != "" || len(step.Text) > jobinfo.LargeValueBytes
+	})
+}
+
 // Value is that of a step or a signal.
 type Value struct {
 	// Text is JSON, or empty for null.
@@ -106,11 +118,14 @@ type Step struct {
 	State stepinfo.State `json:"state"`
 	// Ordinal orders the job's steps.
 	Ordinal int32 `json:"ordinal"`
-	// StartedAt, EndedAt, DueAt and Flow are as in stepinfo.Step.
+	// EndedAt orders the waits with one ordinal. A wait for a message has it also while one may be there.
+	EndedAt time.Time `json:"endedAt,omitzero"`
+	// StartedAt, DueAt, Flow, Signal and Topics are as in stepinfo.Step.
 	StartedAt time.Time `json:"startedAt"`
-	EndedAt   time.Time `json:"endedAt,omitzero"`
 	DueAt     time.Time `json:"dueAt,omitzero"`
 	Flow      string    `json:"flow,omitempty"`
+	Signal    string    `json:"signal,omitempty"`
+	Topics    []string  `json:"topics,omitempty"`
 }
 
 // Signal is a stored signal.
@@ -168,14 +183,22 @@ type Import struct {
 	// commit together.
 	IDs    []uuid.UUID `json:"ids,omitempty"`
 	Timers []Timer     `json:"timers,omitempty"`
-	// Steps, Signals and Unique need an app's queue.
-	Steps   []JobSteps `json:"steps,omitempty"`
-	Signals []Signal   `json:"signals,omitempty"`
-	Unique  []Unique   `json:"unique,omitempty"`
+	// Steps, Mailboxes, Signals and Unique need an app's queue.
+	Mailboxes []Mailbox  `json:"mailboxes,omitempty"`
+	Steps     []JobSteps `json:"steps,omitempty"`
+	Signals   []Signal   `json:"signals,omitempty"`
+	Unique    []Unique   `json:"unique,omitempty"`
 	// Jobs belong to Group and Partition.
 	Jobs      []Job  `json:"jobs,omitempty"`
 	Group     string `json:"group,omitempty"`
 	Partition string `json:"partition,omitempty"`
+}
+
+// HasJobState reports whether the import has anything besides items and timers.
+func (r *Import) HasJobState() bool { return len(r.Jobs) > 0 || r.hasAppState() }
+
+func (r *Import) hasAppState() bool {
+	return len(r.Steps)+len(r.Mailboxes)+len(r.Signals)+len(r.Unique) > 0
 }
 
 // Imported is the response to an Import.
@@ -184,6 +207,8 @@ type Imported struct {
 	Versions []int64 `json:"versions,omitempty"`
 	// CanEncrypt says that the broker has an encryption key.
 	CanEncrypt bool `json:"canEncrypt"`
+	// HasWorkflows says that the deployment has migration 35.
+	HasWorkflows bool `json:"hasWorkflows"`
 	// KeepsSubjects says that the caller may store timers for other subjects. Otherwise they become its own.
 	KeepsSubjects bool `json:"keepsSubjects"`
 }

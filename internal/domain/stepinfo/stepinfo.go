@@ -59,6 +59,11 @@ func (k Kind) IsWait() bool {
 	return k == KindSleep || k == KindSignal || k == KindRun || k == KindReceive || k == KindRetry
 }
 
+// NeedsWorkflows reports whether the kind needs migration 35.
+func (k Kind) NeedsWorkflows() bool {
+	return k == KindReceive || k == KindRetry || k == KindPatch || k == KindUndo
+}
+
 // State is where a step or a wait stands. Only Waiting can change.
 type State string
 
