@@ -56,7 +56,8 @@ const (
 	fail   verdict = "fails"
 	reject verdict = "gives up"
 	crash  verdict = "crashes"
-	// suspend replaces the verdict of a run that has ended at a wait. The next run gets that verdict instead.
+	// suspend replaces the verdict of a run that has ended at a wait, or has only served undos. The next run gets that
+	// verdict instead.
 	suspend verdict = "suspends"
 )
 

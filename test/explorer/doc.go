@@ -18,8 +18,8 @@
 //
 // The faults are undone, pauses and limits are lifted, and the consumers drain their queues (drain.go). The explorer
 // then reads the dead letters, statuses and flows (observe.go), and checks the properties: those of a sequence in
-// judge.go, judge_flow.go and judge_steps.go, and those of the cluster in health.go, secrets.go and leaks.go. A failure
-// is reduced in further rounds (reduce.go).
+// the files judge*.go, and those of the cluster in health.go, secrets.go and leaks.go. A failure is reduced in further
+// rounds (reduce.go).
 //
 // # Time
 //
@@ -34,7 +34,8 @@
 //
 //  1. Everything acknowledged is accounted for. A handler completed it, it is a dead letter, or a step permits its loss
 //     and its status gives that reason. A suspended job outlasts its message, and a purge or a seek past it makes it a
-//     dead letter. No wait misses a signal that was acknowledged in time.
+//     dead letter. No wait misses a signal or message that was acknowledged in time. A job that fails or is cancelled
+//     has its steps undone.
 //  2. What waggle reports is what happened. A job is completed only if a handler completed it. A flow's state follows
 //     from its jobs. A refused send is never delivered. A list finds a job by its tag, and a replay keeps its
 //     idempotency key and its handle. waggle task unlimit names the limit that it removes, and leaves none. A task's
@@ -42,7 +43,8 @@
 //     they completed after the last outage. Every run of a job gets the same value or caught error from a step, until a
 //     restart, a restore or a deletion forgets it. No wait ends before its deadline without a signal.
 //  3. Nothing happens twice or out of order that is promised not to: a key's order, a deduplicated push, a unique
-//     value, a stage, a tick, a stored step, the outcome of a wait, a child. A completed job is not delivered again,
+//     value, a stage, a tick, a stored step, the outcome of a wait, a child, a message, the order of undos.
+//     A completed job is not delivered again,
 //     which is not checked for standard SQS queues and task workers: their handlers cannot tell whether an ack was
 //     applied.
 //  4. Nothing stays stuck. Every job and flow ends, schedules go on, waggle why names a pause, and each warning of

@@ -24,6 +24,9 @@ func (g *judge) checkCourse(j *job) {
 	}
 	g.checkSends(j)
 	g.checkSuspension(j)
+	if j.course.hasUndos {
+		g.checkUndos(j)
+	}
 }
 
 // compareCalls requires what one run was given to hold for the others. A job that was stored twice is two jobs.
@@ -51,7 +54,7 @@ func (g *judge) compareCalls(j *job, earlier, later *call) {
 
 // mayRestart reports whether the job's steps may have been forgotten within a time.
 func (g *judge) mayRestart(j *job, during span) bool {
-	return slices.ContainsFunc(g.permitsFor(restarts, j), func(p *permit) bool {
+	return g.wasUndoneAndRevived(j, during) || slices.ContainsFunc(g.permitsFor(restarts, j), func(p *permit) bool {
 		return p.begin < during.end && p.end > during.begin
 	})
 }
@@ -75,6 +78,8 @@ func (g *judge) checkWait(j *job, c *call) {
 	switch {
 	case j.course.wait == stepinfo.KindRun:
 		g.checkChildOutcome(j, c)
+	case j.course.wait == stepinfo.KindReceive, j.course.wait == aRace:
+		g.checkMail(j, c)
 	case c.value == timeIsUp:
 		g.checkDeadline(j, c)
 	default:

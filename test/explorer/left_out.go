@@ -59,11 +59,13 @@ var withoutRow = map[string][]string{
 	},
 	"It only reads, or refreshes what is cached": {
 		post("/resources/kv/list"), post("/stats/refresh"), "POST /internal/api/notify", "POST /streams/v1/state/get",
+		post("/tasks/find"),
 	},
 	"It is another form of a route that has a row": {
 		remove("/consumer-groups/lagging"), remove("/consumer-groups/{group}"), post("/tasks/cancel"),
 		put("/kv/{ns}/{key}"), remove("/kv/{ns}/{key}"), post("/tasks/steps/batch"),
 	},
+	"It only deletes a signal, as its expiry does, and no wait that has ended depends on that": {post("/tasks/signal/forget")},
 	"Every round ends with it":                                 {remove("/schedules/{name}")},
 	"It stores a timer, as a tick does":                        {post("/schedules/{name}/run")},
 	"It only ends a pop early, and the Go SDK does not use it": {post("/pop/waits/{id}/end")},

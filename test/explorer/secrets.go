@@ -127,7 +127,7 @@ func (h *history) secretsOfCourse(j *job) (markers []string) {
 		markers = append(markers, j.stepMarker())
 	}
 
-	sends := j.course.sends
+	sends := slices.Concat(j.course.sends, j.course.mail)
 	if len(sends) > 0 && !slices.ContainsFunc(sends, func(s *send) bool { return !h.isEncrypted(s.span) }) {
 		markers = append(markers, j.signalMarker())
 	}

@@ -71,6 +71,15 @@ func submitLateSignals(t *turn) error {
 const raceWindow = 40 * time.Millisecond
 
 func (t *turn) submitAndSignal(j *job, afterWait time.Duration) error {
+	if err := t.submitUntilWait(j, afterWait); err != nil {
+		return err
+	}
+	_ = t.signalTwice(j) // the history has their outcomes
+	return nil
+}
+
+// submitUntilWait returns a little after the job's handler has reached its wait.
+func (t *turn) submitUntilWait(j *job, afterWait time.Duration) error {
 	if _, err := t.submit(j); err != nil {
 		return err
 	}
@@ -81,7 +90,6 @@ func (t *turn) submitAndSignal(j *job, afterWait time.Duration) error {
 		testkit.Pause(afterWait, afterWait+raceWindow)
 	case <-time.After(tickLength): // the job is held up
 	}
-	_ = t.signalTwice(j) // the history has their outcomes
 	return nil
 }
 

@@ -27,11 +27,16 @@ type course struct {
 	catches bool
 	// isDetached says that the child outlives the job's cancellation.
 	isDetached bool
+	// hasUndos says that both steps have one.
+	hasUndos bool
 	// reached gets a value when a handler is about to wait.
 	reached chan struct{}
 
 	calls []*call
 	sends []*send
+	// mail has the messages to the job, in order.
+	mail  []*send
+	undos []*undo
 	// states are the statuses that the job had while it waited for a signal that had not been sent.
 	states []client.JobState
 	// escapes names the steps that should have made the suspended job a dead letter, and have not.
@@ -181,7 +186,7 @@ func (q *sequence) noteSuspension(response *http.Response, err error) {
 
 // verdictAfter returns the verdict of a run that has not reached the end of its course.
 func verdictAfter(err error) verdict {
-	if errors.Is(err, task.ErrSuspended) {
+	if errors.Is(err, task.ErrSuspended) || errors.Is(err, task.ErrUndoing) {
 		return suspend
 	}
 	return fail
@@ -189,7 +194,11 @@ func verdictAfter(err error) verdict {
 
 func (w *taskWorker) step(ctx context.Context, j *job, r *run, name string) error {
 	return w.record(j, r, name, func(c *call) (string, error) {
-		return task.Step(ctx, name, func(context.Context) (string, error) { return w.compute(j, c), nil })
+		var options []task.StepOption
+		if j.course.hasUndos {
+			options = append(options, w.undoOf(j, name))
+		}
+		return task.Step(ctx, name, func(context.Context) (string, error) { return w.compute(j, c), nil }, options...)
 	})
 }
 
@@ -224,6 +233,10 @@ func (w *taskWorker) await(ctx context.Context, j *job) (string, error) {
 	switch j.course.wait {
 	case stepinfo.KindSleep:
 		return timeIsUp, task.Sleep(ctx, theWait, j.course.duration)
+	case stepinfo.KindReceive:
+		return receiveAll(ctx, mailCount)
+	case aRace:
+		return race(ctx, j.course)
 	case stepinfo.KindSignal:
 		value, err := task.WaitFor[string](ctx, j.signalName(), j.course.duration)
 		if errors.Is(err, task.ErrSignalTimeout) {

@@ -62,6 +62,10 @@ var workRows = []*row{
 	{name: "wait-signalled", needs: tasks, covers: stepRoutes, do: submitAfterSignal},
 	{name: "wait-racing", needs: tasks, covers: stepRoutes, do: submitRacingSignals},
 	{name: "wait-timeout", needs: tasks, covers: stepRoutes, do: submitLateSignals},
+	{name: "undo", needs: tasks, covers: workflowRoutes, do: submitUndone, companions: list("reject", "cancel")},
+	{name: "message-early", needs: tasks, covers: workflowRoutes, do: submitWithEarlyMail},
+	{name: "message-racing", needs: tasks, covers: workflowRoutes, do: submitWithRacingMail},
+	{name: "race", needs: tasks, covers: workflowRoutes, do: submitRace},
 	{name: "run-job", needs: tasks, covers: stepRoutes, do: submitParentOfJob},
 	{name: "run-flow", needs: tasks, covers: stepRoutes, do: submitParentOfFlow, companions: list("cancel-parent")},
 	{
