@@ -70,6 +70,15 @@ var lossCases = map[string]struct {
 		"insert into waggle.child_cancellation values (gen_random_uuid(), now(), 'run:1')",
 		migration.ChildCancellations, "child-cancellations",
 	},
+	"an undo": {
+		`insert into waggle.job_step (queue_id, started_at, job, ordinal, sealed, name, kind, state, body)
+		values (1, now(), gen_random_uuid(), 1, false, 'charge', 'undo', 'waiting', '')`,
+		migration.Workflows, "undos",
+	},
+	"an unread message": {
+		"insert into waggle.job_mailbox values (1, now(), gen_random_uuid(), 1, 1, 0)",
+		migration.Workflows, "job-messages",
+	},
 }
 
 func lossNames(t *testing.T, err error) (names []string) {

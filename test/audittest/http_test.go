@@ -19,6 +19,7 @@ import (
 var exemptRoutes = []string{
 	"POST pop/waits/{}/end", "POST tasks/submit", "POST flows",
 	"POST tasks/steps", "POST tasks/steps/batch", "POST tasks/suspend", "POST outcome",
+	"POST tasks/waits", "POST tasks/undo", "POST tasks/find",
 	"POST push", "POST ack", "POST ack/batch", "POST transaction", "POST lease/{}/extend", "POST fetch",
 	"POST partitions/changed", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST traces",
 	"POST timers", "DELETE timers/{}/{}", "POST kv", "PUT kv/{}/{}", "DELETE kv/{}/{}", "POST resources/kv/list",
@@ -154,6 +155,9 @@ func (w *httpWalk) tasks() {
 	const job = `"queue":"app.low","headers":{"waggle-task":"t"}`
 	var submitted struct{ Job string }
 	require.NoError(w.t, json.Unmarshal([]byte(w.send("POST tasks/submit", `{"unique":"u",`+job+`}`).Body), &submitted))
+	message := `{"job":"` + submitted.Job + `","topic":"verdict","id":"m","value":"` + private + `"}`
+	w.once("POST tasks/send", message, `job.send app.low/verdict id: .*`)
+	w.records("POST tasks/send", message, "")
 	w.once("POST tasks/cancel", `{"job":"`+submitted.Job+`"}`, "job.cancel app.low/tasks jobs: 1.*")
 
 	w.records("POST flows", `{"id":"f","stages":[{"jobs":[{`+job+`}]}]}`, "")
@@ -162,6 +166,8 @@ func (w *httpWalk) tasks() {
 	const signal = `{"app":"app","name":"paid:7","requestId":"r","value":"` + private + `"}`
 	w.once("POST tasks/signal", signal, `signal.send /paid:7 app: "app"`)
 	w.records("POST tasks/signal", `{"app":"app","name":"paid:7"}`, "")
+	w.once("POST tasks/signal/forget", `{"app":"app","name":"paid:7"}`, `signal.forget /paid:7 app: "app"`)
+	w.records("POST tasks/signal/forget", `{"app":"app","name":"paid:7"}`, "")
 
 	w.records("POST copy", `{"queue":"app.low"}`, "")
 	w.records("POST copy", `{"queue":"app.low","signals":[{"name":"early","storedAt":"2020-01-01T00:00:00Z"}]}`,

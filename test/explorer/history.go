@@ -85,6 +85,8 @@ type job struct {
 	course *course
 	// ref is nil if the sender has no handle.
 	ref *client.JobRef
+	// handle is its string, for the job of a task.
+	handle string
 	// cancelled is when a broker said that the job will not start, or 0.
 	cancelled moment
 

@@ -36,7 +36,7 @@ func (t *turn) submitAs(name string, j *job, options ...task.SendOption) (duplic
 	if err != nil {
 		return false, partly(err)
 	}
-	j.ref = new(restored.Ref())
+	j.ref, j.handle = new(restored.Ref()), handle.String()
 	// Only the handle of a delayed or spooled job needs the message ID beside the transaction ID.
 	j.spooled = !j.late && j.ref.MessageID != ""
 	j.late = j.late || j.spooled

@@ -90,9 +90,13 @@ func (t *turn) mail(j *job) {
 }
 
 func (t *turn) sendMail(j *job, s *send, broker int) error {
-	c := t.access.clients[broker%len(t.access.clients)]
+	handle, err := t.access.clients[broker%len(t.access.clients)].Job(j.handle)
+	if err != nil {
+		return err
+	}
+
 	id := strings.TrimPrefix(s.value, j.signalMarker()) // it is stored in clear
-	_, err := c.Handle(*j.ref).Send(t.ctx, client.JobMessage{Topic: theTopic, Value: encode(s.value), ID: id})
+	_, err = handle.Send(t.ctx, client.JobMessage{Topic: theTopic, Value: encode(s.value), ID: id})
 	return err
 }
 

@@ -42,3 +42,43 @@ func TestStepsNeedConsumeAndSignalsProduce(t *testing.T) {
 	require.Equal(t, "produce:app.low", s.refuses(t, partial, sendSignal))
 	require.Contains(t, s.succeeds(t, s.credential(t, "produce:app.*"), sendSignal), `"duplicate":false`)
 }
+
+func TestMessagesNeedProduceAndWaitsAndUndosConsume(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.succeeds(t, s.admin, declareApp)
+	const submit = `POST tasks/submit {"queue":"app.low","headers":{"waggle-task":"t"},"unique":"u"}`
+	handle := field(t, s.succeeds(t, s.admin, submit), "job")
+	worker, sender := s.credential(t, "consume:app.low@tasks"), s.credential(t, "produce:app.low")
+	popped := s.succeeds(t, worker, "GET pop/queue/app.low?consumerGroup=tasks&delivery=key&wait=true")
+	values := team{
+		"lease": field(t, popped, "leaseId"), "partition": field(t, popped, "partitionId"),
+		"key": field(t, popped, "id"), "handle": handle,
+	}
+
+	for _, request := range []string{
+		`POST tasks/find {"app":"app","task":"t","unique":"u"}`, `POST tasks/send {"job":"{handle}","topic":"t"}`,
+	} {
+		s.refuses(t, worker, values.fill(request))
+		s.succeeds(t, sender, values.fill(request))
+	}
+	const forget = `POST tasks/signal/forget {"app":"app","name":"go"}`
+	s.refuses(t, sender, forget)
+	s.succeeds(t, s.credential(t, "produce:app.*"), forget)
+
+	s.succeeds(t, worker, values.fill(`POST tasks/steps {`+leasedJob+`,"name":"a","kind":"step","undo":true}`))
+	s.succeeds(t, s.admin, values.fill(`POST tasks/cancel {"job":"{handle}"}`))
+	s.succeeds(t, worker, values.fill(`POST ack {"partitionId":"{partition}","offset":0,"leaseId":"{lease}",`+
+		`"consumerGroup":"tasks","status":"failed"}`))
+	popped = s.succeeds(t, worker, "GET pop/queue/app.low?consumerGroup=tasks&delivery=key&wait=true")
+	values["lease"] = field(t, popped, "leaseId")
+
+	weak := s.credential(t, otherGrants+"produce:app.* inspect:app.* consume:app.low@other consume:app.high")
+	for _, request := range []string{
+		`POST tasks/waits {"queue":"app.low","idempotencyKey":"{key}","names":["a"]}`,
+		"GET tasks/undo?queue=app.low&idempotencyKey={key}", `POST tasks/undo {` + leasedJob + `,"name":"a"}`,
+	} {
+		s.refuses(t, weak, values.fill(request))
+		s.succeeds(t, worker, values.fill(request))
+	}
+}

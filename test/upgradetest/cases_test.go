@@ -1,6 +1,7 @@
 package upgradetest
 
 import (
+	"encoding/json"
 	"net/http"
 
 	"github.com/stretchr/testify/require"
@@ -14,6 +15,8 @@ type featureCase struct {
 	// prepare returns the settings of this build.
 	prepare func(*site) []string
 	use     func(*site)
+	// finish ends a use that no command ends.
+	finish func(*site)
 	// refused is a path that the older release does not serve.
 	refused string
 	older   func(*site)
@@ -121,6 +124,28 @@ var cases = map[string]featureCase{
 			require.Equal(s, http.StatusConflict, result.Status, "a result must not replace the error")
 			another := s.request("POST", "tasks/steps", `{%s,"name":"invoice","kind":"error"}`, job)
 			require.Equal(s, http.StatusBadRequest, another.Status)
+		},
+	},
+	"workflows": {
+		use: func(s *site) {
+			s.call("POST", "tasks/declare", `{"app":"shop"}`)
+			s.call("POST", "tasks/submit", `{%s,"unique":"u"}`, taskJob)
+			job := s.leaseJob()
+			s.call("POST", "tasks/steps", `{%s,"name":"charge","kind":"step","undo":true}`, job)
+			s.call("POST", "tasks/steps", `{%s,"name":"verdict","kind":"receive","topics":["t"]}`, job)
+			s.call("POST", "tasks/suspend", `{%s,"name":"verdict"}`, job)
+		},
+		finish: func(s *site) {
+			var found struct{ Job string }
+			response := s.call("POST", "tasks/find", `{"app":"shop","task":"resize","unique":"u"}`)
+			require.NoError(s, json.Unmarshal([]byte(response), &found))
+			s.call("POST", "tasks/send", `{"job":%q,"topic":"other"}`, found.Job)
+			s.call("POST", "tasks/cancel", `{"job":%q}`, found.Job)
+			s.call("POST", "tasks/undo", `{%s,"name":"charge"}`, s.leaseJob())
+		},
+		refused: "tasks/undo?queue=shop.normal",
+		older: func(s *site) {
+			require.NotContains(s, s.call("GET", "tasks/steps?queue=shop.normal&idempotencyKey=k", ""), "undo")
 		},
 	},
 	"outcomes": {

@@ -42,6 +42,9 @@ func TestTheReleaseBeforeEachFeatureDoesWhatTheTableSays(t *testing.T) {
 			if f.Effect == compat.LockedOut {
 				tr.requireLockedOut()
 			}
+			if tr.finish != nil {
+				tr.finish(tr.site)
+			}
 			tr.rollBack()
 			tr.checkOlder()
 		})

@@ -37,6 +37,17 @@ var (
 		Text:   "Cancellations that have not yet reached a job's children, which then run on",
 		probes: []probe{rowsOf("lost_child_cancellations", "flow", "child_cancellation")},
 	}}
+
+	workflowLosses = []Loss{
+		{
+			Name: "undos", Text: "The undos of stored steps. A job that fails or is cancelled then ends without them",
+			probes: []probe{rowsOf("lost_undos", "", "consumer_group.undoes")},
+		},
+		{
+			Name: "job-messages", Text: "The messages that jobs have not received",
+			probes: []probe{rowsOf("lost_job_messages", "", "job_mailbox")},
+		},
+	}
 )
 
 var stepTables = []string{"stepped_job", "replay.job", "replayed_job"}

@@ -89,6 +89,15 @@ var Features = []*Feature{
 		Loses: childLosses,
 	},
 	{
+		Name: "workflows", Title: "undos, messages to jobs, overlapping waits and values over 64 KiB",
+		Page:    "guides/steps.md",
+		Release: "0.8.0", Step: migration.Workflows,
+		Effect: LockedOut, Older: "end a job without its undos, and keep one suspended that has a message",
+		Stop:   "Submit no more jobs that use them, and let those that do end. Then deploy workers without them",
+		Loses:  workflowLosses,
+		probes: []probe{{statement: "workflows", step: migration.Workflows}},
+	},
+	{
 		Name: "outcomes", Title: "the outcomes of lost responses", Page: "reference/failover.md#outcomes",
 		Release: "0.8.0",
 		Effect:  Ignores, Older: "stores no response, so a write whose response is lost has an unknown outcome",
