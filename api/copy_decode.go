@@ -27,7 +27,7 @@ type importRequest struct {
 var importLists = map[string]int{
 	"items": maxOperations, "ids": maxOperations, "timers": copyinfo.MaxTimers, "steps": copyinfo.PageRows,
 	"jobs": copyinfo.PageRows, "signals": copyinfo.PageRows, "unique": copyinfo.PageRows,
-	"mailboxes": copyinfo.PageRows,
+	"mailboxes": copyinfo.PageRows, "ended": copyinfo.PageRows,
 }
 
 func readImport(body []byte) (*importRequest, error) {

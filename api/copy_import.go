@@ -110,6 +110,9 @@ func (s *copyHandlers) importJobState(ctx context.Context, tenant uuid.UUID, req
 	if len(request.Steps) > 0 {
 		err = s.steps.ImportSteps(ctx, tenant, request.Queue, request.Steps)
 	}
+	if err == nil && len(request.Ended) > 0 {
+		err = s.steps.ForgetUndos(ctx, in, request.Ended)
+	}
 	if err == nil && len(request.Mailboxes) > 0 {
 		err = s.steps.ImportMailboxes(ctx, tenant, request.Queue, request.Mailboxes)
 	}

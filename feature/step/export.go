@@ -2,6 +2,7 @@ package step
 
 import (
 	"context"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -12,6 +13,7 @@ import (
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/stepinfo"
 	"waggle/internal/domain/taskinfo"
+	"waggle/pg/leasework"
 )
 
 // This file has the source's side of `waggle copy`. Its caller checks the schema and the inspect grant for the queue,
@@ -88,28 +90,52 @@ func (s *Service) ExportSteps(
 	}
 
 	app, _ := taskinfo.AppOf(queue)
-	for i := range rows {
-		row, place := &rows[i], places[rows[i].Job]
-		of := owner{app: store.App{Tenant: tenant, Name: app}, queue: place.Queue, job: row.Job}
-		step, err := s.decode(of, &row.Step)
+	for len(rows) > 0 {
+		place := places[rows[0].Job]
+		count := 1
+		for count < len(rows) && rows[count].Job == place.Key {
+			count++
+		}
+
+		job, err := s.exportJob(store.App{Tenant: tenant, Name: app}, place, rows[:count])
 		if err != nil {
 			return nil, uuid.Nil, err
 		}
-
-		if i == 0 || row.Job != rows[i-1].Job {
-			jobs = append(jobs, copyinfo.JobSteps{Key: row.Job, Partition: place.Partition, Offset: place.Offset})
+		if len(job.Steps) > 0 {
+			jobs = append(jobs, job)
 		}
-		job := &jobs[len(jobs)-1]
-		job.Steps = append(job.Steps, copiedStep(row, &step))
+		rows = rows[count:]
 	}
 	return jobs, next, nil
 }
 
+// exportJob takes the rows of one job by name, so those of its undos come first.
+func (s *Service) exportJob(app store.App, place *store.Stepped, rows []store.OrderedStep) (copyinfo.JobSteps, error) {
+	job := copyinfo.JobSteps{Key: place.Key, Partition: place.Partition, Offset: place.Offset}
+	hasUndo := map[string]bool{}
+	for i := range rows {
+		row := &rows[i]
+		switch row.Kind {
+		case leasework.KindMark:
+			job.IsUndoing = true
+		case stepinfo.KindUndo:
+			hasUndo[strings.TrimPrefix(row.Name, leasework.UndoPrefix)] = row.State != stepinfo.Completed
+		default:
+			step, err := s.decode(owner{app: app, queue: place.Queue, job: place.Key}, &row.Step)
+			if err != nil {
+				return job, err
+			}
+			job.Steps = append(job.Steps, copiedStep(row, &step, hasUndo[row.Name]))
+		}
+	}
+	return job, nil
+}
+
 // copiedStep takes a row and its decoded form.
-func copiedStep(row *store.OrderedStep, step *stepinfo.Step) copyinfo.Step {
+func copiedStep(row *store.OrderedStep, step *stepinfo.Step, hasUndo bool) copyinfo.Step {
 	copied := copyinfo.Step{
 		Value: copyinfo.Value{Text: step.Value, Encrypted: row.Sealed},
-		Name:  step.Name, Kind: step.Kind, State: step.State, Ordinal: row.Ordinal,
+		Name:  step.Name, Kind: step.Kind, State: step.State, Ordinal: row.Ordinal, HasUndo: hasUndo,
 		StartedAt: step.StartedAt, DueAt: step.DueAt, Flow: step.Flow, Signal: step.Signal, Topics: step.Topics,
 	}
 	if row.EndedAt != nil {

@@ -38,6 +38,12 @@ func (s *Service) ImportSteps(ctx context.Context, tenant uuid.UUID, queue strin
 		return err
 	}
 
+	if slices.ContainsFunc(jobs, copyinfo.JobSteps.HasUndos) {
+		if err := store.RequireUndos(ctx, s.env.DB, scope.Queue); err != nil {
+			return err
+		}
+	}
+
 	app, _ := taskinfo.AppOf(queue)
 	seals := s.seals(scope.Options)
 	var rows store.Imported
@@ -60,6 +66,28 @@ func (s *Service) ImportSteps(ctx context.Context, tenant uuid.UUID, queue strin
 		tenant: tenant, queues: []string{queue},
 		find:  func(batch *pgx.Batch) { store.ImportSteps(batch, scope.Queue, &rows, &changed) },
 		found: func(*pg.BundleTx) map[int64][]uuid.UUID { return map[int64][]uuid.UUID{scope.Queue: changed} },
+	})
+}
+
+// ForgetUndos keeps the suspended and woken jobs at some offsets of a partition from being undone.
+func (s *Service) ForgetUndos(ctx context.Context, in job.Name, offsets []int64) error {
+	ctx = pg.OneHistory(ctx)
+	if err := s.admit(ctx, in.Tenant); err != nil {
+		return err
+	}
+	scope, err := jobstore.FindScope(ctx, s.env.DB, in.Tenant, in.Queue, taskinfo.Group, "")
+	if err != nil {
+		return err
+	}
+	partitions, err := s.findPartitions(ctx, scope.Queue, []copyinfo.JobSteps{{Partition: in.Partition}})
+	if err != nil {
+		return err
+	}
+
+	return s.wake(ctx, waking{
+		tenant: in.Tenant, queues: []string{in.Queue},
+		find:  func(batch *pgx.Batch) { store.ForgetUndos(batch, scope.Queue, partitions[in.Partition], offsets) },
+		found: func(*pg.BundleTx) map[int64][]uuid.UUID { return nil },
 	})
 }
 

@@ -121,7 +121,8 @@ func (q *Queue) checkTasks(ctx context.Context, isCompacted bool) error {
 	}
 
 	err = q.eachPage(ctx, copyinfo.PartSteps, func(page *copyinfo.Page) error {
-		return q.checkSteps(state.unfinished(page.Steps))
+		unfinished := state.unfinished(page.Steps)
+		return errors.Join(state.checkNotUndoing(unfinished), q.checkSteps(unfinished))
 	})
 	if err != nil || q.support.CanEncrypt && q.support.HasWorkflows {
 		return err

@@ -71,7 +71,7 @@ func fingerprints(page *copyinfo.Page) (all []fingerprint) {
 	for _, job := range page.Steps {
 		for i := range job.Steps {
 			step := &job.Steps[i]
-			all = append(all, fingerprintOf(job.Key, step.Name, step.Kind, step.State, step.StartedAt))
+			all = append(all, fingerprintOf(job.Key, step.Name, step.Kind, step.State, step.StartedAt, job.IsUndoing))
 		}
 	}
 	for _, mailbox := range page.Mailboxes {

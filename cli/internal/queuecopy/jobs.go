@@ -22,6 +22,17 @@ func (g groupState) unfinished(jobs []copyinfo.JobSteps) []copyinfo.JobSteps {
 	})
 }
 
+// checkNotUndoing also refuses a running job that has been cancelled and has undos, which both sides would run.
+func (g groupState) checkNotUndoing(jobs []copyinfo.JobSteps) error {
+	for _, job := range jobs {
+		_, isCancelled := slices.BinarySearch(g.cancelled[job.Partition], job.Offset)
+		if job.IsUndoing || isCancelled && job.HasUndos() {
+			return fmt.Errorf("job %s is being undone; let a worker finish that at the source, and copy again", job.Key)
+		}
+	}
+	return nil
+}
+
 // copyPart stores what choose takes of each page, and notes the whole page as read.
 func (q *Queue) copyPart(
 	ctx context.Context, part copyinfo.Part, choose func(*copyinfo.Page) (*copyinfo.Import, error),
@@ -50,7 +61,11 @@ func (q *Queue) copySteps(ctx context.Context) (err error) {
 
 	return q.copyPart(ctx, copyinfo.PartSteps, func(page *copyinfo.Page) (*copyinfo.Import, error) {
 		var work copyinfo.Import
-		for _, job := range q.tasks.unfinished(page.Steps) {
+		unfinished := q.tasks.unfinished(page.Steps)
+		if err := q.tasks.checkNotUndoing(unfinished); err != nil {
+			return nil, err
+		}
+		for _, job := range unfinished {
 			var isCopied bool
 			if job.Offset, isCopied = q.checkpoints[job.Partition].targetOf(job.Offset); isCopied {
 				work.Steps = append(work.Steps, job)
@@ -95,13 +110,8 @@ func (g *groupCopy) translateJobs() (startedJobs, error) {
 
 // reconcileReplays compares the suspended and woken jobs of the two sides, which differ after an earlier copy.
 func (g *groupCopy) reconcileReplays(ctx context.Context, partition string) error {
-	for _, offset := range g.target.replays[partition] {
-		if !g.source.partitions[partition].isSettled(offset) {
-			continue
-		}
-		if _, err := g.queue.To.CancelJob(ctx, g.jobAt(partition, offset)); err != nil { // it takes no ack
-			return fmt.Errorf("end target offset %d: %w", offset, err)
-		}
+	if err := g.endReplays(ctx, partition); err != nil {
+		return err
 	}
 
 	for _, offset := range g.checkpoints[partition].translateCopied(g.source.replays[partition]) {
@@ -115,6 +125,25 @@ func (g *groupCopy) reconcileReplays(ctx context.Context, partition string) erro
 		if status.State == client.JobSettled || status.State == client.JobDropped { // no worker there has ended it
 			return errors.New("a job that an earlier copy has settled at the target runs again at the source; " +
 				"delete the target queue and copy again")
+		}
+	}
+	return nil
+}
+
+// endReplays cancels the target's suspended and woken jobs that have ended at the source, because they take no ack.
+func (g *groupCopy) endReplays(ctx context.Context, partition string) error {
+	ended := slices.DeleteFunc(slices.Clone(g.target.replays[partition]), func(offset int64) bool {
+		return !g.source.partitions[partition].isSettled(offset)
+	})
+	for batch := range slices.Chunk(ended, copyinfo.PageRows) {
+		if err := g.queue.store(ctx, &copyinfo.Import{Partition: partition, Ended: batch}); err != nil {
+			return fmt.Errorf("drop the undos of ended jobs: %w", err)
+		}
+	}
+
+	for _, offset := range ended {
+		if _, err := g.queue.To.CancelJob(ctx, g.jobAt(partition, offset)); err != nil {
+			return fmt.Errorf("end target offset %d: %w", offset, err)
 		}
 	}
 	return nil

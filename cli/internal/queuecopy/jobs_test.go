@@ -61,6 +61,12 @@ func TestCopyMovesUnfinishedJobs(t *testing.T) {
 		"many":      manyJobsArePaged,
 		"emptied":   aSuspendedJobOutlastsItsWholeLog,
 		"tenant":    anotherTenantSeesNoWork,
+		"mail": messagesAreReceivedOnce,
+		"racing": aJobWithSeveralWaitsWakesForAMessage,
+		"earlymail": aDelayedJobKeepsItsMessages,
+		"undone": aJobIsUndoneAtTheTarget,
+		"notundone": aJobThatHasCompletedSinceIsNotUndone,
+		"undoing": anUndoingJobIsRefused,
 		"keyless":   func(m move) { m.to = keyless; aTargetWithoutAKeyIsRefused(m) },
 	} {
 		t.Run(app, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"waggle/internal/domain/copyinfo"
 	"waggle/internal/domain/stepinfo"
 	"waggle/pg"
+	"waggle/pg/leasework"
 )
 
 // Imported holds the steps of copied jobs, as columns.
@@ -39,27 +40,43 @@ func (c *valueColumns) add(value Value) {
 func (c *Imported) Add(job copyinfo.JobSteps, partition int64, values []Value) {
 	for i := range job.Steps {
 		step := &job.Steps[i]
-		awaited := step.Flow
-		switch step.Kind {
-		case stepinfo.KindSignal:
-			awaited = cmp.Or(step.Signal, step.Name)
-		case stepinfo.KindReceive:
-			awaited = AwaitedTopics(job.Key, step.Topics)
-		default:
+		c.addRow(job, partition, step, values[i])
+		if step.HasUndo {
+			c.addRow(job, partition, undoOf(step), Value{Body: []byte{}})
 		}
+	}
+}
 
-		c.jobs = append(c.jobs, job.Key)
-		c.partitions = append(c.partitions, partition)
-		c.offsets = append(c.offsets, job.Offset)
-		c.ordinals = append(c.ordinals, step.Ordinal)
-		c.names = append(c.names, step.Name)
-		c.kinds = append(c.kinds, string(step.Kind))
-		c.states = append(c.states, string(step.State))
-		c.awaited = append(c.awaited, awaited)
-		c.started = append(c.started, &step.StartedAt)
-		c.ended = append(c.ended, nilIfZero(step.EndedAt))
-		c.deadlines = append(c.deadlines, nilIfZero(step.DueAt))
-		c.values.add(values[i])
+func undoOf(step *copyinfo.Step) *copyinfo.Step {
+	return &copyinfo.Step{
+		Name: leasework.UndoPrefix + step.Name, Kind: stepinfo.KindUndo, State: stepinfo.Waiting,
+		Ordinal: step.Ordinal, StartedAt: step.StartedAt,
+	}
+}
+
+func (c *Imported) addRow(job copyinfo.JobSteps, partition int64, step *copyinfo.Step, value Value) {
+	c.jobs = append(c.jobs, job.Key)
+	c.partitions = append(c.partitions, partition)
+	c.offsets = append(c.offsets, job.Offset)
+	c.ordinals = append(c.ordinals, step.Ordinal)
+	c.names = append(c.names, step.Name)
+	c.kinds = append(c.kinds, string(step.Kind))
+	c.states = append(c.states, string(step.State))
+	c.awaited = append(c.awaited, awaitedBy(job.Key, step))
+	c.started = append(c.started, &step.StartedAt)
+	c.ended = append(c.ended, nilIfZero(step.EndedAt))
+	c.deadlines = append(c.deadlines, nilIfZero(step.DueAt))
+	c.values.add(value)
+}
+
+func awaitedBy(job uuid.UUID, step *copyinfo.Step) string {
+	switch step.Kind {
+	case stepinfo.KindSignal:
+		return cmp.Or(step.Signal, step.Name)
+	case stepinfo.KindReceive:
+		return AwaitedTopics(job, step.Topics)
+	default:
+		return step.Flow
 	}
 }
 
@@ -76,6 +93,12 @@ func ImportSteps(batch *pgx.Batch, queue int64, c *Imported, changed *[]uuid.UUI
 	queued := batch.Queue(sql("import_steps"), queue, c.jobs, c.partitions, c.offsets, c.ordinals, c.names, c.kinds,
 		c.states, c.awaited, c.started, c.ended, c.deadlines, c.values.bodies, c.values.sealed, c.values.sizes)
 	queued.Query(into(changed, pgx.RowTo[uuid.UUID]))
+}
+
+// ForgetUndos adds a statement that follows LockApp. It deletes the undos of the suspended and woken jobs at some
+// offsets of a partition.
+func ForgetUndos(batch *pgx.Batch, queue, partition int64, offsets []int64) {
+	batch.Queue(sql("forget_undos"), queue, partition, offsets)
 }
 
 // ImportSignals stores the signals that the app lacks, and counts them. It takes the stored form of each value.

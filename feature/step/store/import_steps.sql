@@ -7,7 +7,7 @@ with copied as materialized (
     as i (job, partition_id, record_offset, ordinal, name, kind, state, awaits, started_at, ended_at, deadline, body, sealed, size)
 ), counted as (
   insert into waggle.stepped_job as j (queue_id, job, partition_id, record_offset, check_at, steps, bytes)
-  select $1, c.job, c.partition_id, c.record_offset, now() + interval '1 day', count(*), sum(c.size)
+  select $1, c.job, c.partition_id, c.record_offset, now() + interval '1 day', count(*) filter (where c.kind <> 'undo'), sum(c.size)
   from copied c group by c.job, c.partition_id, c.record_offset
   on conflict (queue_id, job) do update
   set partition_id = excluded.partition_id, record_offset = excluded.record_offset,

@@ -81,8 +81,10 @@ func (j *Job) check(isOfTask bool) error {
 	}
 }
 
-func (s *Step) checkAwaited() error {
+func (s *Step) checkFields() error {
 	switch {
+	case s.HasUndo && s.Kind != stepinfo.KindStep:
+		return fmt.Errorf("%q has an undo, but is no step", s.Name)
 	case s.Kind == stepinfo.KindReceive:
 		return stepinfo.CheckTopics(s.Topics)
 	case s.Signal != "":
@@ -93,6 +95,10 @@ func (s *Step) checkAwaited() error {
 }
 
 func (j JobSteps) check() error {
+	if j.IsUndoing {
+		return errors.New("a job that is being undone cannot be copied")
+	}
+
 	bytes := 0
 	names := map[string]bool{}
 	for i := range j.Steps {
@@ -101,7 +107,7 @@ func (j JobSteps) check() error {
 			return err
 		}
 
-		if err := step.checkAwaited(); err != nil {
+		if err := step.checkFields(); err != nil {
 			return err
 		}
 

@@ -90,15 +90,22 @@ type JobSteps struct {
 	// Partition and Offset are the job's place.
 	Partition string `json:"partition"`
 	Offset    int64  `json:"offset"`
+	// IsUndoing says that the job is being undone. It cannot be imported then.
+	IsUndoing bool `json:"undoing,omitempty"`
 	// Steps is not empty.
 	Steps []Step `json:"steps"`
 }
 
 // NeedsWorkflows reports whether only a deployment with migration 35 can continue the job.
 func (j JobSteps) NeedsWorkflows() bool {
-	return slices.ContainsFunc(j.Steps, func(step Step) bool {
+	return j.HasUndos() || slices.ContainsFunc(j.Steps, func(step Step) bool {
 		return step.Kind.NeedsWorkflows() || step.Signal != "" || len(step.Text) > jobinfo.LargeValueBytes
 	})
+}
+
+// HasUndos reports whether one of the steps has an undo.
+func (j JobSteps) HasUndos() bool {
+	return slices.ContainsFunc(j.Steps, func(step Step) bool { return step.HasUndo })
 }
 
 // Value is that of a step or a signal.
@@ -116,6 +123,8 @@ type Step struct {
 	Name  string         `json:"name"`
 	Kind  stepinfo.Kind  `json:"kind"`
 	State stepinfo.State `json:"state"`
+	// HasUndo says that the step is undone if the job fails for good or is cancelled.
+	HasUndo bool `json:"undo,omitempty"`
 	// Ordinal orders the job's steps.
 	Ordinal int32 `json:"ordinal"`
 	// EndedAt orders the waits with one ordinal. A wait for a message has it also while one may be there.
@@ -188,6 +197,9 @@ type Import struct {
 	Steps     []JobSteps `json:"steps,omitempty"`
 	Signals   []Signal   `json:"signals,omitempty"`
 	Unique    []Unique   `json:"unique,omitempty"`
+	// Ended has the offsets in Partition of suspended and woken jobs that have ended at the source. They lose their
+	// undos, so that the copy can cancel them.
+	Ended []int64 `json:"ended,omitempty"`
 	// Jobs belong to Group and Partition.
 	Jobs      []Job  `json:"jobs,omitempty"`
 	Group     string `json:"group,omitempty"`
@@ -198,7 +210,7 @@ type Import struct {
 func (r *Import) HasJobState() bool { return len(r.Jobs) > 0 || r.hasAppState() }
 
 func (r *Import) hasAppState() bool {
-	return len(r.Steps)+len(r.Mailboxes)+len(r.Signals)+len(r.Unique) > 0
+	return len(r.Steps)+len(r.Ended)+len(r.Mailboxes)+len(r.Signals)+len(r.Unique) > 0
 }
 
 // Imported is the response to an Import.
