@@ -71,7 +71,7 @@ func aDelayedJobKeepsItsMessages(m move) {
 func (m move) startWithUndo(name string) testkit.JobRun {
 	m.submit(name, 0)
 	run := m.next(m.from)
-	run.StepWithUndo("charge", "7")
+	run.Request("charge", client.StepRequest{Kind: stepinfo.KindStep, Value: []byte("7"), Undo: true})
 	return run
 }
 
