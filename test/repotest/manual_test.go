@@ -212,18 +212,18 @@ func TestTheRecipesShowTheirSource(t *testing.T) {
 }
 
 // The example's own tests compile and run these lines.
-func TestTheGuideToStepsQuotesTheCheckout(t *testing.T) {
+func TestTheGuideToStepsQuotesTheReview(t *testing.T) {
 	t.Parallel()
 	for language, files := range map[string][]string{
-		"go":     {"checkout.go"},
-		"ts":     {"checkout.mts"},
-		"python": {"checkout.py", "test_checkout.py"},
+		"go":     {"review.go"},
+		"ts":     {"review.mts"},
+		"python": {"review.py", "test_review.py"},
 	} {
 		blocks := fencedBlocks(t, "docs/guides/steps.md", language)
 		require.Len(t, blocks, len(files), language)
 
 		for i, file := range files {
-			require.Contains(t, readFile(t, "examples/checkout/"+file), blocks[i], file)
+			require.Contains(t, readFile(t, "examples/review/"+file), blocks[i], file)
 		}
 	}
 }
