@@ -1,6 +1,7 @@
 package steptest
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -15,8 +16,8 @@ import (
 
 const rounds, ordersPerRound = 10, 50
 
-// Two tenants send 500 checkouts each. Every round kills a broker and a worker of each tenant, every other one the
-// leader. Two rounds also restart PostgreSQL, once as after a crash.
+// Two tenants send 500 checkouts and 120 reviews each. Every round kills a broker and a worker of each tenant, every other
+// one the leader. Two rounds also restart PostgreSQL, once as after a crash.
 func TestCheckoutsSurviveKills(t *testing.T) {
 	testkit.Program(t) // it skips the test before the server starts
 	server := pgtest.NewServer(t, map[string]string{"fsync": "off"})
@@ -34,6 +35,7 @@ func TestCheckoutsSurviveKills(t *testing.T) {
 		}
 		var submits sync.WaitGroup
 		for _, each := range tenants {
+			each.startReviews()
 			submits.Go(func() { each.submit(each.orders[round*ordersPerRound:][:ordersPerRound]) })
 		}
 
@@ -54,11 +56,15 @@ func TestCheckoutsSurviveKills(t *testing.T) {
 
 	for _, each := range tenants {
 		each.awaitOrders()
+		each.awaitReviews()
 	}
 	conn := testkit.ConnectTo(t, database.URL)
-	testkit.AwaitSQL(t, conn, "not exists (select from waggle.replay) and not exists (select from waggle.dead_letter)")
+	rejections := len(tenants) * rounds * reviewsPerRound / len(reviewEndings)
+	testkit.AwaitSQL(t, conn, "not exists (select from waggle.replay)")
+	testkit.AwaitSQL(t, conn, fmt.Sprintf("(select count(*) = %d from waggle.dead_letter)", rejections))
 	for _, each := range tenants {
 		each.auditJournal()
+		each.auditUndos()
 	}
 
 	const readable = `select count(*) from (

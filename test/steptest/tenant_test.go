@@ -34,6 +34,7 @@ type tenant struct {
 	shop        *shop
 	workers     [2]*testkit.Process
 	orders      []*order
+	reviews     []*review
 	senders     sync.WaitGroup
 }
 

@@ -54,11 +54,13 @@ type shop struct {
 	journal  io.Writer
 	checkout *task.Task[cart, receipt]
 	ship     *task.Task[receipt, receipt]
+	review   *task.Task[task.None, []string]
 }
 
 func newShop(c *client.Client, journal io.Writer) *shop {
 	s := &shop{App: task.NewApp("shop", task.Config{Client: c, Lease: 3 * time.Second}), journal: journal}
 	s.checkout = task.Define(s.App, "checkout", s.checkOut)
+	s.review = task.Define(s.App, "review", s.reviewDocument)
 	s.ship = task.Define(s.App, "ship", func(ctx context.Context, parcel receipt) (receipt, error) {
 		_, _ = fmt.Fprintln(journal, "shipped", parcel.Charge, "-", task.Current(ctx).ID)
 		return parcel, nil
