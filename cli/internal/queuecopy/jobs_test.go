@@ -61,12 +61,12 @@ func TestCopyMovesUnfinishedJobs(t *testing.T) {
 		"many":      manyJobsArePaged,
 		"emptied":   aSuspendedJobOutlastsItsWholeLog,
 		"tenant":    anotherTenantSeesNoWork,
-		"mail": messagesAreReceivedOnce,
-		"racing": aJobWithSeveralWaitsWakesForAMessage,
+		"mail":      messagesAreReceivedOnce,
+		"racing":    aJobWithSeveralWaitsWakesForAMessage,
 		"earlymail": aDelayedJobKeepsItsMessages,
-		"undone": aJobIsUndoneAtTheTarget,
+		"undone":    aJobIsUndoneAtTheTarget,
 		"notundone": aJobThatHasCompletedSinceIsNotUndone,
-		"undoing": anUndoingJobIsRefused,
+		"undoing":   anUndoingJobIsRefused,
 		"keyless":   func(m move) { m.to = keyless; aTargetWithoutAKeyIsRefused(m) },
 	} {
 		t.Run(app, func(t *testing.T) {
