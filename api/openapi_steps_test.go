@@ -61,6 +61,29 @@ func TestStepsAndSignalsAreAsDescribed(t *testing.T) {
 	pop()
 	post("tasks/steps", leased(`"name":"paid","kind":"signal"`), `200 …"completed"…{"ok":true}`)
 
+	post("tasks/steps", leased(`"name":"mail","kind":"receive","topics":["t"],"pending":["ship"]`), `200 …"topics":["t"]`)
+	post("tasks/waits", `{"queue":"shop.low","idempotencyKey":"`+job.ID+`","names":["mail","paid"],"waitMs":1}`,
+		`200 {"over":["paid"],"started":[]}`)
+	post("tasks/suspend", leased(`"names":["mail","ship"]`), `200 {"suspended":true}`)
+	post("tasks/signal/forget", `{"app":"shop","name":"paid"}`, `200 {"forgotten":true}`)
+	post("tasks/find", `{"app":"shop","task":"t","unique":"none"}`, `200 {"job":null}`)
+
+	status, err := c.DescribeJob(t.Context(), client.JobRef{Queue: "shop.low", Group: "tasks", ID: job.ID})
+	require.NoError(t, err)
+	post("tasks/send", `{"job":"`+status.Job+`","topic":"t","value":1,"id":"m"}`, `200 {"duplicate":false}`)
+	for fields, want := range map[string]string{
+		`"kind":"receive"`:               "topics must have",
+		`"kind":"receive","topics":"t"`:  "topics must be an array",
+		`"kind":"receive","topics":[""]`: "each of topics must",
+		`"kind":"patch","value":1`:       "true or false",
+		`"kind":"sleep","undo":true`:     "undo does not apply",
+		`"kind":"sleep","pending":["x"]`: "only other waits",
+	} {
+		s.expect("POST tasks/steps "+leased(`"name":"x",`+fields), `400 …`+want)
+	}
+	s.expect(`POST tasks/send {"job":"`+status.Job+`"}`, `400 …topic must`)
+	s.expect(`POST tasks/send {"job":"x","topic":"t"}`, `400 …job:`)
+
 	s.expect(`POST flows?awaited=true {"id":"f","stages":[{"jobs":[{`+taskJob+`}]}]}`, `200 {"id":"f"`)
 	s.expect(`POST tasks/signal {"app":"shop","name":""}`, `400 …name must`)
 }

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/client"
+	"waggle/internal/domain/copyinfo"
 )
 
 const concurrency = 4
@@ -58,7 +59,9 @@ type Queue struct {
 	// unique values.
 	checkpoints map[string]*checkpoint
 	tasks       groupState
-	read        map[fingerprint]bool
+	// withUndos is one of the copied jobs that have undos, or empty.
+	withUndos []copyinfo.JobSteps
+	read      map[fingerprint]bool
 }
 
 // prepare creates the target queue. Retention stays off until Finish, because the groups have no positions yet.
