@@ -194,7 +194,7 @@ func verdictAfter(err error) verdict {
 
 func (w *taskWorker) step(ctx context.Context, j *job, r *run, name string) error {
 	return w.record(j, r, name, func(c *call) (string, error) {
-		var options []task.StepOption
+		var options []task.StepOption[string]
 		if j.course.hasUndos {
 			options = append(options, w.undoOf(j, name))
 		}

@@ -146,7 +146,7 @@ func race(ctx context.Context, c *course) (string, error) {
 }
 
 // undoOf returns the undo of a step, which records its call.
-func (w *taskWorker) undoOf(j *job, step string) task.StepOption {
+func (w *taskWorker) undoOf(j *job, step string) task.StepOption[string] {
 	return task.Undo(func(_ context.Context, value string) error {
 		w.locked(func() { j.course.undos = append(j.course.undos, &undo{step: step, value: value, at: w.site.now()}) })
 		w.note("%s, undo of %s: %q", j.marker, step, value)
