@@ -11,6 +11,10 @@ import griffe
 
 # A release may change a default or the expression that initializes an attribute.
 ALLOWED = {griffe.BreakageKind.PARAMETER_CHANGED_DEFAULT, griffe.BreakageKind.ATTRIBUTE_CHANGED_VALUE}
+# These break no caller: the first position is now `signal`, and each of the two names defaults to the other.
+COMPATIBLE = {
+    f"waggle.tasks.TaskJob.{name}(name): Parameter kind was changed" for name in ("wait_for", "wait_for_async")
+}
 
 Member = griffe.Object | griffe.Alias
 
@@ -90,7 +94,9 @@ def changes_within(path: str, released: Member, current: Member) -> Iterator[str
         name = f"{path}.{changed.name}" if is_class_member else changed.path
         values = (breakage.old_value, breakage.new_value)
         parameter = next((f"({value.name})" for value in values if isinstance(value, griffe.Parameter)), "")
-        yield f"{name}{parameter}: {breakage.kind.value}"
+        change = f"{name}{parameter}: {breakage.kind.value}"
+        if change not in COMPATIBLE:
+            yield change
 
 
 def breaking_changes(released: Member, current: Member) -> Iterator[str]:
