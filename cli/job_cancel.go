@@ -157,7 +157,8 @@ func (c *cancelCounts) cancel(ctx context.Context, cl *client.Client, handles []
 	c.Cancelled = states[client.JobCancelled]
 	c.Cancelling = states[client.JobCancelling]
 	c.Settled = states[client.JobSettled]
-	return named(fmt.Sprintf("stopped after cancelling at least %d of %d jobs", c.Cancelled+c.Cancelling, c.Matched), err)
+	progress := fmt.Sprintf("stopped after cancelling at least %d of %d jobs", c.Cancelled+c.Cancelling, c.Matched)
+	return named(progress, err)
 }
 
 // cancelListed takes a job that is gone since it was listed for one that has ended.

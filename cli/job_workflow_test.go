@@ -132,7 +132,8 @@ func cancelsByFilter(a taskApp) {
 	} {
 		a.run(2, refused)
 	}
-	require.Equal(a, "would cancel 1002 jobs\n  1002 unfinished jobs of task bulk.mail\n", a.run(0, cancel+" --dry-run"))
+	require.Equal(a, "would cancel 1002 jobs\n  1002 unfinished jobs of task bulk.mail\n",
+		a.run(0, cancel+" --dry-run"))
 
 	const counts = `{"dryRun":false,"matched":1002,"cancelled":1001,"cancelling":1,"settled":0}`
 	require.JSONEq(a, counts, a.run(0, cancel+" --json"))

@@ -29,7 +29,7 @@
 // # Children of cancelled jobs
 //
 // The round that cancels a job also stores a request for each flow that the job waits for. Its broker then cancels
-// those flows and their jobs in batches, which goes on at every depth, and deletes the requests (children.go). While any flow
-// exists, the leader's poll looks for requests that are left. If the flow has not been submitted yet, an empty
-// cancelled one takes its ID, which makes the submission a duplicate.
+// those flows and their jobs in batches, which goes on at every depth, and deletes the requests (children.go).
+// While any flow exists, the leader's poll looks for requests that are left. If the flow has not been submitted yet, an
+// empty cancelled one takes its ID, which makes the submission a duplicate.
 package flow

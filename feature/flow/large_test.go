@@ -29,11 +29,11 @@ func TestLargeOutcomesAreCopiedAFewAtATime(t *testing.T) {
 		advance()
 
 		f.pop("b", "2")
-		require.Equal(t, largeResult, string(f.outcomes(0)[0].Result))
-		require.Len(t, f.outcomes(0), pageBytes/len(largeResult)+1)
+		require.Equal(f.t, largeResult, string(f.outcomes(0)[0].Result))
+		require.Len(f.t, f.outcomes(0), pageBytes/len(largeResult)+1)
 		const transactions = "flow_job j where stage = 0 and position = " +
 			"(select min(position) from waggle.flow_job k where k.stage = 0 and k.xmin = j.xmin)"
-		require.Equal(t, 3, f.count(transactions))
+		require.Equal(f.t, 3, f.count(transactions))
 	})
 }
 

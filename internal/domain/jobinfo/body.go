@@ -11,8 +11,8 @@ import (
 // RowSpan is how many consecutive offsets a row of open messages or of history covers.
 const RowSpan = 64
 
-// LargeBodyBytes is a size that a stored body exceeds only if its value exceeds LargeValueBytes. It allows for the error
-// text and for encryption. An encrypted body is compressed, so a smaller one can have a large value too.
+// LargeBodyBytes is a size that a stored body exceeds only if its value exceeds LargeValueBytes. It allows for the
+// error text and for encryption. An encrypted body is compressed, so a smaller one can have a large value too.
 const LargeBodyBytes = LargeValueBytes + 4<<10
 
 // EncodeBody returns the body of a history row: the error text, and then the result or progress of each member in

@@ -16,8 +16,8 @@ const MaxShownWaits = 20
 // retrySuffix ends the name of a KindRetry.
 const retrySuffix = "#retry"
 
-// Awaited returns the pending waits of a job that is suspended until a time. That is the first deadline of those that it
-// waits for, so a wait with an earlier one has been abandoned: it has lost a race, or a deploy has removed it.
+// Awaited returns the pending waits of a job that is suspended until a time. That is the first deadline of those that
+// it waits for, so a wait with an earlier one has been abandoned: it has lost a race, or a deploy has removed it.
 func Awaited(steps []stepinfo.Step, until time.Time) (waits []*stepinfo.Step) {
 	for i := range steps {
 		step := &steps[i]

@@ -73,7 +73,8 @@ func TestUndosAreCountedByState(t *testing.T) {
 	}
 	require.Equal(t, `1 of 2 undos left ("charge")`, Undoing(steps))
 	require.Equal(t, []*stepinfo.Step{&steps[2]}, FailedUndos(steps))
-	require.Equal(t, `4 of 4 undos left ("charge", "charge", "charge" and others)`, Undoing(slices.Repeat(steps[3:], 4)))
+	require.Equal(t, `4 of 4 undos left ("charge", "charge", "charge" and others)`,
+		Undoing(slices.Repeat(steps[3:], 4)))
 }
 
 func TestAChildShowsWhatItsParentReceives(t *testing.T) {
