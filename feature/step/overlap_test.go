@@ -238,7 +238,8 @@ func TestWorkflowsWaitForTheirMigration(t *testing.T) {
 	large := `"` + strings.Repeat("x", jobinfo.LargeValueBytes) + `"`
 	for _, request := range []Request{
 		receive("a", "t"), stepOf("a", large), withPending(sleep("a"), "b"),
-		{Name: "a", Kind: stepinfo.KindSignal, Signal: "b"}, {Name: "a", Kind: stepinfo.KindStep, Undo: true},
+		{Name: "a", Kind: stepinfo.KindSignal, Signal: "b"},
+		{Name: "a", Kind: stepinfo.KindStep, Undo: true},
 	} {
 		_, err := f.Store(t.Context(), j.Holder, request)
 		require.ErrorIs(t, err, pg.ErrNotFinalized)

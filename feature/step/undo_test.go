@@ -372,8 +372,11 @@ func TestTheErrorsOfAnUndoingJobAreEncrypted(t *testing.T) {
 	const secret = `"secret"`
 	requireSealed := func() {
 		for _, column := range [][2]string{
-			{"job_step", "body"}, {"replay", "payload || error"}, {"dead_letter", "payload || error"},
-			{"message_history", "body"}, {"open_message", "last_error"},
+			{"job_step", "body"},
+			{"replay", "payload || error"},
+			{"dead_letter", "payload || error"},
+			{"message_history", "body"},
+			{"open_message", "last_error"},
 		} {
 			require.Zero(t, f.count(column[0]+" where position('secret' in "+column[1]+") > 0"), column[0])
 		}
