@@ -279,6 +279,14 @@ export class Waits {
       return this.#watch(wanted, remainingMs);
     }
 
+    const lost = [...wanted, ...doubtful].filter(({ interest }) => interest === "lost");
+    for (const wait of lost) {
+      wait.call.promise.checkRaces();
+    }
+    if (lost.length > 0) {
+      return;
+    }
+
     const unsettled = doubtful.filter((wait) => !(isBlocked && wait.isPassedOver));
     if (unsettled.some((wait) => !wait.isChecked || wait.isPassedOver)) {
       return this.#passOver(unsettled, isBlocked);
