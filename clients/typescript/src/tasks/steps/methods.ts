@@ -103,7 +103,10 @@ export interface StepMethods {
   ): Promise<ResultOf<Awaited<Result>>>;
   /** Is a step that returns the time of its first call. In a TaskTester, that is the simulated time. */
   now(name: string): Promise<Date>;
-  /** Returns false for a job that passed this place before the call existed, and true for all others. It is stored. */
+  /**
+   * Returns false for a job that passed this place before the call existed, and true for all others. The answer is
+   * stored, and a run may ask for it again.
+   */
   patched(name: string): Promise<boolean>;
   /** Suspends the job for up to 90 days, counted from the first call. A negative time is none. */
   sleep(name: string, ms: number): Promise<void>;

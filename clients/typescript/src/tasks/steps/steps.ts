@@ -69,6 +69,8 @@ export class Steps {
   readonly #names = new Names();
   /** The steps whose function is running. */
   readonly #runningSteps = new Set<string>();
+  /** The answers of `patched`, for which a run may ask again. */
+  readonly #patches = new Map<string, Promise<boolean>>();
   #loaded: Promise<Loaded> | undefined;
 
   constructor(run: Run) {
@@ -222,7 +224,11 @@ export class Steps {
     return new Date((await this.#step(name, [() => new Date(connection.now())], call)) as string);
   }
 
-  async #patched(name: string): Promise<boolean> {
+  #patched(name: string): Promise<boolean> {
+    return this.#patches.getOrInsertComputed(name, () => this.#answerPatch(name));
+  }
+
+  async #answerPatch(name: string): Promise<boolean> {
     const { stored, history, mayBegin } = await this.#ask(name, "patch", "job.patched");
     const answer = stored === undefined ? !history.hasPassed() : stored.value === true;
 
