@@ -156,6 +156,51 @@ export function testMessages(setUp) {
     assert.match(logs.join(), /"unsure" takes no message/);
   });
 
+  test("a lone receive that cannot be traced takes its message after steps that have overlapped", async (t) => {
+    const { app, logs, start } = setUp(t);
+    const task = app.task("a", async (_, job) => {
+      await Promise.all([job.step("a", nothing), job.step("b", nothing)]);
+      return [await hidden(job.receive("first", "a")), await hidden(job.receive("second", "a"))];
+    });
+    const handle = await task.submit();
+    await Promise.all([handle.send("a", 1), handle.send("a", 2)]);
+    start();
+
+    const values = (await resultOf(handle)).map(({ value }) => value);
+    assert.deepEqual([values, logs], [[1, 2], []]);
+  });
+
+  const keepers = {
+    "a stored Promise.race": (job, wait) => Promise.race([job.sleep("long", HOUR_MS), wait]),
+    "a stored Promise.any": (job, wait) => Promise.any([job.sleep("long", HOUR_MS), wait.then((value) => value)]),
+    "an async function that returns it": async (_, wait) => wait,
+  };
+  for (const [keeper, keep] of Object.entries(keepers)) {
+    test(`a wait in ${keeper} that has lost a race still ends, and a receive fails loudly`, async (t) => {
+      const { app, start, suspended } = setUp(t);
+      const handlers = [
+        (job) => [job.waitFor("go"), (kept) => kept],
+        (job) => [job.waitFor("go"), (kept) => Promise.race([kept, job.waitFor("never")])],
+        (job) => [job.receive("kept", "a"), (kept) => kept],
+      ];
+      const task = app.task("a", { retries: 0, timeoutMs: 15_000 }, async ({ i }, job) => {
+        const [wait, awaitAgain] = handlers[i](job);
+        const kept = keep(job, wait);
+        await Promise.race([kept, job.sleep("winner", 0)]);
+        return awaitAgain(kept);
+      });
+      start();
+
+      const handles = await Promise.all(handlers.map((_, i) => task.submit({ i })));
+      for (const handle of handles) {
+        await suspended(handle);
+      }
+      await Promise.all([app.signal("go", 1), handles[2].send("a")]);
+      assert.deepEqual(await Promise.all(handles.slice(0, 2).map(resultOf)), [1, 1]);
+      await assert.rejects(resultOf(handles[2]), { error: /"kept" takes no message.*give it a signal/ });
+    });
+  }
+
   test("an aborted receive rejects, and leaves its message", async (t) => {
     const { app, start } = setUp(t);
     const submitted = gate();
@@ -301,6 +346,38 @@ export function testOverlaps(setUp) {
     start();
 
     assert.equal(await resultOf(task.submit()), "right");
+  });
+
+  test("a stored race that has lost to one step wins against a later one", async (t) => {
+    const { app, start } = setUp(t);
+    const won = gate();
+    const task = app.task("a", { retries: 0, timeoutMs: 15_000 }, async (_, job) => {
+      const stop = Promise.race([job.waitFor("stop"), job.sleep("deadline", HOUR_MS)]);
+      await Promise.race([stop, job.step("first", nothing)]);
+      const second = job.step("second", () => app.signal("stop", "stopped").then(() => won));
+      return Promise.race([stop, second]).finally(won.open);
+    });
+    start();
+
+    assert.equal(await resultOf(task.submit()), "stopped");
+  });
+
+  test("a run may ask for a patch again, and gets the same answer", async (t) => {
+    const { app, start, suspended } = setUp(t);
+    let isDeployed = false;
+    const task = app.task("a", async (_, job) => {
+      const before = isDeployed && (await Promise.all([job.patched("new"), job.patched("new")]));
+      await job.waitFor("go");
+      return [...before, await job.patched("new")];
+    });
+    start();
+
+    const old = await task.submit();
+    await suspended(old);
+    isDeployed = true;
+    await app.signal("go");
+    assert.deepEqual(await resultOf(old), [false, false, false]);
+    assert.deepEqual(await resultOf(task.submit()), [true, true, true]);
   });
 
   test("a patch is false only for a job that has passed its place, also after the loser of a race ends", async (t) => {

@@ -42,9 +42,9 @@ export class Run {
     return this.app.connection.transport.isDiverted;
   }
 
-  /** Returns for how long the run may still linger: until its worker stops, or half of its timeout is used. */
+  /** Returns for how long the run may do what a later one can too: until a stop, or half of its timeout. */
   spareMs(): number {
-    if (this.isSimulated || this.stopping?.aborted) {
+    if (this.stopping?.aborted) {
       return 0;
     }
     return this.#beganAt + this.task.rules.handlerTimeoutMs / 2 - performance.now();

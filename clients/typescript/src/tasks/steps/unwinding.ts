@@ -44,6 +44,8 @@ export class Unwinding {
   readonly #endingListeners: (() => void)[] = [];
   #onChange = (): void => {};
   #hasOverlapped = false;
+  /** Whether nothing else was in progress when the latest step or wait started. */
+  #isLatestAlone = true;
   #hasReturned = false;
   #refusals = 0;
   #isClosed = false;
@@ -73,6 +75,15 @@ export class Unwinding {
   /** Whether the handler has ended, and only what it has left behind is in progress. */
   get hasReturned(): boolean {
     return this.#hasReturned;
+  }
+
+  /** Resets `hasOverlapped` if the call in progress has always been alone, and reports whether that has changed it. */
+  forgetOverlap(): boolean {
+    const isForgotten = this.#hasOverlapped && this.#isLatestAlone;
+    if (isForgotten) {
+      this.#hasOverlapped = false;
+    }
+    return isForgotten;
   }
 
   /** Calls the listener when a verdict, an abort or the handler's error means that nothing more will begin. */
@@ -148,7 +159,8 @@ export class Unwinding {
       outcome.reject(error);
     };
 
-    this.#hasOverlapped ||= this.#running.size > 0;
+    this.#isLatestAlone = this.#running.size === 0;
+    this.#hasOverlapped ||= !this.#isLatestAlone;
     this.#running.add(ended.promise);
     this.#onChange();
     void work({ promise, release }).then(succeed, fail);

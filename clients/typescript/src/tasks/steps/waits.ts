@@ -287,6 +287,11 @@ export class Waits {
       return;
     }
 
+    // A lone call is the handler's own, since no other branch has shown itself for so long.
+    if (doubtful.length > 0 && this.#run.unwinding.forgetOverlap()) {
+      return;
+    }
+
     const unsettled = doubtful.filter((wait) => !(isBlocked && wait.isPassedOver));
     if (unsettled.some((wait) => !wait.isChecked || wait.isPassedOver)) {
       return this.#passOver(unsettled, isBlocked);
@@ -300,7 +305,8 @@ export class Waits {
     }
 
     const lingerMs = Math.min(LINGER_FACTOR * this.#history.replayMs, MAX_LINGER_MS, this.#run.spareMs());
-    return wanted.some(({ kind }) => kind === "receive") && lingerMs >= MIN_LINGER_MS ? lingerMs : 0;
+    const mayLinger = !this.#run.isSimulated && wanted.some(({ kind }) => kind === "receive");
+    return mayLinger && lingerMs >= MIN_LINGER_MS ? lingerMs : 0;
   }
 
   /** Reports the doubtful receives that cannot begin, or that could end. */
