@@ -84,6 +84,22 @@ describe("with brokers", { concurrency: 4 }, () => {
     assert.deepEqual([undone, acks.length, logs], [[2, 1], 1, ["handler failed"]]);
   });
 
+  test("undos that together outlast the task's timeout all run, without a failure", async (t) => {
+    const { app, start } = setUp(t);
+    const undone = [];
+    const task = app.task("a", { retries: 0, timeoutMs: 2000 }, async (_, job) => {
+      for (const name of ["a", "b", "c"]) {
+        const undo = () => setTimeout(1100, name, { signal: job.signal }).then(() => undone.push(name));
+        await job.step(name, { undo }, nothing);
+      }
+      throw new Error("no");
+    });
+    start();
+
+    await assert.rejects(resultOf(task.submit()), { error: /^Error: no/ });
+    assert.deepEqual(undone, ["c", "b", "a"]);
+  });
+
   test("a run lingers for its next message instead of being replayed", async (t) => {
     let sent = 0;
     async function intercept(request) {

@@ -71,7 +71,7 @@ export class Undo {
     return this.#isRunning ? this.#misuse : undefined;
   }
 
-  /** Runs the undos once. It throws the failure of one, or else Undoing after the job has ended. */
+  /** Runs the undos once. It throws the failure of one, or else Undoing, which hands the job back if some are left. */
   conclude(): Promise<never> {
     this.#conclusion ??= this.#runAll();
     return this.#conclusion;
@@ -96,6 +96,11 @@ export class Undo {
         throw new WaggleError(`${problem}; keep such a step until the jobs that have run it have ended`);
       }
       unwinding.throwIfAborted();
+
+      // A timeout would count against an undo that has not had its time, so the next run continues.
+      if (remaining < this.#undos.size && this.#run.spareMs() <= 0) {
+        break;
+      }
 
       const beganAt = performance.now();
       await this.#call(name, undo);
