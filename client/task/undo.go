@@ -147,10 +147,11 @@ func (s *undoing) finish(ctx context.Context, r *stepRun) error {
 
 func (s *undoing) undoAll(ctx context.Context, r *stepRun) error {
 	for i, name := range s.names {
+		// A timeout would count against an undo that has not had its time, so the next run continues.
+		if i > 0 && (r.isOver() || r.spareTime() <= 0) {
+			return worker.Snooze(0)
+		}
 		if r.isOver() {
-			if i > 0 { // a failure would count against an undo that has not had its chance
-				return worker.Snooze(0)
-			}
 			return r.endOfContext(r.ctx.Err())
 		}
 

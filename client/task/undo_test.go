@@ -22,6 +22,7 @@ import (
 	"waggle/client"
 	"waggle/client/task"
 	"waggle/client/worker"
+	"waggle/internal/lib/retry"
 )
 
 // journal records the undos of a test.
@@ -86,6 +87,32 @@ func TestTheStepsOfAJobThatFailsForGoodAreUndoneLatestFirst(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestUndosThatTogetherOutlastTheTimeoutAllRun(t *testing.T) {
+	t.Parallel()
+	stepsInBoth(t, func(t *testing.T, w stepWorld) {
+		const timeout = 2 * time.Second
+		var undone journal
+		slow := func(ctx context.Context, result int) error {
+			if err := retry.Sleep(ctx, timeout*55/100); err != nil {
+				return err
+			}
+			return undone.undo("slow")(ctx, result)
+		}
+		job := submit(t, define(w.app, "order", func(ctx context.Context) (int, error) {
+			for n := range 2 {
+				if _, err := task.Step(ctx, fmt.Sprint(n), returning(n), task.Undo(slow)); err != nil {
+					return 0, err
+				}
+			}
+			return 0, errDeclined
+		}, task.Retries(0), task.Timeout(timeout)))
+		w.start()
+
+		failureOf(t, job)
+		require.Equal(t, []string{"slow=1", "slow=0"}, undone.read())
+	})
 }
 
 func TestACancelledJobKeepsItsUniqueValueUntilItIsUndone(t *testing.T) {

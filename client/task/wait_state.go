@@ -140,8 +140,8 @@ func (r *stepRun) patienceForRerun() time.Duration {
 	return needed
 }
 
-// spareTime returns for how long the run may put its suspension off: until half of the task's timeout is used, and not
-// while the worker stops.
+// spareTime returns for how long the run may do what a later one can too: until half of the task's timeout is used, and
+// not while the worker stops.
 func (r *stepRun) spareTime() time.Duration {
 	select {
 	case <-r.stopping:
