@@ -56,6 +56,16 @@ def test_the_finished_steps_are_undone_latest_first_after_the_last_attempt(rig, 
     assert crashes == [[]] * (1 if isinstance(error, DeadLetter) else 2)
 
 
+def test_an_undo_gets_the_stored_result_although_the_handler_has_changed_its_own(rig, undone):
+    def trip():
+        seats = current_job().step("seats", lambda: ["a", "b"], undo=undone.append)
+        book(seats.pop(), undone.append)
+        raise DeadLetter("broken")
+
+    rig.failure(trip)
+    assert undone == ["b", ["a", "b"]]
+
+
 def test_a_completed_job_undoes_nothing(rig, undone):
     assert (rig.result(lambda: book("a", undone.append), name="trip"), undone) == ("a", [])
 

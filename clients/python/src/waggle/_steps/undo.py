@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from .._json import dumps_fields, loads
 from .._tasks import codec
 from .._tasks.handler_loop import complete
 from .._worker.outcome import HandBack
@@ -27,6 +28,8 @@ from .values import result_path
 class _Undo:
     function: Callable[[Any], object]
     hint: Any
+    # As JSON text, because the handler may change the result that it gets.
+    result: str
     is_of_blocking_step: bool
 
 
@@ -45,8 +48,12 @@ class Undos:
 
     def collect(self, call: Call, function: Callable[[Any], object], hint: Any) -> None:
         """Keep the undo of a step, if it must run."""
-        if call.key in (self._state.rules.undos or ()):
-            self._collected[call.key] = _Undo(function, hint, call.caller.loop is None)
+        if call.key not in (self._state.rules.undos or ()):
+            return
+
+        step = self._state.history.named(call.key)
+        assert step is not None  # The broker has listed it.
+        self._collected[call.key] = _Undo(function, hint, dumps_fields(step.value), call.caller.loop is None)
 
     def run(self) -> None:
         """Run the undos of a plain handler. Any failure is the run's verdict."""
@@ -95,10 +102,8 @@ class Undos:
     def _calling(self, name: str) -> Iterator[Callable[[], object]]:
         """Yield the undo with its step's result."""
         state, undo = self._state, self._collected[name]
-        step = state.history.named(name)
-        assert step is not None  # The broker has listed it.
         with state.reading_result():
-            result = codec.decode(undo.hint, step.value, result_path(name))
+            result = codec.decode(undo.hint, loads(undo.result), result_path(name))
 
         details = (state.task.name, name, state.job.transaction_id)
         logging.getLogger("waggle").info("task %r: undoing the step %r of job %r", *details)
