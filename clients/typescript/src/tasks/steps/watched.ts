@@ -56,7 +56,7 @@ export class WatchedPromise<T> extends Promise<T> {
       this.#isEnteringRace = true;
       return Promise;
     }
-    Object.defineProperty(WatchedPromise.prototype, "constructor", { get });
+    void Object.defineProperty(WatchedPromise.prototype, "constructor", { get });
   }
 
   /** Returns a promise that settles as `source` does. Its rejection always counts as handled. */
