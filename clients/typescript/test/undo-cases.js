@@ -67,6 +67,22 @@ export function testRetries(setUp) {
 
 /** Adds the tests of undo. */
 export function testUndo(setUp) {
+  test("an undo gets the stored result, although the handler has changed its own", async (t) => {
+    const { app, start } = setUp(t);
+    const undone = [];
+    const undo = (result) => undone.push(result);
+    const task = app.task("a", { retries: 0 }, async (_, job) => {
+      const seats = await job.step("seats", { undo }, () => [1, 2]);
+      const first = seats.shift();
+      await job.step("first", { undo }, () => first);
+      throw new Error("no");
+    });
+    start();
+
+    await assert.rejects(resultOf(task.submit()), { error: /^Error: no/ });
+    assert.deepEqual(undone, [1, [1, 2]]);
+  });
+
   test("a job that fails for good undoes its finished steps, latest first, and is no success", async (t) => {
     const { app, logs, start } = setUp(t);
     const endings = [];

@@ -148,7 +148,10 @@ export class Steps {
     const pauseKey = keyOfPause(key);
     const pause = history.ask(pauseKey);
     if (stored !== undefined) {
-      this.undo?.collect(key, undo && (async () => undo(await decode(stored))));
+      if (this.undo !== undefined) {
+        const original = structuredClone(stored); // the handler may change the result that it gets
+        this.undo.collect(key, undo && (async () => undo(await decode(original))));
+      }
       return stored.kind === "error" ? this.#replayError(name, asked, stored) : this.#replay(asked, stored, decode);
     }
     if (this.undo !== undefined) {
