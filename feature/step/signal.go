@@ -204,7 +204,7 @@ func leftAfter(selected []store.SignalWaits, ended []store.EndedWaits, history p
 	for _, waits := range ended {
 		if waits.More {
 			next := selected[waits.Index]
-			next.After = waits.Jobs[len(waits.Jobs)-1]
+			next.From = waits.Jobs[len(waits.Jobs)-1]
 			left[next.Signal] = signalProgress{history: history, left: append(left[next.Signal].left, next)}
 		}
 	}

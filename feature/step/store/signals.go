@@ -60,8 +60,8 @@ func ForgetSignal(ctx context.Context, tx pg.Tx, app App, name string) (bool, er
 type SignalWaits struct {
 	// Queue and Signal are names.
 	Queue, Signal string
-	// After is the idempotency key that precedes theirs. The zero value selects all.
-	After uuid.UUID
+	// From is the lowest idempotency key. A job can have several waits, so a turn begins where the last has ended.
+	From uuid.UUID
 }
 
 // EndedWaits is what EndSignalWaits has done for one SignalWaits.
@@ -80,14 +80,14 @@ type EndedWaits struct {
 // LockApp. The batch sets ended.
 func EndSignalWaits(batch *pgx.Batch, app App, selected []SignalWaits, maxJobs, maxBytes int, ended *[]EndedWaits) {
 	var queues, signals []string
-	var after []uuid.UUID
+	var from []uuid.UUID
 	for _, waits := range selected {
 		queues = append(queues, waits.Queue)
 		signals = append(signals, waits.Signal)
-		after = append(after, waits.After)
+		from = append(from, waits.From)
 	}
 
-	queued := batch.Queue(sql("end_signal_waits"), app.Tenant, app.Name, queues, signals, after, maxJobs, maxBytes,
+	queued := batch.Queue(sql("end_signal_waits"), app.Tenant, app.Name, queues, signals, from, maxJobs, maxBytes,
 		stepinfo.SignalKept)
 	queued.Query(into(ended, pgx.RowToStructByPos[EndedWaits]))
 }
