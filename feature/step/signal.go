@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -166,13 +167,7 @@ func (s *Service) endSignalWaits(
 	}
 	w.found = func(tx *pg.BundleTx) map[int64][]uuid.UUID {
 		left = leftAfter(selected, ended, history)
-		var done []string
-		for name := range signals {
-			if _, hasMore := left[name]; !hasMore {
-				done = append(done, name)
-			}
-		}
-		store.QueueClearSignals(tx, app, done)
+		clearSignals(tx, app, firstTimes(selected, ended), left)
 
 		jobs := map[int64][]uuid.UUID{}
 		for _, waits := range ended {
@@ -205,8 +200,32 @@ func leftAfter(selected []store.SignalWaits, ended []store.EndedWaits, history p
 		if waits.More {
 			next := selected[waits.Index]
 			next.From = waits.Jobs[len(waits.Jobs)-1]
+			next.StoredAt = cmp.Or(next.StoredAt, waits.StoredAt)
 			left[next.Signal] = signalProgress{history: history, left: append(left[next.Signal].left, next)}
 		}
 	}
 	return left
+}
+
+// firstTimes returns the time that each signal had in its first turn. It can have been forgotten and sent again since.
+func firstTimes(selected []store.SignalWaits, ended []store.EndedWaits) map[string]time.Time {
+	times := map[string]time.Time{}
+	for _, waits := range ended {
+		of := selected[waits.Index]
+		times[of.Signal] = cmp.Or(of.StoredAt, waits.StoredAt)
+	}
+	return times
+}
+
+// clearSignals leaves a signal pending if it has waits left, or is not the one of the first turn.
+func clearSignals(tx *pg.BundleTx, app store.App, times map[string]time.Time, left map[string]signalProgress) {
+	var names []string
+	var storedAt []time.Time
+	for name, at := range times {
+		if _, hasMore := left[name]; !hasMore {
+			names = append(names, name)
+			storedAt = append(storedAt, at)
+		}
+	}
+	store.QueueClearSignals(tx, app, names, storedAt)
 }

@@ -27,3 +27,23 @@ func TestASignalEndsAllWaitsOfAJobInWhichATurnEnds(t *testing.T) {
 	f.follow()
 	require.ElementsMatch(t, []string{"paid", "reminded"}, f.outcomes(j))
 }
+
+func TestASignalThatIsCorrectedBetweenItsTurnsReachesEveryWait(t *testing.T) {
+	f := newFixture(t)
+	for range 3 {
+		f.await(f.start("1"), signalWait("paid"))
+	}
+	f.send("paid", turnFiller)
+	takeTurn(t, f.signalLanes)
+	first := f.pop("1")
+	takeTurn(t, f.signalLanes)
+
+	f.must(f.Forget(t.Context(), f.tenant, "shop", "paid"))
+	f.await(first, namedWait("corrected", "paid"))
+	f.send("paid", "1")
+	f.follow()
+	f.age("1 minute")
+	f.lead()
+	require.Zero(t, f.count("replay where due_at = 'infinity'"))
+	require.Zero(t, f.count("signal where pending"))
+}

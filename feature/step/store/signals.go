@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -62,9 +63,11 @@ type SignalWaits struct {
 	Queue, Signal string
 	// From is the lowest idempotency key. A job can have several waits, so a turn begins where the last has ended.
 	From uuid.UUID
+	// StoredAt is the time of the signal that the first turn has found, or zero before that.
+	StoredAt time.Time
 }
 
-// EndedWaits is what EndSignalWaits has done for one SignalWaits.
+// EndedWaits is what EndSignalWaits has done for one SignalWaits. One without jobs only says that the signal exists.
 type EndedWaits struct {
 	// Index is the position of the SignalWaits.
 	Index int
@@ -74,6 +77,8 @@ type EndedWaits struct {
 	Jobs []uuid.UUID
 	// More says that there may be further waits.
 	More bool
+	// StoredAt is the signal's time.
+	StoredAt time.Time
 }
 
 // EndSignalWaits adds a statement that ends waits, at most maxJobs and maxBytes for each selection. It follows
@@ -92,7 +97,7 @@ func EndSignalWaits(batch *pgx.Batch, app App, selected []SignalWaits, maxJobs, 
 	queued.Query(into(ended, pgx.RowToStructByPos[EndedWaits]))
 }
 
-// QueueClearSignals records that the signals have no waits left.
-func QueueClearSignals(tx *pg.BundleTx, app App, names []string) {
-	tx.Queue(sql("clear_signals"), app.Tenant, app.Name, names)
+// QueueClearSignals records that the signals with these names and times have no waits left.
+func QueueClearSignals(tx *pg.BundleTx, app App, names []string, storedAt []time.Time) {
+	tx.Queue(sql("clear_signals"), app.Tenant, app.Name, names, storedAt)
 }
