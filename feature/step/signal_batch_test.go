@@ -1,12 +1,15 @@
 package step
 
 import (
+	"math"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker"
 	"waggle/internal/domain/stepinfo"
 )
 
@@ -46,4 +49,31 @@ func TestASignalThatIsCorrectedBetweenItsTurnsReachesEveryWait(t *testing.T) {
 	f.lead()
 	require.Zero(t, f.count("replay where due_at = 'infinity'"))
 	require.Zero(t, f.count("signal where pending"))
+}
+
+func TestWaitsEndHoweverManyBytesTheirJobHas(t *testing.T) {
+	f := newFixture(t)
+	fill := func() { f.exec("update waggle.stepped_job set bytes = " + strconv.Itoa(math.MaxInt32)) }
+	f.run("1")
+	f.ack(f.pop("1"), broker.AckCompleted, "")
+	f.endFlows()
+	j := f.start("2")
+	f.store(j, signalWait("paid"))
+	f.store(j, signalWait("late"))
+
+	fill()
+	f.follow()
+	f.pop("0")
+
+	fill()
+	f.send("paid", "1")
+	f.follow()
+
+	fill()
+	f.send("late", "1")
+	f.exec("update waggle.signal set pending = false")
+	require.Equal(t, stepinfo.Completed, f.store(j, signalWait("late")).State)
+
+	_, err := f.Store(t.Context(), j.Holder, stepOf("more", "1"))
+	require.ErrorIs(t, err, ErrLimit)
 }

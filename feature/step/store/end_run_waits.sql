@@ -8,7 +8,7 @@ with waits as materialized (
   ) s
   where s.state = 'waiting' and s.awaits = i.flow
 ), counted as (
-  update waggle.stepped_job j set bytes = j.bytes + w.size
+  update waggle.stepped_job j set bytes = least(j.bytes + w.size, 1 << 30) -- as in end_wait.sql
   from (select (select n.ctid from waggle.stepped_job n where n.queue_id = $1 and n.job = w.job) as place, sum(w.size) as size
         from waits w group by w.job) w
   where j.ctid = w.place

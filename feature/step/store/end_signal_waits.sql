@@ -25,7 +25,7 @@ with signals as materialized (
       ordinal = greatest(s.ordinal, (select j.steps from waggle.stepped_job j where j.queue_id = w.queue_id and j.job = w.job))
   from waits w where s.ctid = w.place
 ), counted as (
-  update waggle.stepped_job j set bytes = j.bytes + w.size
+  update waggle.stepped_job j set bytes = least(j.bytes + w.size, 1 << 30) -- as in end_wait.sql
   from (select (select n.ctid from waggle.stepped_job n where n.queue_id = w.queue_id and n.job = w.job) as place, sum(w.size) as size
         from waits w where w.in_time group by w.queue_id, w.job) w
   where j.ctid = w.place

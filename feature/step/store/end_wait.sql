@@ -20,7 +20,9 @@ with stored as materialized (
      and not (g.pending and s.started_at < now() and statement_timestamp() < s.deadline)
   where s.state = 'waiting' and s.kind <> 'receive' and (g.body is not null or s.deadline <= statement_timestamp())
 ), counted as (
-  update waggle.stepped_job j set bytes = j.bytes + w.size from wait w where j.queue_id = $1 and j.job = $2 and w.size > 0
+  -- No limit refuses the value of a wait, so the count must not overflow.
+  update waggle.stepped_job j set bytes = least(j.bytes::bigint + w.size, 1 << 30) from wait w
+  where j.queue_id = $1 and j.job = $2 and w.size > 0
 )
 update waggle.job_step s
 set state = case when w.kind in ('sleep', 'retry') or w.body is not null then 'completed' else 'timed_out' end,
