@@ -13,6 +13,7 @@ import (
 	"waggle/internal/domain/jobinfo"
 	"waggle/internal/domain/stepinfo"
 	"waggle/internal/storage/migration"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -253,4 +254,25 @@ func TestWorkflowsWaitForTheirMigration(t *testing.T) {
 	f.send("paid", "1")
 	f.follow()
 	require.Equal(t, []string{"paid"}, f.outcomes(f.pop("1")))
+}
+
+func TestTheLargeValueOfAWaitSharesTheLimitOfReads(t *testing.T) {
+	f := newFixture(t)
+	j := f.start("1")
+	f.send("paid", turnFiller)
+	require.True(t, f.largeReads.TryAcquire(maxReadBytes))
+
+	stored := make(chan stepinfo.Step, 1)
+	go func() {
+		step, _ := f.Store(t.Context(), j.Holder, signalWait("paid"))
+		stored <- step
+	}()
+	testkit.Eventually(t, "the request to wait or end", func() bool {
+		return !f.largeReads.TryAcquire(0) || len(stored) > 0
+	})
+	require.Zero(t, len(stored))
+
+	f.largeReads.Release(maxReadBytes)
+	require.Len(t, (<-stored).Value, len(turnFiller))
+	require.NoError(t, f.largeReads.Acquire(t.Context(), maxReadBytes))
 }

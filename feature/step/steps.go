@@ -139,11 +139,25 @@ func (s *Service) loadBody(ctx context.Context, of owner, row *store.Step) (err 
 	if row.Body != nil {
 		return nil
 	}
+	if row.Kind.IsWait() { // a step's value has come with its request, which has reserved memory for it
+		if err := s.reserve(ctx, mostBytesOf(row.Kind)); err != nil {
+			return err
+		}
+	}
+
 	row.Body, err = store.ReadBody(ctx, s.env.DB, of.queue, of.job, row.Name)
 	if err == nil && row.Body == nil {
 		return ErrLeaseLost // the job's queue has been deleted since
 	}
 	return err
+}
+
+// mostBytesOf returns about the size limit of a wait's value.
+func mostBytesOf(wait stepinfo.Kind) int64 {
+	if wait == stepinfo.KindRun {
+		return stepinfo.MaxOutcomeBytes
+	}
+	return jobinfo.MaxResultBytes
 }
 
 func (r *Request) row(holder Holder, value store.Value) *store.NewStep {
