@@ -2,12 +2,14 @@ package step
 
 import (
 	"context"
+	"net/http"
 	"strings"
 
 	"github.com/google/uuid"
 
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/feature"
 	"waggle/feature/step/store"
 	"waggle/internal/domain/copyinfo"
 	"waggle/internal/domain/grant"
@@ -74,6 +76,9 @@ func (s *Service) ExportSteps(
 	for i := 0; i < len(listed) && bytes < copyinfo.PageBytes; i++ {
 		job := &listed[i]
 		next = job.Key
+		if job.MayRun && job.Bytes > maxReadBytes {
+			return nil, uuid.Nil, errTooLargeToCopy(job.Key)
+		}
 		if job.MayRun {
 			keys = append(keys, job.Key)
 			places[job.Key] = job
@@ -107,6 +112,11 @@ func (s *Service) ExportSteps(
 		rows = rows[count:]
 	}
 	return jobs, next, nil
+}
+
+func errTooLargeToCopy(job uuid.UUID) error {
+	return feature.Refuse(http.StatusConflict, "step_limit",
+		"the steps of job %s exceed %d MiB, so it cannot continue; let it end, and copy again", job, maxReadBytes>>20)
 }
 
 // exportJob takes the rows of one job by name, so those of its undos come first.

@@ -276,3 +276,13 @@ func TestTheLargeValueOfAWaitSharesTheLimitOfReads(t *testing.T) {
 	require.Len(t, (<-stored).Value, len(turnFiller))
 	require.NoError(t, f.largeReads.Acquire(t.Context(), maxReadBytes))
 }
+
+func TestAnExportRefusesAJobThatIsTooLargeToRead(t *testing.T) {
+	f := newFixture(t)
+	j := f.start("1")
+	f.store(j, stepOf("large", "1"))
+	f.exec("update waggle.stepped_job set bytes = 1 << 30")
+
+	_, _, err := f.ExportSteps(t.Context(), f.tenant, normal, uuid.Nil)
+	require.ErrorContains(t, err, j.Key.String())
+}
