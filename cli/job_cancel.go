@@ -24,7 +24,10 @@ const (
 	cancelsAtOnce = 64
 )
 
-var errUnreadableJobs = errors.New("some jobs could not be read, and were not cancelled")
+var (
+	errUnreadableJobs = errors.New("some jobs could not be read, and were not cancelled")
+	errTimersLeft     = errors.New("cancel the timers that are left with `waggle timer cancel`")
+)
 
 // jobCancelCmd cancels one job, or all that match some filters.
 type jobCancelCmd struct {
@@ -94,6 +97,8 @@ type cancelCounts struct {
 	Cancelled  int `json:"cancelled"`
 	Cancelling int `json:"cancelling"`
 	Settled    int `json:"settled"`
+	// Timers counts the ticks and explicit timers, which no handle names until they have fired.
+	Timers int `json:"timers,omitempty"`
 }
 
 func (c *jobCancelCmd) cancelMatches(ctx context.Context, s *Session) error {
@@ -103,12 +108,12 @@ func (c *jobCancelCmd) cancelMatches(ctx context.Context, s *Session) error {
 	}
 
 	var found unfinishedJobs
+	counts := cancelCounts{DryRun: c.DryRun}
 	send := func(cl *client.Client) (cancelCounts, error) {
-		counts := cancelCounts{DryRun: c.DryRun}
 		if err := found.list(ctx, cl, query); err != nil {
 			return counts, withSettingsExitCode(named("list jobs", err))
 		}
-		counts.Matched = len(found.handles)
+		counts.Matched = len(found.jobs)
 		noteSearch(ctx, s, cl, query, counts.Matched, found.unreadable)
 		if c.DryRun {
 			return counts, nil
@@ -118,31 +123,36 @@ func (c *jobCancelCmd) cancelMatches(ctx context.Context, s *Session) error {
 		if err := c.confirm(ctx, s, "Cancel "+health.Counted(counts.Matched, "job"), losses); err != nil {
 			return counts, err
 		}
-		err := counts.cancel(ctx, cl, found.handles)
+		err := counts.cancel(ctx, cl, found.jobs)
 		return counts, err
 	}
 	write := func(w io.Writer, counts cancelCounts) { counts.write(w, found.describe()) }
 
 	err = request(c, s, send, write)
-	if err == nil && found.unreadable > 0 && !c.DryRun {
+	switch {
+	case err != nil || c.DryRun:
+		return err
+	case found.unreadable > 0:
 		return Fail(ExitWarning, errUnreadableJobs)
+	case counts.Timers > 0:
+		return Fail(ExitWarning, errTimersLeft)
 	}
-	return err
+	return nil
 }
 
 // cancel stops at the first error, which says how far it got.
-func (c *cancelCounts) cancel(ctx context.Context, cl *client.Client, handles []string) error {
+func (c *cancelCounts) cancel(ctx context.Context, cl *client.Client, jobs []listedJob) error {
 	var mu sync.Mutex // guards states
 	states := map[client.JobState]int{}
 
 	cancels, running := errgroup.WithContext(ctx)
 	cancels.SetLimit(cancelsAtOnce)
-	for _, handle := range handles {
+	for _, job := range jobs {
 		if running.Err() != nil {
 			break
 		}
 		cancels.Go(func() error {
-			state, err := cancelListed(running, cl, handle)
+			state, err := cancelListed(running, cl, job)
 			mu.Lock()
 			defer mu.Unlock()
 			states[state]++
@@ -157,22 +167,27 @@ func (c *cancelCounts) cancel(ctx context.Context, cl *client.Client, handles []
 	c.Cancelled = states[client.JobCancelled]
 	c.Cancelling = states[client.JobCancelling]
 	c.Settled = states[client.JobSettled]
+	c.Timers = states[client.JobDelayed]
 	progress := fmt.Sprintf("stopped after cancelling at least %d of %d jobs", c.Cancelled+c.Cancelling, c.Matched)
 	return named(progress, err)
 }
 
-// cancelListed takes a job that is gone since it was listed for one that has ended.
-func cancelListed(ctx context.Context, cl *client.Client, text string) (client.JobState, error) {
-	handle, err := cl.Job(text)
+// cancelListed takes a job that its handle does not find for one that has ended, unless it was delayed.
+func cancelListed(ctx context.Context, cl *client.Client, job listedJob) (client.JobState, error) {
+	handle, err := cl.Job(job.handle)
 	if err != nil {
 		return "", err
 	}
 
 	state, err := cl.CancelJob(ctx, handle.Ref())
-	if errors.Is(err, client.ErrNotFound) {
+	switch {
+	case !errors.Is(err, client.ErrNotFound):
+		return state, err
+	case job.isDelayed:
+		return client.JobDelayed, nil
+	default:
 		return client.JobSettled, nil
 	}
-	return state, err
 }
 
 func (c *cancelCounts) write(w io.Writer, byTask []string) {
@@ -192,12 +207,20 @@ func (c *cancelCounts) write(w io.Writer, byTask []string) {
 	if c.Settled > 0 {
 		printf(w, "  %d more had ended meanwhile\n", c.Settled)
 	}
+	if c.Timers > 0 {
+		printf(w, "  %d more are timers or ticks that have not fired, and were not cancelled\n", c.Timers)
+	}
+}
+
+type listedJob struct {
+	handle    string
+	isDelayed bool
 }
 
 // unfinishedJobs is what a search has found.
 type unfinishedJobs struct {
-	// handles has one for each job.
-	handles []string
+	// jobs has each one once.
+	jobs []listedJob
 	// byTask counts them by app and task.
 	byTask map[string]int
 	// unreadable counts the jobs that could not be compared with the filters.
@@ -225,10 +248,10 @@ func (u *unfinishedJobs) list(ctx context.Context, cl *client.Client, query clie
 			seen[job.ID] = true
 			app, _ := taskinfo.AppOf(job.Queue)
 			u.byTask[app+"."+job.Task]++
-			u.handles = append(u.handles, job.Job)
+			u.jobs = append(u.jobs, listedJob{handle: job.Job, isDelayed: job.State == client.JobDelayed})
 		}
 
-		if len(u.handles) > maxCancelledJobs {
+		if len(u.jobs) > maxCancelledJobs {
 			return fmt.Errorf("more than %d match; narrow the filters, for example with --since", maxCancelledJobs)
 		}
 		if !page.Truncated {

@@ -23,7 +23,7 @@ func TestOperatorsSteerWorkflows(t *testing.T) {
 	t.Parallel()
 	runWithApps(t, map[string]func(taskApp){
 		"docs": sendsMessages, "fix": forgetsASignal, "race": explainsSeveralWaits, "bulk": cancelsByFilter,
-		"big": fetchesALargeResult,
+		"big": fetchesALargeResult, "timed": reportsATimerThatItCannotCancel,
 	})
 }
 
@@ -140,6 +140,16 @@ func cancelsByFilter(a taskApp) {
 	require.Regexp(a, "^cancelled 1 job\n  1 of them will end after a running handler", a.run(0, cancel))
 	require.Contains(a, a.next().Message.Headers[taskinfo.TagsHeader], "2")
 	require.Contains(a, a.run(0, "job cancel --app bluk"), "note:")
+}
+
+func reportsATimerThatItCannotCancel(a taskApp) {
+	item := client.Item{Queue: a.queue, Headers: map[string]string{taskinfo.TaskHeader: "mail"}, Payload: []byte("{}")}
+	_, err := a.client.Timers(a.Context(), client.TimerAfter("reminder", time.Hour, item))
+	require.NoError(a, err)
+
+	output := a.run(7, "job cancel --app timed --yes")
+	require.Contains(a, output, "1 more are timers or ticks")
+	require.NotContains(a, output, "had ended")
 }
 
 func fetchesALargeResult(a taskApp) {
