@@ -83,7 +83,7 @@ func (r *Request) needsWorkflows() bool {
 // Store returns the step or wait that the job has under the name, which it creates if there is none. For a
 // cancelled job it returns ErrCancelled. A step has then been stored, since its effect has happened, but no wait.
 func (s *Service) Store(ctx context.Context, holder Holder, request Request) (stepinfo.Step, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
 	if err := s.admitWorker(ctx, holder.Tenant, request.needsWorkflows()); err != nil {
 		return stepinfo.Step{}, err
