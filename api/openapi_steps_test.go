@@ -45,7 +45,8 @@ func TestStepsAndSignalsAreAsDescribed(t *testing.T) {
 	post("tasks/steps", leased(`"name":"paid","kind":"signal","timeoutMs":3600000`), `200 …"waiting"…"dueAt"`)
 	read := `{"queue":"shop.low","idempotencyKey":"other"}`
 	steps := leased(`"name":"charge","kind":"step"`) + "," + leased(`"name":"charge","kind":"run"`)
-	post("tasks/steps/batch", `{"reads":[`+read+`],"steps":[`+steps+`]}`, `200 {"reads":[[]]…"value":7…,null],"workflows":true}`)
+	post("tasks/steps/batch", `{"reads":[`+read+`],"steps":[`+steps+`]}`,
+		`200 {"reads":[[]]…"value":7…,null],"workflows":true}`)
 	post("tasks/suspend", leased(`"name":"paid"`), `200 {"suspended":true}`)
 	post("tasks/suspend", leased(`"name":"paid"`), `409 …lease_lost`)
 
@@ -61,7 +62,8 @@ func TestStepsAndSignalsAreAsDescribed(t *testing.T) {
 	pop()
 	post("tasks/steps", leased(`"name":"paid","kind":"signal"`), `200 …"completed"…{"ok":true}`)
 
-	post("tasks/steps", leased(`"name":"mail","kind":"receive","topics":["t"],"pending":["ship"]`), `200 …"topics":["t"]`)
+	post("tasks/steps", leased(`"name":"mail","kind":"receive","topics":["t"],"pending":["ship"]`),
+		`200 …"topics":["t"]`)
 	post("tasks/waits", `{"queue":"shop.low","idempotencyKey":"`+job.ID+`","names":["mail","paid"],"waitMs":1}`,
 		`200 {"over":["paid"],"started":[]}`)
 	post("tasks/suspend", leased(`"names":["mail","ship"]`), `200 {"suspended":true}`)

@@ -28,7 +28,8 @@ var kindFields = map[stepinfo.Kind][]string{
 var (
 	optionalStepFields = []string{"value", "durationMs", "timeoutMs", "detach", "undo", "signal", "topics"}
 	stepFields         = fieldSet{Of: "a step", Names: append(
-		[]string{"leaseId", "partitionId", "offset", "idempotencyKey", "name", "kind", "pending"}, optionalStepFields...,
+		[]string{"leaseId", "partitionId", "offset", "idempotencyKey", "name", "kind", "pending"},
+		optionalStepFields...,
 	)}
 )
 
@@ -105,7 +106,7 @@ func checkStepRequest(request *step.Request) error {
 	case request.Kind == stepinfo.KindPatch && value != "true" && value != "false":
 		return errors.New("value must be true or false for the kind patch")
 	case request.Kind == stepinfo.KindRetry && len(value) > stepinfo.MaxRetryBytes:
-		return fmt.Errorf("value must have at most %d bytes for the kind retry; shorten the error", stepinfo.MaxRetryBytes)
+		return fmt.Errorf("value must have at most %d bytes for a retry; shorten it", stepinfo.MaxRetryBytes)
 	default:
 		return nil
 	}

@@ -110,7 +110,7 @@ func TestUndosThatTogetherOutlastTheTimeoutAllRun(t *testing.T) {
 		}, task.Retries(0), task.Timeout(timeout)))
 		w.start()
 
-		failureOf(t, job)
+		_ = failureOf(t, job)
 		require.Equal(t, []string{"slow=1", "slow=0"}, undone.read())
 	})
 }
@@ -271,7 +271,7 @@ func TestNeitherMiddlewareNorSpansTakeAnUndoForACompletion(t *testing.T) {
 		return seen[len(seen)-1]
 	}
 	app := task.NewApp("shop", task.Config{HandlerMiddleware: []task.HandlerMiddleware{record}})
-	failureOf(t, submit(t, withHarness(t, app, func(ctx context.Context) (int, error) {
+	_ = failureOf(t, submit(t, withHarness(t, app, func(ctx context.Context) (int, error) {
 		if undone.step(ctx, "charge", 1) != nil {
 			return 1, nil
 		}

@@ -65,7 +65,7 @@ var withoutRow = map[string][]string{
 		remove("/consumer-groups/lagging"), remove("/consumer-groups/{group}"), post("/tasks/cancel"),
 		put("/kv/{ns}/{key}"), remove("/kv/{ns}/{key}"), post("/tasks/steps/batch"),
 	},
-	"It only deletes a signal, as its expiry does, and no wait that has ended depends on that": {post("/tasks/signal/forget")},
+	"It only deletes a signal, as its expiry does":             {post("/tasks/signal/forget")},
 	"Every round ends with it":                                 {remove("/schedules/{name}")},
 	"It stores a timer, as a tick does":                        {post("/schedules/{name}/run")},
 	"It only ends a pop early, and the Go SDK does not use it": {post("/pop/waits/{id}/end")},

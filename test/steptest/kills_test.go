@@ -16,8 +16,8 @@ import (
 
 const rounds, ordersPerRound = 10, 50
 
-// Two tenants send 500 checkouts and 120 reviews each. Every round kills a broker and a worker of each tenant, every other
-// one the leader. Two rounds also restart PostgreSQL, once as after a crash.
+// Two tenants send 500 checkouts and 120 reviews each. Every round kills a broker and a worker of each tenant, every
+// other one the leader. Two rounds also restart PostgreSQL, once as after a crash.
 func TestCheckoutsSurviveKills(t *testing.T) {
 	testkit.Program(t) // it skips the test before the server starts
 	server := pgtest.NewServer(t, map[string]string{"fsync": "off"})

@@ -211,7 +211,7 @@ func (m *model) request(broker int, r *rules) {
 			x.leaseEnd = m.now.Add(90 * time.Second)
 		}
 	case 5:
-		r.release(lease)
+		_ = r.release(lease) // only a group with undos can fail
 		for _, x := range m.where(func(x *modelMessage) bool { return x.leased() && x.lease == lease }) {
 			x.giveBack()
 		}

@@ -103,7 +103,7 @@ func TestALeaseThatWasGivenBackSupersedesNothing(t *testing.T) {
 	s.now = s.now.Add(time.Minute)
 	unwanted, _ := s.claim(1)
 	s.round(0, func(r *rules) bool {
-		r.release(unwanted)
+		require.NoError(t, r.release(unwanted))
 		return true
 	})
 
@@ -177,7 +177,7 @@ func TestAReceiptOfALostMessageDoesNotSettleItsSuccessor(t *testing.T) {
 	s.now = s.now.Add(time.Minute)
 	unwanted, _ := s.claim(1)
 	s.round(0, func(r *rules) bool {
-		r.release(unwanted)
+		require.NoError(t, r.release(unwanted))
 		return true
 	})
 

@@ -51,7 +51,8 @@ func (m *Mailbox) check() error {
 	unread, bytes := 0, 0
 	for i := range m.Messages {
 		message := &m.Messages[i]
-		if err := errors.Join(stepinfo.CheckName("id", message.ID), stepinfo.CheckTopic("topic", message.Topic)); err != nil {
+		err := errors.Join(stepinfo.CheckName("id", message.ID), stepinfo.CheckTopic("topic", message.Topic))
+		if err != nil {
 			return err
 		}
 		if message.StoredAt.IsZero() {
