@@ -19,8 +19,8 @@ const MaxWait = stepinfo.MaxWait
 var (
 	// ErrSuspended matches the error of [Sleep], [WaitFor], [Receive] and [Run] if the job has to wait, and that of a
 	// [Step] before a distant repeat. The handler should return it. The job then holds no worker, limit or key, and
-	// uses no attempt. When a wait has ended, the handler runs again from its beginning, and its steps and waits return what
-	// is stored.
+	// uses no attempt. When a wait has ended, the handler runs again from its beginning, and its steps and waits return
+	// what is stored.
 	//
 	// Waits may overlap with each other and with steps, on goroutines of their own, as in an errgroup or a [Race]. They
 	// block while a step runs, and the job is suspended only when all that is left are waits. A wait whose context ends
