@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker/internal/pop"
 	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/migration"
 )
 
 // Ack applies the items, and returns their results at the same indexes. Those with the same partition and lease commit
@@ -63,4 +64,10 @@ func (b *Broker) PopsPaused() bool {
 // has used. It is empty without a filter, and for destinations, which check their filters themselves.
 func (b *Broker) FilterVersion(req *PopRequest) string {
 	return b.pops.FilterVersion(req)
+}
+
+// AdmitLargeResults returns pg.ErrNotFinalized while the cluster may have a broker that cannot handle results over
+// jobinfo.LargeValueBytes. A front end calls it before it passes on an ack with such a result.
+func (b *Broker) AdmitLargeResults(ctx context.Context) error {
+	return b.db.RequireStep(ctx, migration.Workflows)
 }

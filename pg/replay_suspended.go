@@ -134,3 +134,6 @@ func returnSuspendedBatch(
 	}
 	return jobs, nil
 }
+
+// EnableUndos makes a group look for the undos of its jobs, and lets it suspend them. It needs migration.Workflows.
+func EnableUndos(batch *pgx.Batch, group int64) { batch.Queue(statement("replay_enable_undos"), group) }

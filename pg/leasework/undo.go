@@ -1,21 +1,13 @@
 package leasework
 
 import (
-	"embed"
 	"errors"
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/domain/stepinfo"
-	"waggle/internal/storage/sqlfs"
 )
-
-//go:embed *.sql
-var files embed.FS
-
-var statements = sqlfs.MustLoad(files)
 
 // A job's undos are rows among its steps, under names that no handler can use. Their bodies are JSON text, which is
 // encrypted like that of a step with the row's name. They do not count towards the job's limits.
@@ -38,11 +30,6 @@ var (
 	// ErrNoUndo says that the step of an Undone has no undo.
 	ErrNoUndo = errors.New("the step has no undo")
 )
-
-// EnableUndos makes a group look for the undos of its jobs, and lets it suspend them.
-func EnableUndos(batch *pgx.Batch, group int64) {
-	batch.Queue(statements.Text("enable_undos"), group)
-}
 
 // Undone says that a worker has undone a step. After the last one, the job ends in the same commit.
 type Undone struct {

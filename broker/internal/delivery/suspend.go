@@ -62,7 +62,7 @@ func (g *Group) WithLease(ctx context.Context, at store.Place, app string, call 
 				return err
 			}
 		case errors.Is(refusal, errCannotUndo):
-			if err := g.enable(ctx, leasework.EnableUndos); err != nil {
+			if err := g.enable(ctx, pg.EnableUndos); err != nil {
 				return err
 			}
 		default:

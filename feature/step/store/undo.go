@@ -6,7 +6,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/pg"
-	"waggle/pg/leasework"
 )
 
 // RequireUndos makes the group of an app's queue look for undos, unless it does. It needs migration.Workflows.
@@ -18,7 +17,7 @@ func RequireUndos(ctx context.Context, db *pg.DB, queue int64) error {
 
 	return db.Write(ctx, func(tx pg.Tx) error {
 		batch := &pgx.Batch{}
-		leasework.EnableUndos(batch, groups[0])
+		pg.EnableUndos(batch, groups[0])
 		return tx.SendBatch(ctx, batch).Close()
 	})
 }

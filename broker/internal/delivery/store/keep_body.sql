@@ -5,6 +5,9 @@ with revived as (
   where ctid = (select d.ctid from waggle.dead_letter d
                 where d.partition_id = $3 and d.record_offset between $4 and $4 and d.group_name = $5 and (d.error = $12) is true
                 order by d.record_offset limit 1 for update skip locked)
+), notice as (
+  insert into waggle.setting (name, value)
+  select format('change:%20s:%s', pg_current_xact_id(), $1::bigint), 'null' on conflict do nothing
 )
 insert into waggle.replay (queue_id, job, partition_id, record_offset, group_name, message_id, transaction_id, producer_sub, payload,
                            sealed, pushed_at, error, retry_count, task, key_hash, transaction_hash, attempts, wakes_at, replayed_at)
