@@ -142,7 +142,7 @@ func slowToReplay(onWatch func(n int)) *stepProxy {
 	return &stepProxy{replace: func(route string, n int) (int, string) {
 		switch route {
 		case readSteps:
-			time.Sleep(50 * time.Millisecond)
+			testkit.Pace(50 * time.Millisecond)
 		case watchWaits:
 			onWatch(n)
 		}

@@ -59,7 +59,7 @@ func TestEveryGoroutinesChildIsSubmittedBeforeTheSuspension(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(int){
 		"at once": func(int) {},
-		"late":    func(i int) { time.Sleep(time.Duration(i/6) * 200 * time.Millisecond) },
+		"late":    func(i int) { testkit.Pace(time.Duration(i/6) * 200 * time.Millisecond) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -195,7 +195,7 @@ func TestAReceiveThatLosesARaceTakesNoMessage(t *testing.T) {
 					winner, err := row.race(ctx,
 						func(ctx context.Context) error { return errorOf(receive(ctx, "loser", "a")) },
 						func(ctx context.Context) error {
-							defer time.Sleep(row.reaction)
+							defer testkit.Pace(row.reaction)
 							return errorOf(waitForGo(ctx))
 						},
 					)

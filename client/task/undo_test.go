@@ -23,6 +23,7 @@ import (
 	"waggle/client/task"
 	"waggle/client/worker"
 	"waggle/internal/lib/retry"
+	"waggle/internal/testkit"
 )
 
 // journal records the undos of a test.
@@ -214,7 +215,7 @@ func TestAGoroutineComesToItsUndoWhileAnotherCanGoNoFurther(t *testing.T) {
 			})
 			group.Go(func() error {
 				defer close(charged)
-				time.Sleep(20 * time.Millisecond) // the other step is called first
+				testkit.Pace(20 * time.Millisecond) // the other step is called first
 				return undone.step(ctx, "charge", 1)
 			})
 			return 0, group.Wait()

@@ -34,13 +34,15 @@ func TestEveryKindOfAckStoresAJobResultUpToTheLimit(t *testing.T) {
 			q.push("a")
 			completed := ackOf(q.pop("", "a"), t, 0, "completed")
 
-			send(q, merged(completed, object{"result": jsonOfSize(65_537)})).refuses(t, 400, "result", "65536")
+			send(q, merged(completed, object{"result": jsonOfSize(4<<20 + 1)})).refuses(t, 400, "result", "4194304")
 			q.status("a", "state:=leased,result:null")
 
-			got := send(q, merged(completed, object{"result": jsonOfSize(65_536)})).is(t, 200, "any")
+			got := send(q, merged(completed, object{"result": jsonOfSize(4 << 20)})).is(t, 200, "any")
 			require.Empty(t, got.header.Get("Waggle-Warning"))
 			send(q, merged(completed, object{"result": "a repeated ack changes nothing"}))
-			require.Len(t, q.status("a", "state:=completed", "completed").text(t, "result"), 65_534)
+			whole := q.tryStatus(merged(jobNamed("a"), object{"wait": true})).is(t, 200, "{state:=completed}")
+			require.Len(t, whole.text(t, "result"), 4<<20-2)
+			q.tryStatus(jobNamed("a")).is(t, 200, "{result:null,resultOmitted:true}")
 		})
 	}
 }
@@ -78,7 +80,7 @@ func TestEachJobOfABatchKeepsItsOwnResult(t *testing.T) {
 		result := json.RawMessage(results[i%len(results)])
 		acks = append(acks, merged(ackOf(popped, t, i, "completed"), object{"result": result}))
 	}
-	oversized := merged(ackOf(popped, t, 0, "completed"), object{"result": jsonOfSize(65_537)})
+	oversized := merged(ackOf(popped, t, 0, "completed"), object{"result": jsonOfSize(4<<20 + 1)})
 	q.s.post(t, "/api/v1/ack/batch", object{"consumerGroup": "g", "acknowledgments": list{acks[0], oversized}}).
 		refuses(t, 400, "result")
 	q.s.post(t, "/api/v1/ack/batch", object{"consumerGroup": "g", "acknowledgments": acks}).

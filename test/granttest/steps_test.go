@@ -14,6 +14,13 @@ const (
 	sendSignal = `POST tasks/signal {"app":"app","name":"go"}`
 	batchSteps = `POST tasks/steps/batch {"reads":[{"queue":"app.low","idempotencyKey":"{key}"}],` +
 		`"steps":[{` + leasedJob + `,"name":"batched","kind":"step"}]}`
+
+	findUnique   = `POST tasks/find {"app":"app","task":"t","unique":"u"}`
+	sendMessage  = `POST tasks/send {"job":"{handle}","topic":"t"}`
+	forgetSignal = `POST tasks/signal/forget {"app":"app","name":"go"}`
+	watchWaits   = `POST tasks/waits {"queue":"app.low","idempotencyKey":"{key}","names":["a"]}`
+	readUndos    = "GET tasks/undo?queue=app.low&idempotencyKey={key}"
+	storeUndo    = `POST tasks/undo {` + leasedJob + `,"name":"a"}`
 )
 
 func TestStepsNeedConsumeAndSignalsProduce(t *testing.T) {
@@ -29,7 +36,8 @@ func TestStepsNeedConsumeAndSignalsProduce(t *testing.T) {
 	}
 	weak := s.credential(t, otherGrants+"produce:app.* inspect:app.* consume:app.low@other consume:app.high")
 
-	require.JSONEq(t, `{"reads":[null],"steps":[null]}`, s.succeeds(t, weak, values.fill(batchSteps)))
+	require.JSONEq(t, `{"reads":[null],"steps":[null],"workflows":true}`,
+		s.succeeds(t, weak, values.fill(batchSteps)))
 	require.NotContains(t, s.succeeds(t, worker, values.fill(readSteps)), "batched")
 	require.NotContains(t, s.succeeds(t, worker, values.fill(batchSteps)), "[null]")
 	for _, request := range []string{readSteps, storeStep, suspendJob} {
@@ -56,15 +64,12 @@ func TestMessagesNeedProduceAndWaitsAndUndosConsume(t *testing.T) {
 		"key": field(t, popped, "id"), "handle": handle,
 	}
 
-	for _, request := range []string{
-		`POST tasks/find {"app":"app","task":"t","unique":"u"}`, `POST tasks/send {"job":"{handle}","topic":"t"}`,
-	} {
+	for _, request := range []string{findUnique, sendMessage} {
 		s.refuses(t, worker, values.fill(request))
 		s.succeeds(t, sender, values.fill(request))
 	}
-	const forget = `POST tasks/signal/forget {"app":"app","name":"go"}`
-	s.refuses(t, sender, forget)
-	s.succeeds(t, s.credential(t, "produce:app.*"), forget)
+	s.refuses(t, sender, forgetSignal)
+	s.succeeds(t, s.credential(t, "produce:app.*"), forgetSignal)
 
 	s.succeeds(t, worker, values.fill(`POST tasks/steps {`+leasedJob+`,"name":"a","kind":"step","undo":true}`))
 	s.succeeds(t, s.admin, values.fill(`POST tasks/cancel {"job":"{handle}"}`))
@@ -74,10 +79,7 @@ func TestMessagesNeedProduceAndWaitsAndUndosConsume(t *testing.T) {
 	values["lease"] = field(t, popped, "leaseId")
 
 	weak := s.credential(t, otherGrants+"produce:app.* inspect:app.* consume:app.low@other consume:app.high")
-	for _, request := range []string{
-		`POST tasks/waits {"queue":"app.low","idempotencyKey":"{key}","names":["a"]}`,
-		"GET tasks/undo?queue=app.low&idempotencyKey={key}", `POST tasks/undo {` + leasedJob + `,"name":"a"}`,
-	} {
+	for _, request := range []string{watchWaits, readUndos, storeUndo} {
 		s.refuses(t, weak, values.fill(request))
 		s.succeeds(t, worker, values.fill(request))
 	}

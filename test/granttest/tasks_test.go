@@ -27,6 +27,7 @@ const (
 var taskRequests = []string{
 	declareApp, submitTask, cancelTask, showFlow, listJobs, readInputs, findJobs, register, pauseTask, listTasks,
 	showTask, readSteps, storeStep, batchSteps, suspendJob, sendSignal, exportWork, importWork,
+	findUnique, sendMessage, forgetSignal, watchWaits, readUndos, storeUndo,
 }
 
 func TestTasksNeedTheirGrants(t *testing.T) {

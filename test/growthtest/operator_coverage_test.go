@@ -31,7 +31,8 @@ var unmeasured = map[string][]string{
 	},
 	"is measured by TestSuspendedJobsCostNothing": {
 		"GET /api/v1/tasks/steps", "POST /api/v1/tasks/steps", "POST /api/v1/tasks/steps/batch",
-		"POST /api/v1/tasks/suspend",
+		"POST /api/v1/tasks/suspend", "POST /api/v1/tasks/send", "POST /api/v1/tasks/find", "POST /api/v1/tasks/waits",
+		"POST /api/v1/tasks/signal/forget", "GET /api/v1/tasks/undo", "POST /api/v1/tasks/undo", "waggle job send",
 	},
 	"runs brokers or load": {"waggle serve", "waggle dev", "waggle bench"},
 	"is a message path": {

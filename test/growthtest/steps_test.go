@@ -215,6 +215,7 @@ func (a stepApp) useSteps() {
 		a.useBatch(jobs[0])
 		a.complete(a.restart(jobs[0]))
 		a.cancelParent()
+		a.useWorkflow()
 	}
 }
 
@@ -224,7 +225,7 @@ func (a stepApp) costOfSteps() cost {
 	return perCall(a.measure(a.t, a.useSteps))
 }
 
-// copySleeper gives the first suspended job the copies $1 to $2, each with its steps and an unrelated signal.
+// copySleeper gives the first suspended job the copies $1 to $2, each with its steps, a message and an unrelated signal.
 const copySleeper = `
 	with copies as materialized (select gen_random_uuid() as job, n from generate_series($1::int, $2::int) n),
 	sleeper as materialized (select * from waggle.replay where due_at = 'infinity' order by id limit 1),
@@ -236,6 +237,12 @@ const copySleeper = `
 			deadline)
 		select r.queue_id, c.job, c.n, 1, 'signal', 'waiting', c.n, false, '', now(), r.wakes_at
 		from sleeper r, copies c),
+	mailboxes as (
+		insert into waggle.job_mailbox (queue_id, job, check_at, sent, unread, bytes)
+		select r.queue_id, c.job, now() + interval '1 day', 1, 1, 1 from sleeper r, copies c),
+	messages as (
+		insert into waggle.job_message (queue_id, job, id, number, topic, stored_at, size, sealed, body)
+		select r.queue_id, c.job, '1', 1, 't', now(), 1, false, '1' from sleeper r, copies c),
 	signals as (
 		insert into waggle.signal (tenant, app, name, stored_at, pending, sealed, request, size, body)
 		select q.tenant, 'app', c.job, now(), false, false, '', 1, '1'
@@ -278,6 +285,7 @@ func TestSuspendedJobsCostNothing(t *testing.T) {
 	measureWith := func(first, last int) map[string]cost {
 		a.exec(t, copySleeper, first, last)
 		a.exec(t, "vacuum analyze waggle.replay, waggle.stepped_job, waggle.job_step, waggle.signal")
+		a.exec(t, "vacuum analyze waggle.job_mailbox, waggle.job_message")
 
 		costs := map[string]cost{"steps": a.costOfSteps()}
 		costs["idle"] = perCall(a.measure(t, func() { testkit.Pace(6 * time.Second) }))

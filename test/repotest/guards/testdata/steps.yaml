@@ -14,8 +14,8 @@
 
 - name: a signal needs no grant
   file: feature/step/signal.go
-  old: "grant.Require(ctx, grant.ToProduce(queue))"
-  new: "grant.Require(context.TODO(), grant.ToProduce(queue))"
+  old: "requireForApp(ctx, app, grant.ToProduce)"
+  new: "requireForApp(context.TODO(), app, grant.ToProduce)"
   package: feature/step
   test: TestASignalNeedsProduceAndRoom
 
