@@ -53,7 +53,7 @@ func (j *leasedJob) step(fields string) string { return "{" + j.holder + "," + f
 func TestBadStepsAndSignalsAreRefusedByField(t *testing.T) {
 	j := leaseJob(t)
 	long := strings.Repeat("a", 257)
-	large := `"` + strings.Repeat("a", 64<<10) + `"`
+	large := `"` + strings.Repeat("a", 4<<20) + `"`
 	deep := strings.Repeat("[", 501) + strings.Repeat("]", 501)
 	good := j.step(`"name":"s","kind":"step"`)
 
@@ -62,7 +62,7 @@ func TestBadStepsAndSignalsAreRefusedByField(t *testing.T) {
 		{"steps", j.step(`"name":"` + long + `","kind":"step"`), "name must have 1 to 256 bytes"},
 		{"steps", j.step(`"name":"a\u0000","kind":"step"`), "control characters"},
 		{"steps", j.step(`"name":"s","kind":"nap"`), "kind must be"},
-		{"steps", j.step(`"name":"s","kind":"step","value":` + large), "value must be at most 65536 bytes"},
+		{"steps", j.step(`"name":"s","kind":"step","value":` + large), "value must be at most 4194304 bytes"},
 		{"steps", j.step(`"name":"s","kind":"step","value":` + deep), "value must be nested"},
 		{"steps", j.step(`"name":"s","kind":"step","timeoutMs":1`), "timeoutMs does not apply"},
 		{"steps", j.step(`"name":"s","kind":"sleep","value":1`), "value does not apply"},

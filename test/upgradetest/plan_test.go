@@ -52,7 +52,7 @@ func TestThePlanFollowsAnUpgrade(t *testing.T) {
 	require.False(t, plan.Rollback || plan.Downtime)
 	require.Contains(t, find(plan.Warnings, "lock-out").Text, "locks out releases before 0.6.0")
 	require.Contains(t, plan.Steps[1].Text, "a, b. The first one applies migrations 21 to 28")
-	require.Regexp(t, "locks out releases before 0.7.0.*steps", plan.Steps[2].Text)
+	require.Regexp(t, "locks out releases before 0.8.0.*steps", plan.Steps[2].Text)
 
 	partly := s.plan("--to", "0.7")
 	require.Contains(t, partly.Steps[1].Text, "applies migrations 21 to 22")
