@@ -160,7 +160,8 @@ func TestAWaitOutlastsTemporaryFailures(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "7", string(status.Result))
 		require.Equal(t, []string{"1", "2"}, shown)
-		require.Equal(t, []string{"transactionId=t", "offset=0&partition=p&timeout=500&wait=true"}, script.queries[6:])
+		want := []string{"timeout=0&transactionId=t&wait=true", "offset=0&partition=p&timeout=500&wait=true"}
+		require.Equal(t, want, script.queries[6:])
 	})
 }
 
