@@ -84,7 +84,7 @@ func TestBadStepsAndSignalsAreRefusedByField(t *testing.T) {
 	}
 
 	read := testkit.Call(t, http.MethodGet, j.api+"tasks/steps?queue=shop.normal&idempotencyKey="+j.key, "")
-	require.JSONEq(t, `{"steps":[]}`, read.Body)
+	require.JSONEq(t, `{"steps":[],"workflows":true}`, read.Body)
 	require.JSONEq(t, `{"duplicate":false}`, j.post("tasks/signal", `{"app":"shop","name":"paid"}`).Body)
 }
 

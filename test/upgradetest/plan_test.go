@@ -77,7 +77,7 @@ func TestThePlanFollowsAnUpgrade(t *testing.T) {
 	require.Equal(t, []string{"backup", "stop", "down", "start"}, stepNames(back))
 	require.Contains(t, back.Loses, "The figures and workers of tasks")
 	require.Equal(t, []string{"downtime"}, names(s.plan("--to", "0.6.0", "--rolling").Obstacles))
-	require.Empty(t, s.plan("--to", "0.7.0").Loses)
+	require.Contains(t, s.plan("--to", "0.7.0").Loses, "The messages that jobs have not received")
 
 	s.stop()
 	s.run(back.Steps[2].Command[1:]...)
