@@ -83,7 +83,10 @@ class Trial:
             if not self.is_interrupted():
                 return row
         self.crashed_run = self.runs
-        raise ConflictError("crashed", code="lease_lost")
+
+        # After the last undo, a worker takes a lost lease for the job's end. The model has no expiry to correct that.
+        has_undos_left = "kind" not in request and model._model.job(request["idempotencyKey"]).ending is None
+        raise ConflictError("crashed", code="crashed" if has_undos_left else "lease_lost")
 
     def chance(self, name):
         return random.Random(f"{self.seed} {name} {self.executions[name]}")
