@@ -96,6 +96,8 @@ def test_tasks_that_wait_for_each_other_do_not_delay_the_suspension(rig, monkeyp
 @pytest.mark.parametrize("cancels", [True, False])
 def test_a_race_keeps_its_winner_and_the_loser_does_not_hold_the_job(rig, cancels, caplog):
     winners = []
+    gc.collect()  # The tasks of earlier tests may still log.
+    caplog.clear()
 
     async def racer():
         job = current_job()

@@ -193,6 +193,10 @@ class Steps:
                 for step in self.rules.steps_before_suspension():
                     await step.wait()
             raise
+        except WaggleError:
+            if self.rules.has_handler_ended:  # A wait that it has left behind can find the lease gone.
+                self._silence_task()
+            raise
 
     async def _abandon(self, call: Call, caller: AsyncCaller, cancellation: BaseException) -> None:
         if call.kind != "patch":
