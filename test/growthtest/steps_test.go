@@ -225,7 +225,7 @@ func (a stepApp) costOfSteps() cost {
 	return perCall(a.measure(a.t, a.useSteps))
 }
 
-// copySleeper gives the first suspended job the copies $1 to $2, each with its steps, a message and an unrelated signal.
+// copySleeper gives the first suspended job the copies $1 to $2, each with steps, a message and an unrelated signal.
 const copySleeper = `
 	with copies as materialized (select gen_random_uuid() as job, n from generate_series($1::int, $2::int) n),
 	sleeper as materialized (select * from waggle.replay where due_at = 'infinity' order by id limit 1),
