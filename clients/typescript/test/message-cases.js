@@ -1,5 +1,7 @@
 // What messages, overlapping waits, patches and large values do both with a broker and with a TaskTester.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { ConflictError } from "waggle";
@@ -10,6 +12,9 @@ import { HOUR_MS, resultOf } from "./task-cases.js";
 import { gate } from "./worker-support.js";
 
 const nothing = () => {};
+
+/** Outlasts every grace period. */
+const LONG_WORK_MS = 1600;
 
 /** Hides from the worker that the handler awaits the promise, as a limiter of concurrency does. */
 function hidden(promise) {
@@ -146,7 +151,7 @@ export function testMessages(setUp) {
         Promise.race([hidden(job.receive("unsure", "a")), job.sleep("short", 1000)]).then(() => job.receive("b", "a")),
       (job) => Promise.all([hidden(job.receive("stuck", "a")), job.step("step", nothing)]),
     ];
-    const task = app.task("a", async ({ i }, job) => (await handlers[i](job)).value);
+    const task = app.task("a", { timeoutMs: 5000 }, async ({ i }, job) => (await handlers[i](job)).value);
     const handles = await Promise.all(handlers.map((_, i) => task.submit({ i })));
     await Promise.all(handles.map((handle) => handle.send("a", 1)));
     start();
@@ -183,7 +188,7 @@ export function testMessages(setUp) {
         (job) => [job.waitFor("go"), (kept) => Promise.race([kept, job.waitFor("never")])],
         (job) => [job.receive("kept", "a"), (kept) => kept],
       ];
-      const task = app.task("a", { retries: 0, timeoutMs: 15_000 }, async ({ i }, job) => {
+      const task = app.task("a", { retries: 0, timeoutMs: 4000 }, async ({ i }, job) => {
         const [wait, awaitAgain] = handlers[i](job);
         const kept = keep(job, wait);
         await Promise.race([kept, job.sleep("winner", 0)]);
@@ -200,6 +205,77 @@ export function testMessages(setUp) {
       await assert.rejects(resultOf(handles[2]), { error: /"kept" takes no message.*give it a signal/ });
     });
   }
+
+  const losers = {
+    "an async function": async (_, wait) => void (await wait),
+    "an inner race": (job, wait) => Promise.race([wait, job.sleep("long", HOUR_MS)]),
+    "a callback": (_, wait) => hidden(wait),
+  };
+  for (const [loser, wrap] of Object.entries(losers)) {
+    test(`a wait that has lost a race in ${loser} holds no job that then works long outside steps`, async (t) => {
+      const { app, start } = setUp(t);
+      const submitted = gate();
+      let runs = 0;
+      const task = app.task("a", { retries: 0 }, async ({ kind }, job) => {
+        runs++;
+        await Promise.race([wrap(job, job[kind]("loser", ...(kind === "receive" ? ["a"] : []))), job.sleep("won", 0)]);
+        await (kind === "receive" && (await submitted).send("a", 1));
+        await setTimeout(LONG_WORK_MS);
+        return kind === "receive" ? (await job.receive("next", "a", { timeoutMs: 0 })).value : "done";
+      });
+      start();
+
+      submitted.open(await task.submit({ kind: "receive" }));
+      const results = await Promise.all([resultOf(submitted), resultOf(task.submit({ kind: "waitFor" }))]);
+      assert.deepEqual([results, runs], [[1, "done"], 2]);
+    });
+  }
+
+  test("a branch that has lost a race takes no message while the handler works long outside steps", async (t) => {
+    const { app, start } = setUp(t);
+    const won = gate();
+    const task = app.task("a", { retries: 0 }, async (_, job) => {
+      async function branch() {
+        await job.step("slow", () => won);
+        await job.receive("loser", "a");
+      }
+      await Promise.race([branch(), job.step("quick", nothing)]);
+      won.open();
+      await setTimeout(LONG_WORK_MS);
+      return (await job.receive("next", "a", { timeoutMs: 0 })).value;
+    });
+    const handle = await task.submit();
+    await handle.send("a", 1);
+    start();
+
+    assert.equal(await resultOf(handle), 1);
+  });
+
+  test("a wait that has lost a race holds no job during a slow fetch on a connection that is reused", async (t) => {
+    const { app, start } = setUp(t);
+    const server = createServer(({ url }, response) => setTimeout(Number(url.slice(1))).then(() => response.end("ok")));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close());
+    const get = async (ms) => (await fetch(`http://127.0.0.1:${server.address().port}/${ms}`)).text();
+    const task = app.task("a", { retries: 0 }, async (_, job) => {
+      await Promise.race([(async () => void (await job.waitFor("loser")))(), job.step("won", () => get(0))]);
+      return get(LONG_WORK_MS);
+    });
+    start();
+
+    assert.equal(await resultOf(task.submit()), "ok");
+  });
+
+  test("waits that are all hidden, as by a limiter, suspend the job long before its timeout", async (t) => {
+    const { app, start, suspended } = setUp(t);
+    const task = app.task("a", async (_, job) => {
+      await Promise.race([job.step("a", nothing), job.step("b", nothing)]);
+      await Promise.all([hidden(job.sleep("short", 0)), hidden(job.waitFor("go"))]);
+    });
+    start();
+
+    await suspended(await task.submit());
+  });
 
   test("an aborted receive rejects, and leaves its message", async (t) => {
     const { app, start } = setUp(t);

@@ -28,6 +28,38 @@ describe("with brokers", { concurrency: 4 }, () => {
   testMessages(setUp);
   testOverlaps(setUp);
 
+  test("a worker that stops hands back a job whose handler may have left its wait", async (t) => {
+    const { app, start } = setUp(t);
+    const working = gate();
+    const task = app.task("a", { retries: 0 }, async (_, job) => {
+      await Promise.race([(async () => void (await job.waitFor("loser")))(), job.step("won", nothing)]);
+      working.open();
+      return setTimeout(1600, "done");
+    });
+    const worker = start();
+    const handle = await task.submit();
+    await working;
+    await worker.stop();
+    start();
+
+    assert.equal(await resultOf(handle), "done");
+  });
+
+  test("a loser that is awaited again gets its outcome in the same run", async (t) => {
+    const { app, start } = setUp(t);
+    let runs = 0;
+    const task = app.task("a", async (_, job) => {
+      runs++;
+      const kept = (async () => void (await job.sleep("loser", 2000)))();
+      await Promise.race([kept, job.step("won", nothing)]);
+      await kept;
+      return runs;
+    });
+    start();
+
+    assert.equal(await resultOf(task.submit()), 1);
+  });
+
   test("each message and undo takes effect once, although workers are killed", async (t) => {
     const { app } = setUp(t);
     const folder = mkdtempDisposableSync(join(tmpdir(), "waggle-"));

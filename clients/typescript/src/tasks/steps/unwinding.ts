@@ -5,6 +5,8 @@ import { refreshSignal } from "../../worker/call.js";
 import type { Job } from "../../worker/job.js";
 import type { Logger } from "../../worker/log.js";
 import { DeadLetter } from "../../worker/outcomes.js";
+import type { Activity } from "./activity.js";
+import { Losers } from "./losers.js";
 import { Suspended } from "./methods.js";
 import { ignoreUnhandled } from "./rejections.js";
 import { callTraced, WatchedPromise } from "./watched.js";
@@ -32,6 +34,10 @@ export interface StartedCall {
  * 5. The handler's result.
  */
 export class Unwinding {
+  /** Which of the calls in progress can have lost a race. */
+  readonly losers: Losers = new Losers();
+
+  readonly #activity: Activity | undefined;
   readonly #job: Job;
   readonly #logger: Logger;
   /** The running steps and waits. These promises never reject. */
@@ -52,7 +58,8 @@ export class Unwinding {
   /** Set if the handler has thrown. A further step of another branch would store the error, and prevent a retry. */
   #hasFailed = false;
 
-  constructor(job: Job, logger: Logger) {
+  constructor(job: Job, logger: Logger, activity: Activity | undefined) {
+    this.#activity = activity;
     this.#job = job;
     this.#logger = logger;
   }
@@ -163,7 +170,15 @@ export class Unwinding {
     this.#hasOverlapped ||= !this.#isLatestAlone;
     this.#running.add(ended.promise);
     this.#onChange();
-    void work({ promise, release }).then(succeed, fail);
+    this.losers.add(promise);
+
+    const begin = (): Promise<unknown> => work({ promise, release });
+    const working = this.#activity?.ignore(begin) ?? begin();
+    const noteOutcome = (): Promise<void> => this.losers.noteOutcome(promise);
+    void working.then(
+      (value) => noteOutcome().then(() => succeed(value)),
+      (error) => noteOutcome().then(() => fail(error)),
+    );
     return promise;
   }
 
@@ -175,7 +190,8 @@ export class Unwinding {
     try {
       result = await new Promise((resolve, reject) => {
         this.#abandons.push(() => resolve(undefined));
-        callTraced(handler).then(resolve, reject);
+        const call = (): Promise<unknown> => callTraced(handler);
+        (this.#activity?.track(call) ?? call()).then(resolve, reject);
       });
     } catch (error) {
       failure = { error };

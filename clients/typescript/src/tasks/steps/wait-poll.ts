@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 import type { StepStore } from "./store.js";
 
 /** The longest time for which a broker holds a request. */
-const LONG_POLL_MS = 10_000;
+export const LONG_POLL_MS = 10_000;
 
 /** Bounds the rate of requests that return early and empty. */
 const MIN_POLL_MS = 50;

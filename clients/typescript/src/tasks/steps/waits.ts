@@ -8,12 +8,15 @@ import type { History } from "./history.js";
 import { quote } from "./names.js";
 import { type HandOver, PendingWait, type Wait } from "./pending.js";
 import type { StartedCall } from "./unwinding.js";
-import { WaitPoll } from "./wait-poll.js";
+import { LONG_POLL_MS, WaitPoll } from "./wait-poll.js";
 
 // A run lingers for a message for a multiple of the time that another replay would take, within these bounds.
 const LINGER_FACTOR = 20;
 const MIN_LINGER_MS = 50;
 const MAX_LINGER_MS = 1000;
+
+/** A TaskTester takes a handler for idle after this time without a sign of activity. */
+const TESTER_QUIET_MS = 1000;
 
 const REMEDY = "await it directly or through async functions, or give it a signal that you abort when you leave it";
 
@@ -24,6 +27,9 @@ const REMEDY = "await it directly or through async functions, or give it a signa
  * Asking about a receive takes its message, so that happens only while the handler is known to await it; see Interest.
  * A receive of which that cannot be told is *doubtful*. Its message stays unread, with a warning if the handler awaits
  * another wait, and with a dead letter if it would be stuck.
+ *
+ * If no wait is known to be awaited and one may have lost a race, the handler may be busy outside its steps, for any
+ * length of time. The run then stays, and polls the other waits, until the handler goes on or its time is nearly up.
  */
 export class Waits {
   readonly #run: Run;
@@ -36,6 +42,8 @@ export class Waits {
   #over: string[] = [];
   /** Since when nothing but waits has been in progress, by the monotonic clock. */
   #idleSince: number | undefined;
+  /** When a TaskTester has last seen the handler busy outside its steps. */
+  #busyAt = 0;
   #changed = Promise.withResolvers<string[]>();
   #isDriving = false;
 
@@ -287,6 +295,15 @@ export class Waits {
       return;
     }
 
+    const mayBeBusy = !isBlocked && [...wanted, ...doubtful].some((wait) => this.#mayHaveLost(wait));
+    if (mayBeBusy && this.#run.stopping?.aborted) {
+      throw this.#run.unwinding.decide(new Snooze(0)); // a suspension might never end
+    }
+    const stayMs = mayBeBusy ? this.#stayMs() : 0;
+    if (stayMs > 0) {
+      return this.#watch(wanted, stayMs);
+    }
+
     // A lone call is the handler's own, since no other branch has shown itself for so long.
     if (doubtful.length > 0 && this.#run.unwinding.forgetOverlap()) {
       return;
@@ -297,6 +314,24 @@ export class Waits {
       return this.#passOver(unsettled, isBlocked);
     }
     throw this.#run.unwinding.suspend(namesOf([...wanted, ...unsettled]));
+  }
+
+  #mayHaveLost({ interest, call }: PendingWait): boolean {
+    return interest !== "unseen" || this.#run.unwinding.losers.mayInclude(call.promise);
+  }
+
+  /** Returns the time until the next check of a handler that may be busy, or at most 0 if there is none. */
+  #stayMs(): number {
+    const { activity } = this.#run;
+    if (activity === undefined) {
+      return Math.min(this.#run.remainingMs(), LONG_POLL_MS);
+    }
+
+    if (activity.isBusy) {
+      this.#busyAt = performance.now();
+    }
+    const quietMs = performance.now() - Math.max(this.#busyAt, this.#idleSince ?? 0);
+    return Math.min(this.#run.remainingMs(), TESTER_QUIET_MS - quietMs, this.#history.graceMs);
   }
 
   #patienceMs(wanted: PendingWait[], isBlocked: boolean): number {

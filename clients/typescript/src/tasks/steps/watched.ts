@@ -71,6 +71,11 @@ export class WatchedPromise<T> extends Promise<T> {
     return this.#listeners.length > 0;
   }
 
+  /** Whether only races listen to it, so that no code runs when it has lost them. */
+  get isOnlyRaced(): boolean {
+    return this.#listeners.every(({ isRace }) => isRace);
+  }
+
   // biome-ignore lint/suspicious/noThenProperty: await calls this method of a subclass
   override then<Fulfilled = T, Rejected = never>(
     onFulfilled?: ((value: T) => Fulfilled | PromiseLike<Fulfilled>) | null,
