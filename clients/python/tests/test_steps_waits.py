@@ -3,11 +3,12 @@
 import asyncio
 import contextlib
 import gc
+import threading
 import time
 from concurrent import futures
 
 import pytest
-from tasks_support import WAIT
+from tasks_support import WAIT, working
 
 from waggle.tasks import SignalTimeout, current_job
 
@@ -260,3 +261,51 @@ def test_a_signal_can_be_awaited_again_and_a_wrong_value_forgotten(rig):
     assert rig.app.signal("paid", "right")
     rig.app.signal("corrected")
     assert handle.result(WAIT) == ["wrong", None, "right"]
+
+
+async def await_event():
+    """Wait as a socket of AnyIO does."""
+    event = asyncio.Event()
+    asyncio.get_running_loop().call_later(2.5, event.set)
+    await event.wait()
+
+
+@pytest.mark.parametrize("work", [lambda: asyncio.create_task(asyncio.sleep(2.5)), await_event])
+def test_a_loser_that_is_not_cancelled_holds_no_job_that_then_works_long_outside_steps(rig, work):
+    runs = []
+
+    async def racer():
+        job = current_job()
+        runs.append(await first_of(cancels=False, loser=job.wait_for_async("go"), step=job.step_async("step", list)))
+        await work()
+
+    rig.result(racer, retries=0)
+    assert runs == ["step"]
+
+
+def test_a_wait_in_another_thread_holds_no_job_that_works_long_outside_steps(rig):
+    def racer():
+        pool = futures.ThreadPoolExecutor()
+        pool.submit(current_job().wait_for, "go")
+        time.sleep(0.8)
+        pool.shutdown(wait=False)
+
+    rig.result(racer, retries=0)
+
+
+@pytest.mark.parametrize("steps_rig", ["brokers"], indirect=True)
+def test_a_worker_that_stops_hands_back_a_job_whose_handler_may_have_left_its_wait(rig):
+    is_working = threading.Event()
+
+    @rig.app.task(retries=0)
+    async def racer():
+        job = current_job()
+        await first_of(cancels=False, loser=job.wait_for_async("go"), step=job.step_async("step", list))
+        is_working.set()
+        await asyncio.sleep(1)
+
+    handle = racer.submit()
+    with working(rig.app):
+        assert is_working.wait(WAIT)
+    with working(rig.app):
+        handle.result(WAIT)

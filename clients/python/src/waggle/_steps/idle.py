@@ -18,6 +18,7 @@ from functools import partial
 from .._promise import Promise
 from .._remote import RemoteTask
 from .._threads import new_lock
+from .._worker.outcome import HandBack
 from . import patience
 from .call import WAIT_KINDS, Call
 from .caught import PendingError
@@ -59,6 +60,7 @@ class IdleCalls:
 
     def enter(self, call: Call) -> None:
         """Count a call as active."""
+        self._state.handler.note(call)
         with self._lock:
             self._active.add(call)
 
@@ -121,6 +123,9 @@ class IdleCalls:
             if was_patient:  # A timer may have fired just now.
                 watcher.wake()
                 return
+
+            if state.job._reports.is_worker_stopping and patience.may_be_abandoned(state, self._idle):
+                state.rules.decide(HandBack(0))
 
             # The error of a thread may be about to end the handler, which first waits for its other threads.
             errors = [each for each in state.errors.pending() if each.call.caller.loop is not None]

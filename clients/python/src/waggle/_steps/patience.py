@@ -2,18 +2,20 @@
 
 import asyncio
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from contextvars import Context
-from typing import Any
 
 from .._tasks.context import current_attempt
 from .call import Call
+from .handler import awaits_other_task, with_waiters
 from .state import RunState
 
 # Nothing tells whether the handler's thread waits for another. It gets this many seconds for its next call.
 _FOR_THREADS = 0.25
 # The timers and tasks of an async handler do not outlast the run. They get this many seconds for their next call.
 _FOR_ASYNCIO = 2.0
+# A handler that may be busy gets the rest of its run. The harness cannot wait that long, and gives it these seconds.
+_FOR_SIMULATED_HANDLER = 30.0
 # A run waits for a message for a multiple of what a further run would cost, if that is within these seconds.
 _LINGER_FACTOR = 20
 _MIN_LINGER = 0.05
@@ -28,7 +30,20 @@ def remaining(state: RunState, idle: Collection[Call], since: float) -> float:
         _for_asyncio(state, idle, _FOR_ASYNCIO - waited),
         _linger(state, idle) - waited,
     )
-    return max(min(longest, state.spare_time()), 0)
+    return max(min(longest, state.spare_time()), _for_handler(state, idle, waited), 0)
+
+
+def may_be_abandoned(state: RunState, idle: Collection[Call]) -> bool:
+    """Report whether the handler may go on without its idle calls, so that a suspension might never end."""
+    return not state.rules.is_undoing and state.handler.may_be_busy(idle)
+
+
+def _for_handler(state: RunState, idle: Collection[Call], waited: float) -> float:
+    if state.job._reports.is_worker_stopping or not may_be_abandoned(state, idle):
+        return 0
+    if state.connection.is_simulated:
+        return min(state.remaining_time(), _FOR_SIMULATED_HANDLER - waited)
+    return state.remaining_time()
 
 
 def _for_threads(state: RunState, idle: Collection[Call]) -> float:
@@ -56,25 +71,8 @@ def _has_busy_task(state: RunState, idle: Collection[Call]) -> bool:
     tasks = {task for task in asyncio.all_tasks() if _is_of_job(state, task.get_context())}
     for call in idle:
         if isinstance(call.line, asyncio.Task):
-            tasks.difference_update(_with_waiters(asyncio.capture_call_graph(call.line, limit=0)))
-    return not all(map(_awaits_other_task, tasks))
-
-
-def _with_waiters(graph: asyncio.FutureCallGraph | None) -> Iterator[object]:
-    if graph is not None:
-        yield graph.future
-        for waiter in graph.awaited_by:
-            yield from _with_waiters(waiter)
-
-
-def _awaits_other_task(task: asyncio.Task[Any]) -> bool:
-    """Report whether a task waits for a semaphore, an event or a queue, as in `asyncio.as_completed`."""
-    coroutine: Any = task.get_coro()
-    while getattr(coroutine, "cr_frame", None) is not None:
-        if coroutine.cr_frame.f_globals.get("__name__") in ("asyncio.locks", "asyncio.queues"):
-            return True
-        coroutine = coroutine.cr_await
-    return False
+            tasks.difference_update(with_waiters(call.line))
+    return not all(map(awaits_other_task, tasks))
 
 
 def _is_of_job(state: RunState, context: Context) -> bool:

@@ -19,6 +19,7 @@ from ..errors import ConflictError, InvalidRequestError, UnsupportedError
 from . import failures
 from .call import Call
 from .caught import CaughtErrors
+from .handler import HandlerLine
 from .history import History, returned_key
 from .order import GRACE, Order
 from .routes import Routes
@@ -26,6 +27,10 @@ from .rules import HandlerEnded, Rules, Suspended
 from .values import NEEDS_WORKFLOWS
 lazy from .._tasks.task import Definition
 lazy from .job import TaskJob
+
+# A run keeps this share of its timeout for its suspension, but no more than these seconds.
+_RESERVED_SHARE = 0.1
+_MAX_RESERVED = 5.0
 
 
 class RunState:
@@ -37,6 +42,7 @@ class RunState:
         self.connection = task.app._connection
         self.rules = Rules(job)
         self.order = Order(self.connection.sequential_grace or GRACE)
+        self.handler = HandlerLine(self.order.own_lines)
         self.history = History()
         self.routes = Routes(job, self.rules, self.history, self.order.load)
         self.errors = CaughtErrors(self.rules, self.order, self.history, self.routes)
@@ -53,6 +59,12 @@ class RunState:
 
         timeout = self.task.rules.timeout or float("inf")
         return max(self._began + timeout / 2 - time.monotonic(), 0)
+
+    def remaining_time(self) -> float:
+        """Return the seconds until the run's timeout is nearly over."""
+        timeout = self.task.rules.timeout or float("inf")
+        reserved = min(timeout * _RESERVED_SHARE, _MAX_RESERVED)
+        return self._began + timeout - reserved - time.monotonic()
 
     async def begin(self, call: Call) -> JobStep | None:
         """Store the errors on which the handler may have acted. Return what an earlier run has stored for the call."""
