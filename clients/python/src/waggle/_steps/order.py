@@ -51,6 +51,8 @@ class Order:
         self._places: dict[str, _Place] = {}
         # The latest call for each key and marker. The key of a call that an earlier run has abandoned is left out.
         self._calls: dict[str, Call] = {}
+        # The calls that have not left.
+        self._open: set[Call] = set()
         self._asked: set[str] = set()
         self._stored_errors: set[str] = set()
         self._stores = 0
@@ -76,6 +78,7 @@ class Order:
         with self._lock:
             self.is_concurrent = self.is_concurrent or call.line not in self.own_lines
             call.outcomes_before = self.outcomes
+            self._open.add(call)
             self._register(call)
 
     def rename(self, call: Call, key: str) -> bool:
@@ -160,6 +163,8 @@ class Order:
         """Give up a call's place. It can take another."""
         with self._lock:
             self._remove_places(call)
+            if call.has_left:
+                self._open.discard(call)
             promises = [each.woken for each in self._foremost_calls()]
         _fulfill(promises)
 
@@ -191,6 +196,10 @@ class Order:
             self._places.pop(name, None)
 
     def _foremost_calls(self) -> Iterator[Call]:
+        # Keeps a long replay linear, whose remaining places have no calls yet.
+        if not any(call.key in self._places or call.marker in self._places for call in self._open):
+            return
+
         for place in self._places.values():
             call = self._calls.get(place.name)
             if call is None:

@@ -44,13 +44,19 @@ export class WatchedPromise<T> extends Promise<T> {
   onListener = (): void => {};
   readonly #listeners: Listener[] = [];
   #isEnteringRace = false;
+  /** Set while `Promise.prototype.then` reads its constructor, which then needs no costly stack trace. */
+  #isDeriving = false;
 
   static {
     // A race wraps each promise that has another constructor than Promise, which would hide its resolve function.
     function get(this: object): unknown {
+      if (!(#listeners in this) || this.#isDeriving) {
+        return WatchedPromise;
+      }
+
       const [caller] = callSites(get, 1);
       const isRace = caller?.getFileName() === null && ["race", "any"].includes(caller.getFunctionName() ?? "");
-      if (!(isRace && #listeners in this)) {
+      if (!isRace) {
         return WatchedPromise;
       }
       this.#isEnteringRace = true;
@@ -62,7 +68,7 @@ export class WatchedPromise<T> extends Promise<T> {
   /** Returns a promise that settles as `source` does. Its rejection always counts as handled. */
   static of<T>(source: Promise<T>): WatchedPromise<T> {
     const watched = new WatchedPromise<T>((resolve, reject) => void source.then(resolve, reject));
-    void Promise.prototype.then.call(watched, undefined, () => {});
+    void watched.#derive(undefined, () => {});
     return watched;
   }
 
@@ -81,7 +87,7 @@ export class WatchedPromise<T> extends Promise<T> {
     onFulfilled?: ((value: T) => Fulfilled | PromiseLike<Fulfilled>) | null,
     onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
   ): Promise<Fulfilled | Rejected> {
-    const derived = super.then(onFulfilled, onRejected) as WatchedPromise<Fulfilled | Rejected>;
+    const derived = this.#derive(onFulfilled, onRejected) as WatchedPromise<Fulfilled | Rejected>;
     derived.onListener = () => this.onListener();
 
     const isRace = this.#isEnteringRace;
@@ -117,6 +123,14 @@ export class WatchedPromise<T> extends Promise<T> {
         void super.then(race.resolve, race.reject);
       }
     }
+  }
+
+  /** Calls `then` without counting a listener. */
+  #derive(onFulfilled: ((value: T) => unknown) | null | undefined, onRejected: Callback): Promise<unknown> {
+    this.#isDeriving = true;
+    const derived = super.then(onFulfilled, onRejected as (reason: unknown) => unknown);
+    this.#isDeriving = false;
+    return derived;
   }
 }
 
