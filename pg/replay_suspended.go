@@ -135,5 +135,9 @@ func returnSuspendedBatch(
 	return jobs, nil
 }
 
-// EnableUndos makes a group look for the undos of its jobs, and lets it suspend them. It needs migration.Workflows.
-func EnableUndos(batch *pgx.Batch, group int64) { batch.Queue(statement("replay_enable_undos"), group) }
+// EnableUndos makes the group tasks of a queue look for the undos of its jobs, and lets it suspend them. A group that
+// is created later calls it again. It needs migration.Workflows.
+func EnableUndos(batch *pgx.Batch, queue int64) {
+	batch.Queue(statement("replay_note_undos"), queue)
+	batch.Queue(statement("replay_enable_undos"), queue)
+}

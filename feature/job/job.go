@@ -59,11 +59,14 @@ type Service struct {
 	searches *semaphore.Weighted
 	waits    atomic.Int64
 	polls    pollTiming
+	// LargeReads bounds the bytes of the large values that requests hold. ReserveLarge takes from it.
+	LargeReads *semaphore.Weighted
 }
 
 // New returns a service that cancels delayed jobs among the timers.
 func New(env feature.Env, timers *timer.Service) *Service {
 	s := &Service{env: env, timers: timers, searches: semaphore.NewWeighted(maxSearches), polls: defaultPolls}
+	s.LargeReads = semaphore.NewWeighted(MaxLargeBytes)
 	promauto.With(env.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "waggle_status_waits", Help: "Requests that wait for a job to be settled.",
 	}, func() float64 { return float64(s.waits.Load()) })

@@ -84,28 +84,35 @@ type Wait struct {
 	For time.Duration
 	// Unless, if set, ends the wait once it reports true.
 	Unless func() bool
-	// LargeResult asks for the job's result even if it exceeds jobinfo.LargeValueBytes.
+	// LargeResult asks for the job's result even if it exceeds jobinfo.LargeValueBytes. It then needs ReserveLarge.
 	LargeResult bool
 }
 
 // Status returns the job's status once that is final, or at the end of the wait.
-func (s *Service) Status(ctx context.Context, name Name, wait Wait) (*Status, error) {
-	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), wait.For+requestTimeout)
-	defer cancel()
-
-	status, _, err := s.await(ctx, name, wait)
-	return status, err
-}
-
-// Describe is Status that also reads the job's message, for Status.Details.
-func (s *Service) Describe(ctx context.Context, name Name, wait Wait) (*Status, error) {
-	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), wait.For+requestTimeout)
+func (s *Service) Status(request context.Context, name Name, wait Wait) (*Status, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(request), wait.For+requestTimeout)
 	defer cancel()
 
 	status, job, err := s.await(ctx, name, wait)
 	if err != nil {
 		return nil, err
 	}
+	return status, s.addLargeResult(ctx, request, job, wait, status)
+}
+
+// Describe is Status that also reads the job's message, for Status.Details.
+func (s *Service) Describe(request context.Context, name Name, wait Wait) (*Status, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(request), wait.For+requestTimeout)
+	defer cancel()
+
+	status, job, err := s.await(ctx, name, wait)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.addLargeResult(ctx, request, job, wait, status); err != nil {
+		return nil, err
+	}
+
 	err = s.addDetails(ctx, name, job, status)
 	if err == nil && s.Timeline != nil && job.timer == nil {
 		status.Steps, err = s.Timeline(ctx, name, job.Place)
@@ -133,7 +140,7 @@ func (s *Service) await(ctx context.Context, name Name, wait Wait) (status *Stat
 			return nil, job, err
 		}
 
-		status, err = s.statusOf(ctx, job, standing, wait.LargeResult)
+		status, err = s.statusOf(ctx, job, standing)
 		if err != nil || job.timer != nil {
 			return status, job, err
 		}
@@ -155,9 +162,7 @@ func (s *Service) await(ctx context.Context, name Name, wait Wait) (status *Stat
 }
 
 // statusOf reads the history after the standing. A round writes both together, so a settled job has its result.
-func (s *Service) statusOf(
-	ctx context.Context, job located, standing jobinfo.Standing, largeResult bool,
-) (*Status, error) {
+func (s *Service) statusOf(ctx context.Context, job located, standing jobinfo.Standing) (*Status, error) {
 	status := &Status{
 		State: standing.State, Attempts: []Attempt{}, Attempt: standing.Attempt, Cancelling: standing.Cancelling,
 		StartedAt: standing.Started.UTC(), DueAt: standing.Due.UTC(),
@@ -168,7 +173,7 @@ func (s *Service) statusOf(
 	}
 
 	status.Partition, status.Offset = &job.partitionName, &job.Offset
-	if err := s.addHistory(ctx, job.Place, status, largeResult); err != nil {
+	if err := s.addHistory(ctx, job.Place, status, false); err != nil {
 		return nil, err
 	}
 	if err := s.addLetter(ctx, job.Place, status); err != nil {

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -254,4 +255,24 @@ func TestWaitsAreBounded(t *testing.T) {
 	_, err := f.Status(t.Context(), f.name("a"), Wait{For: time.Millisecond})
 	require.ErrorIs(t, err, ErrTooManyWaits)
 	f.status("a", jobinfo.Unread)
+}
+
+func TestLargeResultsShareTheBrokersMemory(t *testing.T) {
+	f := newFixture(t, withHistory)
+	f.push("small", "large")
+	jobs := f.pop("small", "large")
+	f.ack(with(jobs["small"], "1"), with(jobs["large"], strings.Repeat("1", jobinfo.LargeValueBytes+1)))
+
+	request, end := context.WithCancel(t.Context())
+	defer end()
+	_, err := f.Status(request, f.name("small"), Wait{LargeResult: true})
+	require.NoError(t, err)
+	require.True(t, f.LargeReads.TryAcquire(MaxLargeBytes))
+	f.LargeReads.Release(MaxLargeBytes)
+
+	_, err = f.Describe(request, f.name("large"), Wait{LargeResult: true})
+	require.NoError(t, err)
+	require.False(t, f.LargeReads.TryAcquire(MaxLargeBytes))
+	end()
+	require.NoError(t, f.LargeReads.Acquire(t.Context(), MaxLargeBytes))
 }

@@ -94,22 +94,18 @@ func (s *Service) ExportSteps(
 		return nil, uuid.Nil, err
 	}
 
-	app, _ := taskinfo.AppOf(queue)
-	for len(rows) > 0 {
-		place := places[rows[0].Job]
-		count := 1
-		for count < len(rows) && rows[count].Job == place.Key {
-			count++
-		}
+	rowsOf := map[uuid.UUID][]store.OrderedStep{}
+	for i := range rows {
+		rowsOf[rows[i].Job] = append(rowsOf[rows[i].Job], rows[i])
+	}
 
-		job, err := s.exportJob(store.App{Tenant: tenant, Name: app}, place, rows[:count])
+	app, _ := taskinfo.AppOf(queue)
+	for _, key := range keys {
+		job, err := s.exportJob(store.App{Tenant: tenant, Name: app}, places[key], rowsOf[key])
 		if err != nil {
 			return nil, uuid.Nil, err
 		}
-		if len(job.Steps) > 0 {
-			jobs = append(jobs, job)
-		}
-		rows = rows[count:]
+		jobs = append(jobs, job)
 	}
 	return jobs, next, nil
 }
@@ -121,7 +117,7 @@ func errTooLargeToCopy(job uuid.UUID) error {
 
 // exportJob takes the rows of one job by name, so those of its undos come first.
 func (s *Service) exportJob(app store.App, place *store.Stepped, rows []store.OrderedStep) (copyinfo.JobSteps, error) {
-	job := copyinfo.JobSteps{Key: place.Key, Partition: place.Partition, Offset: place.Offset}
+	job := copyinfo.JobSteps{Key: place.Key, Partition: place.Partition, Offset: place.Offset, Steps: []copyinfo.Step{}}
 	hasUndo := map[string]bool{}
 	for i := range rows {
 		row := &rows[i]

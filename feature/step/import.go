@@ -3,12 +3,14 @@ package step
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/feature"
 	"waggle/feature/job"
 	jobstore "waggle/feature/job/store"
 	"waggle/feature/step/store"
@@ -21,7 +23,7 @@ import (
 )
 
 // This file has the target's side of `waggle copy`. Its caller checks the input and the manage grant for the queue, and
-// bounds the time. Each import can be repeated, and never changes an outcome that is stored.
+// bounds the time. Each import can be repeated, and changes no outcome that a job has reached here.
 
 // ImportSteps adds steps and waits, and ends the waits that have ended at the source. It wakes the jobs that change.
 func (s *Service) ImportSteps(ctx context.Context, tenant uuid.UUID, queue string, jobs []copyinfo.JobSteps) error {
@@ -137,7 +139,12 @@ func (s *Service) ImportSignals(ctx context.Context, tenant uuid.UUID, name stri
 		if err != nil {
 			return err
 		}
-		added, err = store.ImportSignals(ctx, tx.Tx(), app, signals, values)
+
+		var outdated string
+		added, outdated, err = store.ImportSignals(ctx, tx.Tx(), app, signals, values)
+		if outdated != "" {
+			return errOlderSignal(name, outdated)
+		}
 		if added > room {
 			return errSignalQuota
 		}
@@ -152,6 +159,12 @@ func (s *Service) ImportSignals(ctx context.Context, tenant uuid.UUID, name stri
 		s.signalLanes.add(app, signal.Name, signalProgress{})
 	}
 	return nil
+}
+
+func errOlderSignal(app, name string) error {
+	return feature.Refuse(http.StatusConflict, "signal_differs",
+		"the target has an older value of the signal %q of app %s; "+
+			"remove the wrong one with `waggle signal --forget`, and copy again", name, app)
 }
 
 func (s *Service) encodeCopiedSignals(

@@ -218,9 +218,9 @@ func TestLargeReadsShareALimit(t *testing.T) {
 	request, end := context.WithCancel(t.Context())
 	defer end()
 	f.must(f.Read(request, f.tenant, normal, j.Key))
-	require.False(t, f.largeReads.TryAcquire(maxReadBytes))
+	require.False(t, f.jobs.LargeReads.TryAcquire(maxReadBytes))
 	end()
-	require.NoError(t, f.largeReads.Acquire(t.Context(), maxReadBytes))
+	require.NoError(t, f.jobs.LargeReads.Acquire(t.Context(), maxReadBytes))
 }
 
 func TestWorkflowsWaitForTheirMigration(t *testing.T) {
@@ -260,7 +260,7 @@ func TestTheLargeValueOfAWaitSharesTheLimitOfReads(t *testing.T) {
 	f := newFixture(t)
 	j := f.start("1")
 	f.send("paid", turnFiller)
-	require.True(t, f.largeReads.TryAcquire(maxReadBytes))
+	require.True(t, f.jobs.LargeReads.TryAcquire(maxReadBytes))
 
 	stored := make(chan stepinfo.Step, 1)
 	go func() {
@@ -268,13 +268,13 @@ func TestTheLargeValueOfAWaitSharesTheLimitOfReads(t *testing.T) {
 		stored <- step
 	}()
 	testkit.Eventually(t, "the request to wait or end", func() bool {
-		return !f.largeReads.TryAcquire(0) || len(stored) > 0
+		return !f.jobs.LargeReads.TryAcquire(0) || len(stored) > 0
 	})
 	require.Zero(t, len(stored))
 
-	f.largeReads.Release(maxReadBytes)
+	f.jobs.LargeReads.Release(maxReadBytes)
 	require.Len(t, (<-stored).Value, len(turnFiller))
-	require.NoError(t, f.largeReads.Acquire(t.Context(), maxReadBytes))
+	require.NoError(t, f.jobs.LargeReads.Acquire(t.Context(), maxReadBytes))
 }
 
 func TestAnExportRefusesAJobThatIsTooLargeToRead(t *testing.T) {

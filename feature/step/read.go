@@ -22,9 +22,9 @@ const maxShownBytes, sealedMargin = 4 << 10, 512
 
 // maxReadBytes bounds the values that Read loads. It exceeds the limit of a job, because a wait that has begun gets its
 // value in any case.
-const maxReadBytes = 2 * stepinfo.MaxBytes
+const maxReadBytes = job.MaxLargeBytes
 
-// smallReadBytes of values can be read without a share of Service.largeReads.
+// smallReadBytes of values can be read without job.Service.ReserveLarge.
 const smallReadBytes = 1 << 20
 
 // largeError says that a job's values have more bytes than a read may load.
@@ -56,7 +56,7 @@ func (s *Service) readLarge(ctx context.Context, r reading) (stepinfo.Undoing, e
 		return stored, err
 	}
 
-	if err := s.reserve(ctx, min(large.bytes, maxReadBytes)); err != nil {
+	if err := s.jobs.ReserveLarge(ctx, min(large.bytes, maxReadBytes)); err != nil {
 		return stepinfo.Undoing{}, err
 	}
 	stored, err = s.read(ctx, r, maxReadBytes)
@@ -64,23 +64,6 @@ func (s *Service) readLarge(ctx context.Context, r reading) (stepinfo.Undoing, e
 		return stepinfo.Undoing{}, ErrLimit
 	}
 	return stored, err
-}
-
-// reserve waits for room among the large reads. A client that is slow to take its response keeps that for a bounded
-// time.
-func (s *Service) reserve(ctx context.Context, bytes int64) error {
-	waiting, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	if err := s.largeReads.Acquire(waiting, bytes); err != nil {
-		return err
-	}
-
-	holding, stop := context.WithTimeout(ctx, requestTimeout)
-	context.AfterFunc(holding, func() {
-		stop()
-		s.largeReads.Release(bytes)
-	})
-	return nil
 }
 
 // ReadSmall is Read that fails if the job's values exceed 1 MiB.
@@ -108,9 +91,6 @@ func (s *Service) read(ctx context.Context, r reading, maxBytes int) (stored ste
 		return stored, err
 	}
 
-	if err := s.requireUndos(ctx, rows); err != nil {
-		return stored, err
-	}
 	if stored, err = readUndos(rows, r.undoing); err != nil {
 		return stored, err
 	}

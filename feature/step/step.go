@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
-	"golang.org/x/sync/semaphore"
 
 	"waggle/feature"
 	"waggle/feature/flow"
@@ -52,14 +51,11 @@ type Service struct {
 	watches   chans.Watchers[uuid.UUID]
 	watching  atomic.Int64
 	firstLook time.Duration
-	// largeReads bounds the bytes of the large values that requests hold.
-	largeReads *semaphore.Weighted
 }
 
 // New returns a service. Every broker must call Run, and the leader Lead.
 func New(env feature.Env, jobs *job.Service, flows *flow.Service, quotas Quotas) *Service {
 	s := &Service{env: env, jobs: jobs, flows: flows, firstLook: firstLook}
-	s.largeReads = semaphore.NewWeighted(maxReadBytes)
 	countSuspended := func(ctx context.Context, tenant uuid.UUID) (int64, error) {
 		return store.CountSuspended(ctx, env.DB, tenant)
 	}

@@ -105,8 +105,9 @@ func (s *Service) Store(ctx context.Context, holder Holder, request Request) (st
 		}
 		return err
 	}
-	call := leasework.Call{
-		StartsChild: request.Kind == stepinfo.KindRun, AddsUndo: request.Undo, Bytes: len(request.Value), Write: write,
+	call := leasework.Call{StartsChild: request.Kind == stepinfo.KindRun, Bytes: len(request.Value), Write: write}
+	if request.Undo {
+		call.AddsUndoTo = holder.Key
 	}
 	for !stored.Known {
 		if err := s.withLease(ctx, holder, call); err != nil {
@@ -140,7 +141,7 @@ func (s *Service) loadBody(ctx context.Context, of owner, row *store.Step) (err 
 		return nil
 	}
 	if row.Kind.IsWait() { // a step's value has come with its request, which has reserved memory for it
-		if err := s.reserve(ctx, mostBytesOf(row.Kind)); err != nil {
+		if err := s.jobs.ReserveLarge(ctx, mostBytesOf(row.Kind)); err != nil {
 			return err
 		}
 	}

@@ -61,15 +61,6 @@ func isOfUndo(kind stepinfo.Kind) bool {
 	return kind == stepinfo.KindUndo || kind == leasework.KindMark
 }
 
-// requireUndos covers a group that has been deleted and created again since the rows were stored. A worker reads them
-// before its job can fail.
-func (s *Service) requireUndos(ctx context.Context, rows []store.QueueStep) error {
-	if !slices.ContainsFunc(rows, func(row store.QueueStep) bool { return isOfUndo(row.Kind) }) {
-		return nil
-	}
-	return store.RequireUndos(ctx, s.env.DB, rows[0].Queue)
-}
-
 // readUndos returns all but the steps of a job, and refuses one that is not as the reader expects.
 func readUndos(rows []store.QueueStep, expectsUndoing bool) (undoing stepinfo.Undoing, _ error) {
 	mark := slices.IndexFunc(rows, func(row store.QueueStep) bool { return row.Kind == leasework.KindMark })

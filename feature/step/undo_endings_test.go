@@ -246,6 +246,17 @@ func TestTheChildrenOfAnUndoingJobAreCancelledAndUndone(t *testing.T) {
 	}
 }
 
+func TestCancellingAFailedJobThatIsUndoingCancelsItsChildren(t *testing.T) {
+	f := newFixtureWithFlows(t)
+	parent := f.charge(f.start("0"))
+	f.submitChild(planOf(f.store(parent, runWait).Flow, "1"))
+	f.fail(parent, 0, "declined")
+
+	f.cancelParent(parent)
+	f.undoCharge(f.pop("0"))
+	f.status(parent, jobinfo.DeadLettered)
+}
+
 // startMany returns running jobs whose payloads count from 0.
 func (f *fixture) startMany(count int) []delivered {
 	items := make([]broker.PushItem, count)
@@ -304,11 +315,14 @@ func TestUndosCostFewQueries(t *testing.T) {
 	require.Zero(t, lookups(), "a group without undos looks for none")
 
 	f.ack(f.charge(f.start("3")), broker.AckCompleted, "")
+	require.Equal(t, 1, lookups(), "the completion of a job with undos does")
+
+	f.ack(f.start("4"), broker.AckCompleted, "")
 	jobs := f.startMany(40)
 	for _, j := range jobs {
 		f.store(j, undoable("charge"))
 	}
-	require.Zero(t, lookups(), "nor do steps, claims and completions")
+	require.Zero(t, lookups(), "steps, claims and other completions do not")
 
 	var acks []broker.AckItem
 	for _, j := range jobs[:20] {

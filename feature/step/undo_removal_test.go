@@ -35,11 +35,27 @@ func TestRetentionKeepsNoJobFromBeingUndone(t *testing.T) {
 	require.Equal(t, 1, f.count("dead_letter where error = 'declined'"))
 }
 
-func TestAJobWhoseMessageIsGoneEndsWithoutItsUndos(t *testing.T) {
+func TestRetentionDuringTheFirstAttemptKeepsNoJobFromBeingUndone(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"retries", "delivery limit", "cancelled and failed", "cancelled after a crash"} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			j := f.charge(f.start("1"))
+			f.emptyLog(j)
+
+			peer := f.peer(nil)
+			jobEndings[name].end(peer, j)
+			peer.undoCharge(peer.pop("1"))
+		})
+	}
+}
+
+func TestAJobWhoseMessageIsGoneBeforeItsStepsEndsWithoutItsUndos(t *testing.T) {
 	f := newFixture(t)
-	failed, cancelled := f.charge(f.start("1")), f.charge(f.start("2"))
-	f.cancel(cancelled, jobinfo.Cancelling)
+	failed, cancelled := f.start("1"), f.start("2")
 	f.emptyLog(failed)
+	f.charge(failed)
+	f.cancel(f.charge(cancelled), jobinfo.Cancelling)
 
 	f.fail(failed, 0, "declined")
 	f.fail(cancelled, 0, "")
@@ -260,13 +276,13 @@ func (f *fixture) coldPeer() *fixture {
 func TestUndoingJobsStayWithinTheLimitOfReplays(t *testing.T) {
 	f := newFixture(t)
 	f.configure(broker.ConfigureGroupRequest{MaxOpen: new(1000)})
-	j := f.charge(f.start("1"))
+	j := f.start("1")
 	const limit = 12_000
 	f.wakeCopies(limit, "2")
 	f.exec(asLetters)
 	f.openAll(limit)
 
-	f.ack(j, broker.AckDLQ, "")
+	f.ack(f.charge(j), broker.AckDLQ, "")
 	require.Equal(t, limit+1, f.count("replay"))
 	require.True(t, f.status(j, jobinfo.Ready).Undoing)
 }
@@ -284,9 +300,7 @@ func TestAGroupThatIsCreatedAgainUndoesItsJobs(t *testing.T) {
 	f.charge(f.start("1"))
 	removals["group"](f)
 
-	j := f.as(f.tenant).pop("1")
-	require.Len(t, f.read(j), 3)
-	f.fail(j, 0, "declined")
+	f.fail(f.as(f.tenant).pop("1"), 0, "before it has read its steps")
 	f.undoCharge(f.pop("1"))
 }
 
@@ -296,7 +310,13 @@ func TestARoundCopiesOnlySomeOfManyLargeBodies(t *testing.T) {
 	for i := range jobs {
 		jobs[i] = f.start(strings.Repeat("1", 1<<20))
 		f.store(jobs[i], undoable("charge"))
-		f.cancel(jobs[i], jobinfo.Cancelling)
+	}
+	f.seekBack() // takes their copies away
+	for popped := 0; popped < len(jobs); {
+		for _, j := range f.popFrom(normal) {
+			f.cancel(j, jobinfo.Cancelling)
+			popped++
+		}
 	}
 	f.expireLeases()
 

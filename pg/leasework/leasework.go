@@ -35,8 +35,9 @@ type Call struct {
 	Suspends bool
 	// StartsChild says that Write begins a wait for a flow. The group's cancellations then look for such waits.
 	StartsChild bool
-	// AddsUndo says that Write stores a step with an undo. The group's endings then look for undos.
-	AddsUndo bool
+	// AddsUndoTo, unless it is zero, is the idempotency key of the job, for which Write stores a step with an undo. The
+	// job then gets its own copy of its message, and the group's endings look for undos.
+	AddsUndoTo uuid.UUID
 	// Undone, unless it is nil, is stored instead of calling Write.
 	Undone *Undone
 	// Bytes is the size of the value that Write stores.

@@ -44,7 +44,7 @@ func (g *Group) Adopt(ctx context.Context, partition int64, jobs []leasework.Ado
 		case refusal == nil, errors.Is(refusal, errDeferred):
 		case download.IsPending(refusal) && wait.Await():
 		case errors.Is(refusal, errCannotSuspend):
-			if err := g.enable(ctx, store.EnableSuspensions); err != nil {
+			if err := g.enable(ctx, store.EnableSuspensions, g.ID); err != nil {
 				return err
 			}
 		default:

@@ -87,7 +87,7 @@ func (g *Group) Cancel(ctx context.Context, at store.Place, transactionID string
 		case err != nil:
 			return "", err
 		case errors.Is(c.refusal, errCannotCancel):
-			if err := g.enable(ctx, store.EnableCancels); err != nil {
+			if err := g.enable(ctx, store.EnableCancels, g.ID); err != nil {
 				return "", err
 			}
 		case download.IsPending(c.refusal) && wait.Await():
@@ -127,7 +127,9 @@ func (g *Group) applyCancel(r *rules, at store.Place, transactionID string) (c c
 	c.resumed = r.resumed && !wasResumed
 
 	c.hasChildren = new(bool)
-	if c.changed && r.jobs.Suspends && g.engine.config.DB.HasStep(migration.ChildCancellations) {
+	mayHaveChildren := r.jobs.Suspends && g.engine.config.DB.HasStep(migration.ChildCancellations)
+	if mayHaveChildren && (c.changed || c.state == jobinfo.Cancelling) { // it may be undoing because it has failed
+		r.cursor(at.Partition) // makes the round commit
 		store.QueueCancelChildren(r.tx, g.Queue, at, c.hasChildren)
 	}
 	return c, err

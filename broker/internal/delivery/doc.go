@@ -145,10 +145,10 @@
 //
 // After the last undo, the same commit settles the job as the mark says, or as a dead letter if an undo has failed.
 //
-// Such a job becomes a replay when it begins to undo or waits for a retry, so that retention cannot remove it. A
-// completion of an undoing replay counts as a failure. The job stays in the log if the group has reached its limit of
-// replays, or if the round that cancels it cannot read its body. A seek back, or a copy of its dead letter, also leaves
-// a marked job there. It is undone all the same, but a completion then settles it, and so does retention.
+// A job becomes a replay with its first step to undo, so that retention cannot remove it. A completion of an undoing
+// replay counts as a failure. The job stays in the log if the group has reached its limit of replays, or if the round
+// cannot read its body. A seek back, or a copy of its dead letter, returns it there until it next fails or stores such
+// a step. It is undone all the same, but a completion then settles it, and so does retention.
 //
 // The first step with an undo sets a flag in the group's row. Only such a group reads undos: for negative acks,
 // cancellations, suspensions, inspections, the delivery limit and completions of replays. The requests of a round

@@ -63,6 +63,13 @@ func (g *Group) likelyForm() store.Form {
 	return form
 }
 
+// enableUndos is repeated by the next load if it fails.
+func (g *Group) enableUndos() {
+	ctx, cancel := context.WithTimeout(pg.InHistory(context.Background(), g.History), roundTimeout)
+	defer cancel()
+	_ = g.enable(ctx, pg.EnableUndos, g.Queue)
+}
+
 // load replaces the cached state and settings. It returns ErrRetry if that needs another transaction.
 func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	g := t.group
@@ -76,6 +83,11 @@ func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	if err != nil {
 		return err
 	}
+	if page.LacksUndoes {
+		g.engine.config.Spawn(g.enableUndos) // it waits for the lock that this transaction holds
+		return ErrRetry
+	}
+
 	g.jobs = page.Jobs
 	g.jobs.MaxOpen = min(cmp.Or(page.Jobs.MaxOpen, MaxOpen), g.engine.HighestMaxOpen())
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/delivery/store"
@@ -44,7 +45,7 @@ func (g *Group) WithLease(ctx context.Context, at store.Place, app string, call 
 		}
 		items := leasedWriteItems * (1 + call.Bytes/jobinfo.LargeValueBytes)
 		pending := &request{items: items, wait: wait, apply: apply}
-		if call.Suspends {
+		if call.Suspends || call.AddsUndoTo != uuid.Nil {
 			pending.partition = at.Partition
 		}
 		if call.Suspends || call.Undone != nil {
@@ -58,11 +59,11 @@ func (g *Group) WithLease(ctx context.Context, at store.Place, app string, call 
 		case errors.Is(refusal, errDeferred):
 		case download.IsPending(refusal) && wait.Await():
 		case errors.Is(refusal, errCannotSuspend):
-			if err := g.enable(ctx, store.EnableSuspensions); err != nil {
+			if err := g.enable(ctx, store.EnableSuspensions, g.ID); err != nil {
 				return err
 			}
 		case errors.Is(refusal, errCannotUndo):
-			if err := g.enable(ctx, pg.EnableUndos); err != nil {
+			if err := g.enable(ctx, pg.EnableUndos, g.Queue); err != nil {
 				return err
 			}
 		default:
@@ -73,8 +74,8 @@ func (g *Group) WithLease(ctx context.Context, at store.Place, app string, call 
 }
 
 // enable sets a flag of the group. The caller's next round finds out whether that has happened.
-func (g *Group) enable(ctx context.Context, set func(batch *pgx.Batch, group int64)) error {
-	enable := &pg.Bundle{Locks: func(batch *pgx.Batch) { set(batch, g.ID) }}
+func (g *Group) enable(ctx context.Context, set func(batch *pgx.Batch, id int64), id int64) error {
+	enable := &pg.Bundle{Locks: func(batch *pgx.Batch) { set(batch, id) }}
 	if err := g.engine.config.Run(ctx, enable, true); !errors.Is(err, pg.ErrUnknownOutcome) {
 		return err
 	}
@@ -98,11 +99,8 @@ func (g *Group) applyLeased(r *rules, at store.Place, app string, call *leasewor
 		return r.applyUndone(m, call.Undone)
 	case call.StartsChild && !r.jobs.Suspends:
 		return errCannotSuspend, nil
-	case call.AddsUndo && !r.jobs.Undoes:
-		return errCannotUndo, nil
-	case call.AddsUndo:
-		r.undos.noteWrite(at)
-		return r.writeLeased(call, job), nil
+	case call.AddsUndoTo != uuid.Nil:
+		return r.applyUndoable(m, call, job)
 	case !call.Suspends:
 		return r.writeLeased(call, job), nil
 	case m.cancelled:
@@ -113,6 +111,22 @@ func (g *Group) applyLeased(r *rules, at store.Place, app string, call *leasewor
 		return errDeferred, nil
 	}
 	return g.applySuspension(r, m, call, job)
+}
+
+// applyUndoable is the rest of applyLeased for a step with an undo.
+func (r *rules) applyUndoable(m *message, call *leasework.Call, job *leasework.Held) (refusal, _ error) {
+	if !r.jobs.Undoes {
+		return errCannotUndo, nil
+	}
+	if !m.replayed && r.log.exhausted() {
+		return errDeferred, nil
+	}
+	if err := r.keepIfReadable(m, call.AddsUndoTo); err != nil {
+		return nil, err
+	}
+
+	r.undos.noteWrite(m.place())
+	return r.writeLeased(call, job), nil
 }
 
 // applySuspension is the rest of applyLeased for a call that Suspends.

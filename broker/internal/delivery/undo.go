@@ -198,7 +198,7 @@ func (r *rules) undoUnread(job store.Undoable) (isUndoing bool, _ error) {
 	return true, nil
 }
 
-// keepForRetry gives a job with undos its own body, so that it can be undone however long its retries take.
+// keepForRetry gives a job its own body if its undos are from before a seek, a replay or a copy.
 func (r *rules) keepForRetry(m *message) error {
 	if m.replayed || r.log.exhausted() {
 		return nil
@@ -207,10 +207,18 @@ func (r *rules) keepForRetry(m *message) error {
 	if err != nil || !needsUndo(job) {
 		return err
 	}
+	return r.keepIfReadable(m, job.Key)
+}
+
+// keepIfReadable is keepBody, unless the message has been removed or is unreadable.
+func (r *rules) keepIfReadable(m *message, key uuid.UUID) error {
+	if m.replayed {
+		return nil
+	}
 
 	record, err := r.log.content(m)
 	if record != nil {
-		err = r.keepBody(m, record, job.Key)
+		err = r.keepBody(m, record, key)
 	}
 	if isUnreadable(err) {
 		return nil

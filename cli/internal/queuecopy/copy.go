@@ -21,7 +21,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/client"
-	"waggle/internal/domain/copyinfo"
 )
 
 const concurrency = 4
@@ -59,8 +58,6 @@ type Queue struct {
 	// unique values.
 	checkpoints map[string]*checkpoint
 	tasks       groupState
-	// withUndos is one of the copied jobs that have undos, or empty.
-	withUndos []copyinfo.JobSteps
 	read      map[fingerprint]bool
 }
 

@@ -71,20 +71,12 @@ func (q *Queue) copySteps(ctx context.Context) (err error) {
 				work.Steps = append(work.Steps, job)
 			}
 		}
-		if i := slices.IndexFunc(work.Steps, copyinfo.JobSteps.HasUndos); i >= 0 {
-			q.withUndos = work.Steps[i : i+1]
-		}
 		return &work, q.checkSteps(work.Steps)
 	})
 }
 
 // copyAppState follows the groups, so that a signal or message which has just been sent finds its waits.
 func (q *Queue) copyAppState(ctx context.Context) error {
-	// An import of undos makes the group look for them, and the group may not have existed at the first.
-	if err := q.store(ctx, &copyinfo.Import{Steps: q.withUndos}); err != nil {
-		return fmt.Errorf("copy undos: %w", err)
-	}
-
 	choose := func(page *copyinfo.Page) (*copyinfo.Import, error) {
 		return &copyinfo.Import{Mailboxes: page.Mailboxes, Signals: page.Signals, Unique: page.Unique}, nil
 	}

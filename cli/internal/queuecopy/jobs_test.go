@@ -66,6 +66,9 @@ func TestCopyMovesUnfinishedJobs(t *testing.T) {
 		"earlymail": aDelayedJobKeepsItsMessages,
 		"undone":    aJobIsUndoneAtTheTarget,
 		"notundone": aJobThatHasCompletedSinceIsNotUndone,
+		"redone":    aRepeatedCopyForgetsUndoneSteps,
+		"resent":    aSignalThatHasBeenReplacedIsRefused,
+		"stepless":  aJobWithOnlyMessagesKeepsThem,
 		"undoing":   anUndoingJobIsRefused,
 		"keyless":   func(m move) { m.to = keyless; aTargetWithoutAKeyIsRefused(m) },
 	} {

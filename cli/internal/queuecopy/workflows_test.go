@@ -1,8 +1,10 @@
 package queuecopy_test
 
 import (
+	"context"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
@@ -113,4 +115,58 @@ func anUndoingJobIsRefused(m move) {
 	m.next(m.from).Undo("charge")
 	m.copy(0)
 	m.requireNoJob()
+}
+
+func aRepeatedCopyForgetsUndoneSteps(m move) {
+	run := m.startWithUndo("order")
+	run.Request("ship", client.StepRequest{Kind: stepinfo.KindStep, Value: []byte("1"), Undo: true})
+	run.Suspend(stepinfo.KindSignal, "paid", time.Hour)
+	m.copy(0)
+
+	m.signal(m.from, "paid", "1")
+	m.next(m.from).End(client.DeadLetter)
+	run = m.next(m.from)
+	run.Undo("ship")
+	run.Undo("charge")
+	_, err := m.from.ReplayDeadLetters(m.Context(), client.ReplayManyRequest{Queue: m.queue})
+	require.NoError(m, err)
+	run = m.next(m.from)
+	run.Request("charge", client.StepRequest{Kind: stepinfo.KindStep, Value: []byte("8"), Undo: true})
+	run.Suspend(stepinfo.KindSleep, "nap", time.Hour)
+
+	m.copy(0)
+	require.ElementsMatch(m, m.steps(m.from, run.Key), m.steps(m.to, run.Key))
+}
+
+func aSignalThatHasBeenReplacedIsRefused(m move) {
+	m.submit("order", 0)
+	m.signal(m.from, "paid", "1")
+	m.copy(0)
+
+	_, err := m.from.ForgetSignal(m.Context(), m.app, "paid")
+	require.NoError(m, err)
+	m.signal(m.from, "paid", "2")
+	require.Contains(m, m.copy(1), `an older value of the signal "paid"`)
+
+	_, err = m.to.ForgetSignal(m.Context(), m.app, "paid")
+	require.NoError(m, err)
+	m.copy(0)
+	require.JSONEq(m, "2", string(m.next(m.to).Wait(stepinfo.KindSignal, "paid", time.Hour).Value))
+}
+
+// The row in stepped_job is what keeps a mailbox beyond its first day.
+func aJobWithOnlyMessagesKeepsThem(m move) {
+	m.submit("order", 0)
+	m.tell(m.from, "order", "a", "1")
+	m.copy(0)
+
+	conn, err := pgx.Connect(m.Context(), m.to.database.URL)
+	require.NoError(m, err)
+	defer func() { _ = conn.Close(context.WithoutCancel(m.Context())) }()
+
+	var kept int
+	row := conn.QueryRow(m.Context(), `select count(*) from waggle.stepped_job j
+		join waggle.queue q on q.id = j.queue_id where q.name = $1`, m.queue)
+	require.NoError(m, row.Scan(&kept))
+	require.Equal(m, 1, kept)
 }

@@ -16,8 +16,11 @@ import (
 
 // Imported holds the steps of copied jobs, as columns.
 type Imported struct {
+	// These three have an entry for each job, and the others for each step.
+	keys                []uuid.UUID
+	partitions, offsets []int64
+
 	jobs                          []uuid.UUID
-	partitions, offsets           []int64
 	ordinals                      []int32
 	names, kinds, states, awaited []string
 	started, ended, deadlines     []*time.Time
@@ -38,15 +41,20 @@ func (c *valueColumns) add(value Value) {
 
 // Add takes a job with the row ID of its partition, and the stored form of each step's value.
 func (c *Imported) Add(job copyinfo.JobSteps, partition int64, values []Value) {
+	c.keys = append(c.keys, job.Key)
+	c.partitions = append(c.partitions, partition)
+	c.offsets = append(c.offsets, job.Offset)
+
 	for i := range job.Steps {
 		step := &job.Steps[i]
-		c.addRow(job, partition, step, values[i])
+		c.addRow(job, step, values[i])
 		if step.HasUndo {
-			c.addRow(job, partition, undoOf(step), Value{Body: []byte{}})
+			c.addRow(job, undoOf(step), Value{Body: []byte{}})
 		}
 	}
 }
 
+// undoOf gives the undo the start of its step, which tells a copied step from one that has run here.
 func undoOf(step *copyinfo.Step) *copyinfo.Step {
 	return &copyinfo.Step{
 		Name: leasework.UndoPrefix + step.Name, Kind: stepinfo.KindUndo, State: stepinfo.Waiting,
@@ -54,10 +62,8 @@ func undoOf(step *copyinfo.Step) *copyinfo.Step {
 	}
 }
 
-func (c *Imported) addRow(job copyinfo.JobSteps, partition int64, step *copyinfo.Step, value Value) {
+func (c *Imported) addRow(job copyinfo.JobSteps, step *copyinfo.Step, value Value) {
 	c.jobs = append(c.jobs, job.Key)
-	c.partitions = append(c.partitions, partition)
-	c.offsets = append(c.offsets, job.Offset)
 	c.ordinals = append(c.ordinals, step.Ordinal)
 	c.names = append(c.names, step.Name)
 	c.kinds = append(c.kinds, string(step.Kind))
@@ -87,11 +93,12 @@ func nilIfZero(at time.Time) *time.Time {
 	return &at
 }
 
-// ImportSteps adds a statement that follows LockApp. It stores the missing steps, and the outcomes of waiting ones. The
-// batch sets changed to their jobs.
+// ImportSteps adds statements that follow LockApp. They forget the copied steps that the source has undone since, and
+// store the missing steps and the outcomes of waiting ones. The batch sets changed to the jobs of the stored ones.
 func ImportSteps(batch *pgx.Batch, queue int64, c *Imported, changed *[]uuid.UUID) {
-	queued := batch.Queue(sql("import_steps"), queue, c.jobs, c.partitions, c.offsets, c.ordinals, c.names, c.kinds,
-		c.states, c.awaited, c.started, c.ended, c.deadlines, c.values.bodies, c.values.sealed, c.values.sizes)
+	batch.Queue(sql("forget_undone"), queue, c.keys, c.jobs, c.names, c.started, leasework.UndoPrefix)
+	queued := batch.Queue(sql("import_steps"), queue, c.keys, c.partitions, c.offsets, c.ordinals, c.names, c.kinds,
+		c.states, c.awaited, c.started, c.ended, c.deadlines, c.values.bodies, c.values.sealed, c.values.sizes, c.jobs)
 	queued.Query(into(changed, pgx.RowTo[uuid.UUID]))
 }
 
@@ -101,8 +108,11 @@ func ForgetUndos(batch *pgx.Batch, queue, partition int64, offsets []int64) {
 	batch.Queue(sql("forget_undos"), queue, partition, offsets)
 }
 
-// ImportSignals stores the signals that the app lacks, and counts them. It takes the stored form of each value.
-func ImportSignals(ctx context.Context, tx pg.Tx, app App, signals []copyinfo.Signal, values []Value) (int64, error) {
+// ImportSignals stores the signals that the app lacks, and counts them. It takes the stored form of each value. It also
+// names one of which the app has an older value, if there is any.
+func ImportSignals(
+	ctx context.Context, tx pg.Tx, app App, signals []copyinfo.Signal, values []Value,
+) (added int64, outdated string, _ error) {
 	var names, requests []string
 	var times []time.Time
 	var columns valueColumns
@@ -113,7 +123,8 @@ func ImportSignals(ctx context.Context, tx pg.Tx, app App, signals []copyinfo.Si
 		columns.add(values[i])
 	}
 
-	tag, err := tx.Exec(ctx, sql("import_signals"), app.Tenant, app.Name, names, requests, times,
+	row := tx.QueryRow(ctx, sql("import_signals"), app.Tenant, app.Name, names, requests, times,
 		columns.bodies, columns.sealed, columns.sizes)
-	return tag.RowsAffected(), err
+	err := row.Scan(&added, &outdated)
+	return added, outdated, err
 }

@@ -92,7 +92,7 @@ type JobSteps struct {
 	Offset    int64  `json:"offset"`
 	// IsUndoing says that the job is being undone. It cannot be imported then.
 	IsUndoing bool `json:"undoing,omitempty"`
-	// Steps is not empty.
+	// Steps is empty if the job has only messages, or if all its steps have been undone.
 	Steps []Step `json:"steps"`
 }
 

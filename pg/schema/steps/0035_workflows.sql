@@ -57,5 +57,7 @@ begin
   end loop;
 end $$;
 
--- The group may have jobs with a step to undo. It changes only with the generation. This is last, because its lock stops all rounds.
+-- The queue may have jobs with a step to undo, and its group tasks looks for them. The queue's flag outlasts the group, whose own
+-- changes only with the generation. These are last, because their locks stop all pushes and rounds.
+alter table waggle.queue add column if not exists undoes boolean not null default false;
 alter table waggle.consumer_group add column if not exists undoes boolean not null default false;

@@ -1,6 +1,7 @@
--- EnableUndos: locks the row of group $1. The new generation makes every broker load the flags before its next write.
+-- EnableUndos: locks the group tasks of queue $1. The new generation makes every broker load the flags before its next write.
 with changed as (
-  update waggle.consumer_group set undoes = true, suspends = true, generation = generation + 1 where id = $1 and not undoes
+  update waggle.consumer_group set undoes = true, suspends = true, generation = generation + 1
+  where queue_id = $1 and name = 'tasks' and not undoes
   returning queue_id
 ), notice as (
   insert into waggle.setting (name, value)

@@ -53,6 +53,8 @@ type Loaded struct {
 	Filter string
 	// Jobs are its other cached settings.
 	Jobs JobSettings
+	// LacksUndoes says that the group was created after its queue's jobs had stored undos, and needs pg.EnableUndos.
+	LacksUndoes bool
 	// Tasks are the rules of a routed group.
 	Tasks []TaskRule
 	// Balances are those of its rate limits, oldest first.
@@ -97,12 +99,13 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 func (l *Loaded) scanSettings(row pgx.Row) error {
 	j := &l.Jobs
 	var name, queue string
-	var hasRouting bool
+	var hasUndos, hasRouting bool
 	err := row.Scan(&l.Topics, &l.Filter, &j.MaxOpen, &j.Fair, &j.MaxInFlightPerPartition, &j.History, &j.Cancels,
-		&j.Flows, &j.Suspends, &j.Undoes, &name, &queue, &hasRouting)
+		&j.Flows, &j.Suspends, &j.Undoes, &hasUndos, &name, &queue, &hasRouting)
 
 	_, isOfApp := taskinfo.AppOf(queue)
 	j.OfApp = isOfApp && name == taskinfo.Group
 	j.Routed = j.OfApp && hasRouting
+	l.LacksUndoes = j.OfApp && hasUndos && !j.Undoes
 	return err
 }
