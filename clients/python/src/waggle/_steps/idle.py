@@ -216,6 +216,9 @@ class IdleCalls:
 
     def _note_change(self) -> None:
         self._changed_at = time.monotonic()
+        if self._watcher is None and not self._idle:
+            return
+
         self._wake_watcher()  # It may have to give up its role.
         self._watcher = next(reversed(self._idle.values()), None)
         self._wake_watcher()

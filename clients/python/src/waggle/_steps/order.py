@@ -127,6 +127,9 @@ class Order:
 
     async def await_turn(self, call: Call) -> None:
         """Return when the handler may get a call's outcome. Later places wait until the call leaves."""
+        if self._is_next_in_sequence(call):
+            return
+
         self.join(call)
         since = time.monotonic()
         reacted_to: float | None = None
@@ -165,6 +168,8 @@ class Order:
             self._remove_places(call)
             if call.has_left:
                 self._open.discard(call)
+            if not self._open:
+                return
             promises = [each.woken for each in self._foremost_calls()]
         _fulfill(promises)
 
@@ -179,6 +184,11 @@ class Order:
         with self._lock:
             promises = [call.woken for call in self._calls.values() if not call.has_left]
         _fulfill([self.closed, *promises])
+
+    def _is_next_in_sequence(self, call: Call) -> bool:
+        """Report whether a sequential handler asks for the first place, as throughout most replays."""
+        with self._lock:
+            return not self.is_concurrent and self._calls.get(next(iter(self._places), "")) is call
 
     def _names_of(self, call: Call) -> tuple[str, ...]:
         """A wait that an earlier run has abandoned leaves its key's place to its next try."""

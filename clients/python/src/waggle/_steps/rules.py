@@ -7,8 +7,6 @@ ends that way whatever its handler returns or raises. A verdict takes precedence
 A run that finds its job undoing is not free either. Its handler only replays, and the undos decide how it ends.
 """
 
-import contextlib
-from collections.abc import Iterator
 from typing import Any, NoReturn
 
 from .._promise import Promise
@@ -66,22 +64,22 @@ class Rules:
         """Whether the job has failed for good or is cancelled, and this run must undo its steps."""
         return self.undos is not None
 
-    @contextlib.contextmanager
-    def call(self, name: str, kind: str, inside: str | None) -> Iterator[str]:
-        """Surround a call, and yield the name of this try. `inside` names the step whose function is calling."""
-        ended: Promise[None] = Promise()
+    def begin_call(self, name: str, kind: str, inside: str | None) -> str:
+        """Return the name of this try, for `end_call`. `inside` names the step whose function is calling."""
         with self._lock:
             try_name = self._claim(name, kind, inside)
             if kind == "step":
-                self._running[try_name] = ended
+                self._running[try_name] = Promise()
+        return try_name
 
-        try:
-            with self._freeing_on_error(name, try_name):
-                yield try_name
-        finally:
-            with self._lock:
-                if self._running.get(try_name) is ended:
-                    del self._running[try_name]
+    def end_call(self, name: str, try_name: str, *, has_raised: bool) -> None:
+        """Record the end of a call. The handler may repeat a try that has had no outcome."""
+        with self._lock:
+            ended = self._running.pop(try_name, None)
+            if has_raised and self._try_name(name) == try_name:
+                self._names.discard(try_name)
+
+        if ended is not None:
             ended.fulfill(lambda: None)
 
     def count_try(self, name: str) -> None:
@@ -184,17 +182,6 @@ class Rules:
         """A handler that has been refused a step must not complete its job without it."""
         if self._job.cancel_reason is not None:
             self.decide(self._job.cancel_reason)
-
-    @contextlib.contextmanager
-    def _freeing_on_error(self, name: str, try_name: str) -> Iterator[None]:
-        """Let the handler repeat a try that has had no outcome."""
-        try:
-            yield
-        except BaseException:
-            with self._lock:
-                if self._try_name(name) == try_name:
-                    self._names.discard(try_name)
-            raise
 
     def _refuse(self, problem: str) -> NoReturn:
         self.decide(DeadLetter(problem))

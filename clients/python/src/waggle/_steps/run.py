@@ -165,16 +165,20 @@ class Steps:
 
     @contextlib.contextmanager
     def _calling(self, name: str, kind: str, caller: BlockingCaller | AsyncCaller) -> Iterator[Call]:
-        with self.rules.call(name, kind, self._state.enclosing_step()) as try_name:
-            key = try_name if kind in ("step", "receive") else name
-            call = Call(name=name, kind=kind, key=key, marker=with_suffix(try_name, "abandoned"), caller=caller)
+        try_name = self.rules.begin_call(name, kind, self._state.enclosing_step())
+        key = try_name if kind in ("step", "receive") else name
+        call = Call(name=name, kind=kind, key=key, marker=with_suffix(try_name, "abandoned"), caller=caller)
+
+        has_raised = True
+        try:
             self._state.order.ask(call)
             self._idle.enter(call)
-            try:
-                yield call
-            finally:
-                self._state.order.leave(call)
-                self._idle.leave(call)
+            yield call
+            has_raised = False
+        finally:
+            self._state.order.leave(call)
+            self._idle.leave(call)
+            self.rules.end_call(name, try_name, has_raised=has_raised)
 
     @contextlib.asynccontextmanager
     async def _calling_async(self, name: str, kind: str) -> AsyncIterator[Call]:

@@ -72,6 +72,8 @@ export class Steps {
   /** The answers of `patched`, for which a run may ask again. */
   readonly #patches = new Map<string, Promise<boolean>>();
   #loaded: Promise<Loaded> | undefined;
+  /** Set once that has resolved. */
+  #history: History | undefined;
 
   constructor(run: Run) {
     this.#run = run;
@@ -246,6 +248,10 @@ export class Steps {
   }
 
   async #wait(wait: WaitCall, call: StartedCall): Promise<unknown> {
+    if (this.#history?.steps.get(wait.name)?.state === "completed") {
+      call.noteStored();
+    }
+
     const asked = await this.#ask(wait.name, wait.kind, wait.feature);
     const { stored, waits } = asked;
     if (stored !== undefined && stored.state !== "waiting") {
@@ -330,6 +336,7 @@ export class Steps {
     const beganAt = performance.now();
     const stored = await this.#run.store.load();
     const history = new History(stored, this.#run.isSimulated ? TESTER_GRACE_MS : GRACE_MS, beganAt);
+    this.#history = history;
     this.#run.unwinding.whenEnding(() => history.order.stopExpecting());
 
     if (stored.undos !== undefined) {

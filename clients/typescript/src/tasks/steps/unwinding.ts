@@ -20,6 +20,8 @@ export interface StartedCall {
   readonly promise: WatchedPromise<unknown>;
   /** Lets the run end although the promise is pending. */
   release(): void;
+  /** Says that its outcome is stored. While no other call is in progress, it cannot lose to one. */
+  noteStored(): void;
 }
 
 /**
@@ -52,6 +54,8 @@ export class Unwinding {
   #hasOverlapped = false;
   /** Whether nothing else was in progress when the latest step or wait started. */
   #isLatestAlone = true;
+  /** The latest call, if it is replayed alone. */
+  #loneReplay: WatchedPromise<unknown> | undefined;
   #hasReturned = false;
   #refusals = 0;
   #isClosed = false;
@@ -149,7 +153,9 @@ export class Unwinding {
     const outcome = Promise.withResolvers<unknown>();
     const promise = WatchedPromise.of(outcome.promise);
     const ended = Promise.withResolvers<void>();
+    const noteStored = (): void => this.#setLoneReplay(this.#isLatestAlone ? promise : undefined);
     const release = (): void => {
+      this.#setLoneReplay(undefined);
       this.#running.delete(ended.promise);
       ended.resolve();
       this.#onChange();
@@ -166,13 +172,14 @@ export class Unwinding {
       outcome.reject(error);
     };
 
+    this.#setLoneReplay(undefined);
     this.#isLatestAlone = this.#running.size === 0;
     this.#hasOverlapped ||= !this.#isLatestAlone;
     this.#running.add(ended.promise);
     this.#onChange();
     this.losers.add(promise);
 
-    const begin = (): Promise<unknown> => work({ promise, release });
+    const begin = (): Promise<unknown> => work({ promise, release, noteStored });
     const working = this.#activity?.ignore(begin) ?? begin();
     const noteOutcome = (): Promise<void> => this.losers.noteOutcome(promise);
     void working.then(
@@ -225,6 +232,16 @@ export class Unwinding {
   /** Refuses further steps and waits. */
   close(): void {
     this.#isClosed = true;
+  }
+
+  #setLoneReplay(promise: WatchedPromise<unknown> | undefined): void {
+    if (this.#loneReplay !== undefined) {
+      this.#loneReplay.ignoresRaces = false;
+    }
+    this.#loneReplay = promise;
+    if (promise !== undefined) {
+      promise.ignoresRaces = true;
+    }
   }
 
   #noteEnding(): void {

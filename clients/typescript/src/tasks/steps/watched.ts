@@ -42,6 +42,8 @@ const takenRaces = new WeakMap<object, PromiseWithResolvers<unknown>>();
 export class WatchedPromise<T> extends Promise<T> {
   /** Called when this promise, or one that derives from it, gets a listener. */
   onListener = (): void => {};
+  /** While this is set, a race counts as any other listener. That spares a stack trace for each `await`. */
+  ignoresRaces = false;
   readonly #listeners: Listener[] = [];
   #isEnteringRace = false;
   /** Set while `Promise.prototype.then` reads its constructor, which then needs no costly stack trace. */
@@ -50,7 +52,7 @@ export class WatchedPromise<T> extends Promise<T> {
   static {
     // A race wraps each promise that has another constructor than Promise, which would hide its resolve function.
     function get(this: object): unknown {
-      if (!(#listeners in this) || this.#isDeriving) {
+      if (!(#listeners in this) || this.#isDeriving || this.ignoresRaces) {
         return WatchedPromise;
       }
 
