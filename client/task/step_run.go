@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"waggle/client"
@@ -57,6 +58,9 @@ type stepRun struct {
 	// stopping is closed when the worker stops. It is nil in a test.
 	stopping <-chan struct{}
 
+	// root is nil unless the first use was on the handler's own goroutine.
+	root atomic.Pointer[steporder.Root]
+
 	// loading is held while the history is read.
 	loading sync.Mutex
 
@@ -93,7 +97,7 @@ func begin(ctx context.Context, kind stepinfo.Kind, name string) (*stepUse, erro
 
 	r := &job.steps
 	u := &stepUse{
-		run: r, caller: ctx, goroutine: steporder.Current(), kind: kind, name: name,
+		run: r, caller: ctx, goroutine: r.root.Load().Current(), kind: kind, name: name,
 		began: time.Now(), flowIDs: flowIDs{step: name},
 	}
 	r.mu.Lock()

@@ -86,7 +86,9 @@ func (r *stepRun) noteGoroutine(goroutine steporder.Goroutine) {
 	w := &r.waits
 	if w.first == "" {
 		w.first = goroutine
-		w.isConcurrent = !steporder.IsInside((*dispatcher).run)
+		root := steporder.FindRoot((*dispatcher).run)
+		r.root.Store(root)
+		w.isConcurrent = root == nil
 	}
 	if goroutine != w.first {
 		w.isConcurrent = true

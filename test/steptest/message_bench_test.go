@@ -68,8 +68,37 @@ func (l *listening) start(t testing.TB, sender *client.Client, messages int) *cl
 	return restored
 }
 
+// tellSuspended returns the medians for the first message to a job and for the last ones of many. The job is suspended
+// and the broker is quiet before each, so a last one comes after a replay of all others.
+func (l *listening) tellSuspended(t testing.TB, sender *client.Client, messages int) (first, last time.Duration) {
+	const sample = 11
+	long := l.start(t, sender, messages)
+	for range messages - sample {
+		l.tell(t, long)
+	}
+
+	isSuspended := func() bool {
+		status, err := long.Status(t.Context())
+		require.NoError(t, err)
+		return status.State == client.JobSuspended
+	}
+
+	var firsts, lasts []time.Duration
+	for range sample {
+		testkit.Eventually(t, "the job is suspended", isSuspended)
+		testkit.Pause(300*time.Millisecond, 310*time.Millisecond)
+		lasts = append(lasts, l.tell(t, long))
+
+		short := l.start(t, sender, 1)
+		testkit.Pause(300*time.Millisecond, 310*time.Millisecond)
+		firsts = append(firsts, l.tell(t, short))
+	}
+	return median(firsts), median(lasts)
+}
+
 // BenchmarkMessageToHandler sends to the worker's broker and to another one. It reports the median for a suspended job,
-// and for the first and last 20 of 900 messages to one job, which follow each other after a short pause.
+// and for the first and last 20 of 900 messages to one job, which follow each other after a short pause. The paused
+// figures are those of tellSuspended.
 func BenchmarkMessageToHandler(b *testing.B) {
 	const messages, sample = 900, 20
 	brokers := testkit.StartCluster(b, testkit.DurableDatabase(b).URL, 3)
@@ -92,6 +121,9 @@ func BenchmarkMessageToHandler(b *testing.B) {
 			series = append(series, l.tell(b, to))
 		}
 
+		first, last := l.tellSuspended(b, sender, messages)
+		b.ReportMetric(first.Seconds()*1000, name+"-paused-first-ms")
+		b.ReportMetric(last.Seconds()*1000, name+"-paused-last-ms")
 		b.ReportMetric(median(single).Seconds()*1000, name+"-median-ms")
 		b.ReportMetric(median(series[:sample]).Seconds()*1000, name+"-first-ms")
 		b.ReportMetric(median(series[messages-sample:]).Seconds()*1000, name+"-last-ms")

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"reflect"
 	"runtime"
+	"slices"
 	"time"
 )
 
-// maxDepth bounds the frames that IsInside examines.
+// maxDepth bounds the frames that a Root examines.
 const maxDepth = 128
 
 // Goroutine names a goroutine.
@@ -21,17 +22,34 @@ func Current() Goroutine {
 	return Goroutine(name)
 }
 
-// IsInside reports whether the function is among the callers on this goroutine.
-func IsInside(function any) bool {
+// Root is the goroutine that calls a handler. Current formats a whole stack trace, which would be most of the cost of a
+// replay, so this goroutine is recognized by a return address on its stack.
+type Root struct {
+	goroutine     Goroutine
+	returnAddress uintptr
+}
+
+// FindRoot returns nil unless the function is among the callers on this goroutine. The result must not be used by
+// other goroutines that are inside the function.
+func FindRoot(function any) *Root {
 	name := runtime.FuncForPC(reflect.ValueOf(function).Pointer()).Name()
-	callers := make([]uintptr, maxDepth)
-	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
-	for {
-		frame, more := frames.Next()
-		if frame.Function == name || !more {
-			return frame.Function == name
+	var callers [maxDepth]uintptr
+	for _, address := range callers[:runtime.Callers(0, callers[:])] {
+		frame, _ := runtime.CallersFrames([]uintptr{address}).Next()
+		if frame.Function == name {
+			return &Root{goroutine: Current(), returnAddress: address}
 		}
 	}
+	return nil
+}
+
+// Current is the package's Current, but quick on the root. The receiver may be nil.
+func (r *Root) Current() Goroutine {
+	var callers [maxDepth]uintptr
+	if r != nil && slices.Contains(callers[:runtime.Callers(0, callers[:])], r.returnAddress) {
+		return r.goroutine
+	}
+	return Current()
 }
 
 // Branch makes the calling goroutine a branch of its parent's race, until it calls leave. After a branch has got an
