@@ -24,6 +24,7 @@ const (
 	labelFlow       = "waggle flow outcome"
 	labelStep       = "waggle step"
 	labelSignal     = "waggle signal"
+	labelLimits     = "waggle limits"
 	labelError      = "waggle error"
 	labelTrace      = "waggle trace"
 )

@@ -37,7 +37,7 @@ func (d *definition) checkLimit() error {
 	if d.limit == nil {
 		return nil
 	}
-	if err := taskinfo.Limit(*d.limit).Check(); err != nil {
+	if err := (taskinfo.Limit{Concurrency: d.limit.Concurrency, Rate: d.limit.Rate, By: d.limit.By}).Check(); err != nil {
 		return fmt.Errorf("the limit is invalid: %w", err)
 	}
 

@@ -13,7 +13,7 @@ const (
 	// the first after BuildNeeds that raises the floor. An empty database goes to BuildKnows.
 	BuildStarts = 28
 	// BuildKnows is the highest step that this build contains.
-	BuildKnows = 35
+	BuildKnows = 36
 	// RecordNeeds is the lowest record format that this build can read.
 	RecordNeeds = 1
 	// RecordKnows is the highest record format that this build can read and write.

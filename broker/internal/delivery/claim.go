@@ -155,6 +155,12 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 		return Claimed{AtLimit: r.atLimit()}, nil
 	}
 
+	r.claiming = c
+	defer func() { r.claiming = nil }()
+	if err := c.beginSharing(); err != nil {
+		return Claimed{}, err
+	}
+
 	isPutOff, err := c.prefetch()
 	if err != nil {
 		return Claimed{}, err
@@ -181,6 +187,7 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 		}
 	}
 
+	c.dropIdleWaiters()
 	c.finish()
 	c.finishCold()
 	return c.result, nil
@@ -280,7 +287,7 @@ func (c *claimer) deliver(m *message, record *Record) {
 	delivered.Uncounted = int(max(m.attempts-1-m.failures, 0)) // a message can also be failed while it waits
 	c.result.Messages = append(c.result.Messages, delivered)
 	c.taken = append(c.taken, m)
-	c.spendToken(m)
+	c.pass(m)
 	c.from[record.Partition] = struct{}{}
 	c.bytes += record.size()
 	c.room--
@@ -499,9 +506,13 @@ func (c *claimer) takeKey(m *message) error {
 		if c.awaitsLetter(m) {
 			return c.endAtLimit(m, c.ending(m, ""))
 		}
-		_, wasClassified := c.gateOf(m.route)
+		_, wasClassified := c.reduce(m.route)
 		c.classify(m, c.routeOf(record))
-		if !c.admits(c.claim, m.route) {
+		mayLease, err := c.mayLease(m.route)
+		if err != nil {
+			return err
+		}
+		if !mayLease {
 			c.scanned++
 			if wasClassified {
 				return nil

@@ -13,7 +13,7 @@ func (c *claimer) classify(m *message, found route) {
 }
 
 // classifyLeases lets the limits count the messages that were leased without a route. While one cannot be read, no
-// task with a concurrency is delivered.
+// task that waits for leases is delivered.
 func (c *claimer) classifyLeases() error {
 	if c.unclassifiedLeases == 0 {
 		return nil
@@ -22,7 +22,7 @@ func (c *claimer) classifyLeases() error {
 	var unclassified []*message
 	for _, held := range c.leases {
 		for m := range held {
-			if _, isClassified := c.gateOf(m.route); !isClassified {
+			if _, isClassified := c.reduce(m.route); !isClassified {
 				unclassified = append(unclassified, m)
 			}
 		}
@@ -35,7 +35,7 @@ func (c *claimer) classifyLeases() error {
 func (c *claimer) classifyReady() error {
 	var unclassified []*message
 	for m := range c.readyWithoutTask {
-		if _, isClassified := c.gateOf(m.route); !isClassified && (m.replayed || !c.policy.Tiered) {
+		if _, isClassified := c.reduce(m.route); !isClassified && (m.replayed || !c.policy.Tiered) {
 			unclassified = append(unclassified, m)
 		}
 		if len(unclassified) == classifiedAtOnce {
@@ -48,7 +48,7 @@ func (c *claimer) classifyReady() error {
 	return err
 }
 
-// readyWithoutTask yields the ready messages at the zero gate.
+// readyWithoutTask yields the ready messages without a route.
 func (s *state) readyWithoutTask(yield func(*message) bool) {
 	for class := range classes {
 		for turn := s.ready[class].Front(); turn != nil; turn = turn.Next() {

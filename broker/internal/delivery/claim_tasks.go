@@ -11,9 +11,16 @@ func (c *claimer) reads(owner string) bool { return c.readsFor(c.claim, owner) }
 // noteTurn follows the lease of a message.
 func (c *claimer) noteTurn(m *message, wasOpen bool) {
 	task := m.route.Task
-	if rule := c.ruleOf(task); rule.isLimited() && rule.by == 0 && !c.reads(task) {
+	if rule := c.ruleOf(task); rule.isLimited() && !rule.hasValues() && !c.wouldRead(task) {
 		c.unreadGoesFirst[task] = wasOpen
 	}
+}
+
+// wouldRead is reads for a task that may have no job left, whose refusal must make no waiter.
+func (c *claimer) wouldRead(task string) bool {
+	c.claiming = nil
+	defer func() { c.claiming = c }()
+	return c.reads(task)
 }
 
 // takeOwedTurns begins a claim with the kind of job that did not get a task's last lease.
@@ -23,7 +30,7 @@ func (c *claimer) takeOwedTurns() error {
 	}
 
 	for task, isUnread := range maps.Clone(c.unreadGoesFirst) {
-		if c.done() || !c.reads(task) {
+		if c.done() || !c.wouldRead(task) {
 			continue
 		}
 
@@ -61,9 +68,21 @@ func (c *claimer) takeOpenOf(task string) error {
 // The values of a task's argument take turns, but share partitions. A claim therefore opens the messages of such a
 // backlog before it chooses among them, as it does to fill a key.
 
-// awaitsTurn reports whether a record that was just read must compete with the values behind it.
+// awaitsTurn reports whether a record that was just read must compete with the values behind it, or share a query for
+// overrides with them.
 func (c *claimer) awaitsTurn(record *Record, at *position) bool {
-	return record.route.By != 0 && at.end-record.Offset > int64(c.room) && c.canOpenValues()
+	if record.route.Arguments() == 0 || c.claim.Feed.isBulk(record.Partition) || !c.canOpenValues() {
+		return false
+	}
+	left := at.end - record.Offset
+	return left > int64(c.room) || left > 1 && len(c.lackedOverrides(record.route)) > 0
+}
+
+// isHeldBulk reports whether a partition is that of one value, and a job that was read from it has not been leased. Its
+// later jobs would only wait behind that one.
+func (r *rules) isHeldBulk(feed *Feed, partitionID int64) bool {
+	p := r.partitions[partitionID]
+	return p != nil && p.turn[ordinary] != nil && feed.isBulk(partitionID)
 }
 
 // canOpenValues leaves half of maxOpen to the messages that have to be opened.
@@ -71,12 +90,12 @@ func (c *claimer) canOpenValues() bool { return c.openFromLog() < c.jobs.MaxOpen
 
 // openValues opens the next messages of a partition whose ready ones take turns by value.
 func (c *claimer) openValues(p *partition) error {
-	if len(c.lanesAt) == 0 || c.claim.Feed.unread[p.id] == nil || !c.canOpenValues() {
+	if len(c.lanesAt) == 0 || c.claim.Feed.unread[p.id] == nil || c.claim.Feed.isBulk(p.id) || !c.canOpenValues() {
 		return nil
 	}
 
 	for task := range p.lines[ordinary] {
-		if c.ruleOf(task).by != 0 && c.offers(c.claim, task) {
+		if c.ruleOf(task).hasValues() && c.offers(c.claim, task) {
 			return c.visit(want{partition: p.id}, func(partitionID int64, at *position) error {
 				return c.readAhead(partitionID, at, at.next+2*fillWindow)
 			})

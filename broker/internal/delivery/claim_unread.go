@@ -93,7 +93,7 @@ func (c *claimer) visit(w want, read func(partitionID int64, at *position) error
 	switch {
 	case at.next >= at.end:
 		feed.remove(w.partition)
-	case !c.mayRead(w.partition):
+	case !c.mayRead(w.partition) || c.isHeldBulk(feed, w.partition):
 		feed.stall(w.partition)
 	case feed.unread[w.partition] != nil:
 		feed.rotate(w.partition, at.end-at.next)
@@ -113,6 +113,9 @@ func (c *claimer) read(partitionID int64, at *position) error {
 
 	owner := c.claim.Feed.ownerOf(partitionID)
 	for at.next < at.end && !c.done() && c.mayOpen(partitionID) && c.reads(owner) {
+		if c.isHeldBulk(c.claim.Feed, partitionID) {
+			return nil
+		}
 		record, err := c.nextUnread(partitionID, at)
 		if record == nil {
 			return err
@@ -136,12 +139,30 @@ func (c *claimer) read(partitionID int64, at *position) error {
 			}
 			continue // that has read on
 		default:
-			m := c.admit(record, c.leasedStatus(status{}))
-			c.deliver(m, record)
-			c.noteTurn(m, false)
+			if err := c.leaseUnread(record); err != nil {
+				return err
+			}
 		}
 		at.next = record.Offset + 1
 	}
+	return nil
+}
+
+// leaseUnread opens a message, and leases it unless its limits turn out to hold it.
+func (c *claimer) leaseUnread(record *Record) error {
+	mayLease, err := c.mayLease(record.route)
+	if err != nil {
+		return err
+	}
+	if !mayLease {
+		c.admit(record, status{})
+		c.scanned++
+		return nil
+	}
+
+	m := c.admit(record, c.leasedStatus(status{}))
+	c.deliver(m, record)
+	c.noteTurn(m, false)
 	return nil
 }
 

@@ -8,8 +8,8 @@ package delivery
 type wokenTurns struct {
 	// lastTurn is the highest stamp of a woken job so far.
 	lastTurn int64
-	// yielding has the gates of the leased woken jobs that no claim has made up for. One flag for the group would not
-	// do: the claims for other tasks, and those that find the gate closed, would use up the turn.
+	// yielding has the routes of the leased woken jobs that no claim has made up for. One flag for the group would not
+	// do: the claims for other tasks, and those that find a gate closed, would use up the turn.
 	yielding map[route]struct{}
 }
 
@@ -22,8 +22,8 @@ func (c *claimer) noteWokenTurn(m *message) {
 		c.yielding = map[route]struct{}{}
 	}
 
-	gate, _ := c.gateOf(m.route)
-	c.yielding[gate] = struct{}{}
+	reduced, _ := c.reduce(m.route)
+	c.yielding[reduced] = struct{}{}
 	c.tookWoken = true
 }
 
@@ -49,17 +49,21 @@ func (c *claimer) takeWokenFirst() error {
 	return c.takeWoken()
 }
 
-// takeYielding removes the yielding gates that the claim could take a job from, and returns their tasks.
+// takeYielding removes the yielding routes that the claim could take a job from, and returns their tasks.
 func (c *claimer) takeYielding() map[string]bool {
 	if len(c.yielding) == 0 {
 		return nil
 	}
 
+	// These routes may have no job left, so their refusals must make no waiter.
+	c.claiming = nil
+	defer func() { c.claiming = c }()
+
 	tasks := map[string]bool{}
-	for gate := range c.yielding {
-		if c.admits(c.claim, gate) {
-			tasks[gate.Task] = true
-			delete(c.yielding, gate)
+	for reduced := range c.yielding {
+		if c.admits(c.claim, reduced) {
+			tasks[reduced.Task] = true
+			delete(c.yielding, reduced)
 		}
 	}
 	return tasks

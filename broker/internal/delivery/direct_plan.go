@@ -172,7 +172,7 @@ func (d *directRound) suitsClaims(r *rules) bool {
 		}
 	}
 	for m := range d.completed {
-		if d.staysBusy(m.chain) || r.ruleOf(m.route.Task).Concurrency > 0 {
+		if d.staysBusy(m.chain) || r.ruleOf(m.route.Task).waitsForLeases {
 			return false
 		}
 	}

@@ -130,6 +130,8 @@ type Group struct {
 	// jobs are the settings of this generation.
 	jobs    store.JobSettings
 	loading partialLoad
+	// leasedLimited says that the last round with a claim has leased a job under a shared limit.
+	leasedLimited bool
 	// filter is that of this generation. filterErr is set instead if this build cannot compile it.
 	filter    *filter.Filter
 	filterErr error

@@ -1,6 +1,8 @@
 package delivery
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"waggle/internal/domain/jobinfo"
@@ -22,6 +24,8 @@ type Event struct {
 	Wake time.Duration
 	// Announce, if not 0, is a partition that peer brokers should be told about.
 	Announce int64
+	// Siblings are partitions in the app's other queues whose waiting pops should try again, on all brokers.
+	Siblings []int64
 	// Woken says that suspended jobs may have become open messages.
 	Woken bool
 	// Partitions are those whose cursors were written.
@@ -53,6 +57,9 @@ func (t *Tx) event(written []int64) *Event {
 	if r.routed {
 		ready = r.takeReadied(maxReadyListed)
 		reopened := r.takeReopened()
+		if len(written) > 0 || r.isSharing { // the others have only seen what a peer has announced itself
+			event.Siblings = slices.Collect(maps.Values(r.called))
+		}
 		limited = limited || reopened
 		r.freed = r.freed || reopened || len(ready) > 0
 		event.Wake = sooner(event.Wake, r.rateWait)

@@ -12,10 +12,12 @@ const spareOwners = 4096
 // Feed is the partitions in which a group may have unread messages. The broker's ready set fills it, and the group's
 // rounds remove what they find empty. Create it with NewFeed.
 type Feed struct {
-	mu      sync.Mutex // guards the next two fields
+	mu      sync.Mutex // guards the next three fields
 	offered map[int64]news
 	// owners has the task of each partition that belongs to one.
 	owners map[int64]string
+	// bulk are those of them that have the jobs of one value.
+	bulk map[int64]struct{}
 
 	// The rest is used only by the group's rounds, which run one at a time.
 	order  list.List
@@ -94,16 +96,27 @@ func (f *Feed) OfferAnnounced(partitionID int64, message Announcement) {
 	f.offer(partitionID, news{appended: Span{First: message.Offset, End: message.Offset + 1}, announced: &message})
 }
 
-// SetOwner says that a partition belongs to a task. It precedes each offer of such a partition. It is safe for
-// concurrent use.
-func (f *Feed) SetOwner(partitionID int64, task string) {
+// SetOwner says that a partition belongs to a task, and whether it has only one value. It precedes each offer of such a
+// partition. It is safe for concurrent use.
+func (f *Feed) SetOwner(partitionID int64, task string, isBulk bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	if f.owners == nil {
-		f.owners = map[int64]string{}
+		f.owners, f.bulk = map[int64]string{}, map[int64]struct{}{}
 	}
 	f.owners[partitionID] = task
+	if isBulk {
+		f.bulk[partitionID] = struct{}{}
+	}
+}
+
+func (f *Feed) isBulk(partitionID int64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	_, isBulk := f.bulk[partitionID]
+	return isBulk
 }
 
 func (f *Feed) ownerOf(partitionID int64) string {
@@ -123,6 +136,7 @@ func (f *Feed) pruneOwners() {
 		_, isStalled := f.stalled[id]
 		return !isOffered && !isStalled && f.unread[id] == nil
 	})
+	maps.DeleteFunc(f.bulk, func(id int64, _ struct{}) bool { return f.owners[id] == "" })
 }
 
 // offer is called with mu held.
@@ -219,7 +233,7 @@ func (f *Feed) stall(partitionID int64) {
 // resume returns the stalled partitions that can be read again.
 func (f *Feed) resume(r *rules) {
 	for id := range f.stalled {
-		if r.mayRead(id) {
+		if r.mayRead(id) && !r.isHeldBulk(f, id) {
 			f.add(id)
 		}
 	}

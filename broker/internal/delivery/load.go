@@ -104,7 +104,7 @@ func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	loaded := newState(t.lock.Locked.Keyed)
 	loaded.splitsKeys = g.policy.SplitsKeys
 	if g.jobs.Routed {
-		loaded.routeBy(page.Tasks)
+		loaded.routeBy(page.Tasks, newSharedApp(page.App, g.engine.config.Keys))
 		loaded.addBalances(page.Balances)
 		loaded.balancesVersion = page.Version
 	}

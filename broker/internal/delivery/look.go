@@ -41,7 +41,9 @@ func (g *Group) planLook(requests []*request) *look {
 	}
 
 	claim := d.claims[0].claim
-	needsRules := func(request *request) bool { return request.claim.FeedIsPartial || !r.isPlain(request.claim) }
+	needsRules := func(request *request) bool {
+		return request.claim.FeedIsPartial || !r.isPlain(request.claim) || r.app != nil && r.hasLimitedJobs(request.claim)
+	}
 	l := &look{tx: d.tx, state: g.state, feed: claim.Feed, batch: min(claim.Batch, MaxDirectClaim)}
 	partitions := l.feed.first(MaxDirectClaim+1, r.readsForAny(d.claims))
 	if slices.ContainsFunc(d.claims, needsRules) || !isShort(partitions, l.batch) {

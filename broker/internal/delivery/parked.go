@@ -7,7 +7,7 @@ import (
 )
 
 // A lane whose value is at its limit is parked: it leaves the turns of its line, so that no claim passes it again. It
-// returns when a lease of its gate ends, or when its rate has a token.
+// returns when a lease of its gate ends, when its rate has a token, or when its override or its waiters change.
 
 // laneHeap has the parked lanes of a line that wait for a token, the earliest first. It implements heap.Interface.
 type laneHeap []*lane
@@ -68,10 +68,63 @@ func (l *lane) leaveLine() {
 	}
 }
 
+// indexLane adds a new lane to those of its task and its gates.
+func (s *routing) indexLane(l *lane) {
+	rule := s.ruleOf(l.route.Task)
+	if rule.isLimited() {
+		s.limitedLanes[rule.Name]++
+	}
+
+	for i, b := range rule.budgets {
+		if b.by == 0 {
+			continue
+		}
+
+		g := b.gateOf(l.route)
+		l.inLanesAt[i] = len(s.lanesAt[g])
+		s.lanesAt[g] = append(s.lanesAt[g], l)
+		if s.app != nil {
+			s.app.expect(g)
+		}
+	}
+}
+
+// unindexLane reverses indexLane.
+func (s *routing) unindexLane(l *lane) {
+	rule := s.ruleOf(l.route.Task)
+	if rule.isLimited() {
+		addCount(s.limitedLanes, rule.Name, -1)
+	}
+
+	for i, b := range rule.budgets {
+		if b.by == 0 {
+			continue
+		}
+
+		g := b.gateOf(l.route)
+		lanes := s.lanesAt[g]
+		last := lanes[len(lanes)-1]
+		isSame := func(other *budget) bool { return other.Name == b.Name }
+		last.inLanesAt[slices.IndexFunc(s.ruleOf(last.route.Task).budgets, isSame)] = l.inLanesAt[i]
+		lanes[l.inLanesAt[i]] = last
+
+		s.lanesAt[g] = slices.Delete(lanes, len(lanes)-1, len(lanes))
+		if len(lanes) == 1 {
+			delete(s.lanesAt, g)
+		}
+	}
+}
+
 // unparkGate follows anything but time that may have opened the gate.
-func (s *routing) unparkGate(gate route) {
-	for _, l := range s.lanesAt[gate] {
+func (s *routing) unparkGate(g gate) {
+	for _, l := range s.lanesAt[g] {
 		l.unpark()
+	}
+}
+
+func (s *routing) unparkAll() {
+	for g := range s.lanesAt {
+		s.unparkGate(g)
 	}
 }
 
@@ -89,29 +142,31 @@ func (line *taskLine) unparkDue(now time.Time) {
 // eachOpenLane visits the line's lanes whose gates are open, in the order of their turns, until visit returns false.
 // It parks the others that it passes.
 func (r *rules) eachOpenLane(line *taskLine, visit func(*lane) bool) {
-	if r.awaitsClassification(line.task) {
+	line.unparkDue(r.now)
+	if line.turns.Len() > 0 && !r.isOpenFor(line.task) {
 		return
 	}
 
-	line.unparkDue(r.now)
 	for turn := line.turns.Front(); turn != nil; {
 		l := turn.Value.(*lane)
 		turn = turn.Next()
 
-		isOpen, wait := r.checkGate(l.gate)
+		isOpen, wait := r.checkGates(l.route, true)
 		switch {
 		case isOpen && !visit(l):
 			return
 		case isOpen:
-		case l.gate.By != 0:
+		case r.app == nil || r.addsWaiters():
 			l.park(r.now, wait)
-		default:
-			r.rateWait = sooner(r.rateWait, wait)
+		default: // a later claim must see it, so that its task becomes a waiter
+			r.noteWait(wait)
 		}
 	}
 
 	if len(line.waiting) > 0 {
-		r.rateWait = sooner(r.rateWait, max(line.waiting[0].tokenAt.Sub(r.now), minRateWait))
+		r.noteWait(max(line.waiting[0].tokenAt.Sub(r.now), minRateWait))
+	} else if line.turns.Len() < len(line.lanes) {
+		r.noteWait(0)
 	}
 }
 

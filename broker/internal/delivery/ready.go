@@ -4,10 +4,12 @@ import (
 	"container/list"
 	"slices"
 	"time"
+
+	"waggle/internal/domain/taskinfo"
 )
 
 // A message that waits for nothing but a claim is ready. The ready messages of one partition and class are in a line
-// for each task, and within that in a lane for each gate. A claim therefore passes any number of held messages in one
+// for each task, and within that in a lane for each route. A claim therefore passes any number of held messages in one
 // step. A group that is not routed has one line with one lane.
 
 // taskLine has the ready messages of one task. It is never empty.
@@ -21,11 +23,13 @@ type taskLine struct {
 	parkedAt time.Time
 }
 
-// lane has the ready messages of one gate. It is never empty.
+// lane has the ready messages of one reduced route. It is never empty.
 type lane struct {
 	messageHeap
-	gate route
-	line *taskLine
+	route route
+	line  *taskLine
+	// inLanesAt has its index in the list of each gate with a value, in the order of the task's budgets.
+	inLanesAt [taskinfo.MaxLimits]int
 	// turn is nil while the lane is parked.
 	turn *list.Element
 	// tokenAt is zero unless the lane is at the index inWaiting of its line's waiting ones.
@@ -36,7 +40,7 @@ type lane struct {
 // makeReady adds a message that is in no heap to its lane.
 func (s *state) makeReady(m *message) {
 	p, class := m.partition, m.class()
-	gate, _ := s.gateOf(m.route)
+	reduced, _ := s.reduce(m.route)
 	if p.turn[class] == nil {
 		p.turn[class] = s.ready[class].PushBack(p)
 	}
@@ -47,30 +51,28 @@ func (s *state) makeReady(m *message) {
 		s.lastTurn = max(s.lastTurn, m.stamp)
 	}
 
-	line := p.lines[class][gate.Task]
+	line := p.lines[class][reduced.Task]
 	if line == nil {
-		line = &taskLine{task: gate.Task, lanes: map[route]*lane{}}
+		line = &taskLine{task: reduced.Task, lanes: map[route]*lane{}}
 		if p.lines[class] == nil {
 			p.lines[class] = map[string]*taskLine{}
 		}
-		p.lines[class][gate.Task] = line
+		p.lines[class][reduced.Task] = line
 	}
 
-	m.lane = line.lanes[gate]
+	m.lane = line.lanes[reduced]
 	if m.lane == nil {
-		m.lane = s.addLane(line, gate, class)
+		m.lane = s.addLane(line, reduced, class)
 	}
 	m.lane.add(m)
 }
 
-func (s *state) addLane(line *taskLine, gate route, class class) *lane {
-	l := &lane{gate: gate, line: line}
+func (s *state) addLane(line *taskLine, reduced route, class class) *lane {
+	l := &lane{route: reduced, line: line}
 	l.before = class.order()
 	l.turn = line.turns.PushBack(l)
-	line.lanes[gate] = l
-	if gate.By != 0 {
-		s.lanesAt[gate] = append(s.lanesAt[gate], l)
-	}
+	line.lanes[reduced] = l
+	s.indexLane(l)
 	return l
 }
 
@@ -84,12 +86,8 @@ func (s *state) leaveLane(m *message) {
 
 	line := l.line
 	l.leaveLine()
-	delete(line.lanes, l.gate)
-	if others := slices.DeleteFunc(s.lanesAt[l.gate], func(other *lane) bool { return other == l }); len(others) > 0 {
-		s.lanesAt[l.gate] = others
-	} else {
-		delete(s.lanesAt, l.gate)
-	}
+	delete(line.lanes, l.route)
+	s.unindexLane(l)
 	if len(line.lanes) > 0 {
 		return
 	}

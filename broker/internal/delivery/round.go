@@ -144,6 +144,7 @@ func (g *Group) attempt(ctx context.Context, requests []*request, lockWasHeld bo
 	feeds := collectFeeds(requests)
 	t := g.NewTx()
 	t.lock.Wanted = g.expect(requests)
+	t.lock.Share = g.expectShare(requests)
 
 	work := &pg.Bundle{Locks: t.Lock, Decide: func(tx *pg.BundleTx) error { return t.decide(ctx, tx, requests) }}
 	// An empty pop promises nothing, but an ack that changes nothing reports that its message is settled.
@@ -151,6 +152,9 @@ func (g *Group) attempt(ctx context.Context, requests []*request, lockWasHeld bo
 	err := g.engine.config.Run(ctx, work, lockWasHeld)
 	if errors.Is(err, errNoChange) {
 		err = nil
+	}
+	if errors.Is(err, errAppGone) {
+		g.generation, err = -1, ErrRetry // the next attempt loads the group; the Tx still holds stateMu
 	}
 	event := t.end(err == nil)
 
@@ -206,11 +210,18 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 		}
 	}
 
+	if slices.ContainsFunc(requests, func(r *request) bool { return r.claim != nil }) {
+		t.group.leasedLimited = len(t.rules.served) > 0
+	}
+
 	wrote, err := t.Write(tx)
-	if err == nil && !wrote && !t.rules.wroteLeased {
+	if err != nil {
+		return err
+	}
+	if wroteUsage := t.writeUsage(tx); !wrote && !wroteUsage && !t.rules.wroteLeased {
 		return errNoChange
 	}
-	return err
+	return nil
 }
 
 // restore returns to the feeds what a failed transaction may have taken from them.

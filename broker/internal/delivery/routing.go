@@ -1,36 +1,51 @@
 package delivery
 
 import (
+	"fmt"
 	"slices"
-	"time"
 
-	"waggle/broker/internal/delivery/argument"
 	"waggle/broker/internal/delivery/store"
+	"waggle/internal/domain/argument"
 	"waggle/internal/domain/taskinfo"
 )
 
-// In a routed group, each open message has a route: its task and, if that is limited by an argument, the argument's
-// value. Messages that one limit counts together have the same gate, which is a route reduced to what the task's
-// current rule needs. A message is held while its gate is closed, or no claim names its task.
+// In a routed group, each open message has a route: its task, and the values of the arguments by which that is limited.
+// The route leads through one gate for each limit of the task. A message is held while one of its gates is closed, or
+// no claim names its task.
 //
-// A message is unclassified if it was opened before the group was routed, or before its task's argument changed. So is
+// A message is unclassified if it was opened before the group was routed, or before its task's arguments changed. So is
 // a replayed dead letter, and a woken job whose task is limited by an argument. Every claim may choose such a message,
 // and classifies it once it has read it.
 
 // maxDigests bounds the cache of digests, because any sender can invent task names.
 const maxDigests = 4 * taskinfo.MaxTasks
 
-// route is a message's route, or a gate. The zero gate is that of unclassified messages and those without a task.
+// route is a message's route. The zero value stands for unclassified messages and those without a task.
 type route = store.Route
 
 // taskRule is the rule of one task.
 type taskRule struct {
 	store.TaskRule
-	// by is the hash of Limit.By, or 0.
-	by uint64
+	// budgets are its limits, its own first.
+	budgets []*budget
+	// arguments has one of them for each argument of its routes.
+	arguments []*budget
+	// waitsForLeases says that the end of a lease may let another job start.
+	waitsForLeases bool
 }
 
-func (t *taskRule) isLimited() bool { return t.Concurrency > 0 || t.Rate > 0 }
+// budget is a limit of one task. It has a name.
+type budget struct {
+	taskinfo.Limit
+	// by is 0 for a limit without an argument. Otherwise it changes whenever the hashes of the values do, and argument
+	// is their index in a route.
+	by       uint64
+	argument int
+}
+
+func (t *taskRule) isLimited() bool { return len(t.budgets) > 0 }
+
+func (t *taskRule) hasValues() bool { return len(t.arguments) > 0 }
 
 // noRule applies to the tasks without one.
 var noRule = &taskRule{}
@@ -40,48 +55,78 @@ type routing struct {
 	// routed is false for any group but that of an app's queue. The rest is then unused.
 	routed    bool
 	taskRules map[string]*taskRule
-	// hasLimits says that a task is limited, and hasRates that one has a rate.
-	hasLimits, hasRates bool
-	digests             map[string]string
+	// budgets has each limit by its name, as one of its tasks has it.
+	budgets map[string]*budget
+	// hasRates says that a limit is declared with a rate.
+	hasRates bool
+	digests  map[string]string
+	// app is nil unless the group shares its limits with the other priorities.
+	app *sharedApp
 
-	// leasedAt counts the leased messages of the gates with a concurrency, and fullGates those that have reached it.
-	leasedAt  map[route]int
-	fullGates int
-	// unclassifiedLeases counts the leased messages that any limit might have to count.
-	unclassifiedLeases int
-	// lanesAt has the lanes of the gates with a value.
-	lanesAt map[route][]*lane
+	// lanesAt has the lanes of the gates with a value, and limitedLanes counts those of each limited task.
+	lanesAt      map[gate][]*lane
+	limitedLanes map[string]int
 	// unreadGoesFirst has the tasks without a value that a claim has brought to their limit. It is true if the last job
 	// was an open one.
 	unreadGoesFirst map[string]bool
+	leaseCounts
 	taskRates
 
-	// What has changed since the last event: the gates that were full when a lease ended, the partitions in which a
-	// message became ready, and whether the lease of a suspect has ended.
-	reopened     map[route]struct{}
+	// What has changed since the last event: the partitions in which a message became ready, and whether the lease of
+	// a suspect has ended.
 	readied      map[int64]struct{}
 	suspectEnded bool
 }
 
-// routeBy makes an empty state that of a routed group.
-func (s *state) routeBy(stored []store.TaskRule) {
+// routeBy makes an empty state that of a routed group. The app may be nil.
+func (s *state) routeBy(stored []store.TaskRule, app *sharedApp) {
 	s.routing = routing{
-		routed: true, taskRules: map[string]*taskRule{}, digests: map[string]string{},
-		leasedAt: map[route]int{}, lanesAt: map[route][]*lane{}, unreadGoesFirst: map[string]bool{},
-		reopened: map[route]struct{}{}, readied: map[int64]struct{}{},
+		routed: true, taskRules: map[string]*taskRule{}, budgets: map[string]*budget{}, digests: map[string]string{},
+		app: app, lanesAt: map[gate][]*lane{}, limitedLanes: map[string]int{}, unreadGoesFirst: map[string]bool{},
+		readied: map[int64]struct{}{},
 	}
-	s.taskRates = taskRates{balances: map[route]store.Balance{}, balancesOf: map[string]int{}}
+	s.leaseCounts = leaseCounts{leasedAt: map[gate]int{}, leasedBlindly: map[string]int{}, reopened: map[gate]struct{}{}}
+	s.taskRates = taskRates{balances: map[gate]store.Balance{}, balancesOf: map[string]int{}}
 
 	for _, row := range stored {
 		rule := &taskRule{TaskRule: row}
-		if rule.isLimited() && rule.By != "" {
-			rule.by = hashKey([]byte(rule.By))
+		for _, limit := range row.Limits.Named(row.Name) {
+			s.addBudget(rule, &budget{Limit: limit})
 		}
 		s.taskRules[rule.Name] = rule
-		s.hasLimits = s.hasLimits || rule.isLimited()
-		s.hasRates = s.hasRates || rule.Rate > 0
 	}
 }
+
+func (s *routing) addBudget(rule *taskRule, b *budget) {
+	rule.budgets = append(rule.budgets, b)
+	rule.waitsForLeases = rule.waitsForLeases || b.Concurrency > 0 || s.app != nil // an override can add one
+	s.budgets[b.Name] = b
+	s.hasRates = s.hasRates || b.Rate > 0
+	if b.By == "" {
+		return
+	}
+
+	b.by = hashKey([]byte(b.By))
+	if s.app != nil || b.Default != "" {
+		b.by = s.valueKey().Hide(hashKey(fmt.Appendf(nil, "%s\n%s", b.By, b.Default)))
+	}
+	b.argument = slices.IndexFunc(rule.arguments, func(other *budget) bool { return other.by == b.by })
+	if b.argument < 0 {
+		b.argument = len(rule.arguments)
+		rule.arguments = append(rule.arguments, b)
+	}
+	rule.Paused = rule.Paused || s.app != nil && s.app.keyErr != nil
+}
+
+// valueKey is nil unless the limits are shared.
+func (s *routing) valueKey() *argument.Key {
+	if s.app == nil {
+		return nil
+	}
+	return s.app.key
+}
+
+func (s *routing) hasLimits() bool { return len(s.budgets) > 0 }
 
 func (s *routing) ruleOf(task string) *taskRule {
 	if rule := s.taskRules[task]; rule != nil {
@@ -103,67 +148,36 @@ func (s *routing) routeOf(record *Record) route {
 	}
 
 	record.route.Task = task
-	if rule := s.ruleOf(task); rule.by != 0 {
-		record.route.By = rule.by
-		record.route.Value = argument.Hash(record.Payload, rule.By)
+	if s.app != nil && s.app.keyErr != nil {
+		return record.route // a hash without the key would show the value
+	}
+
+	for _, b := range s.ruleOf(task).arguments {
+		value := argument.Hash(record.Payload, b.By, b.Default)
+		record.route = record.route.WithArgument(b.by, s.valueKey().Hide(value))
 	}
 	return record.route
 }
 
-// gateOf reports false, with the zero gate, for a message that is unclassified.
-func (s *routing) gateOf(r route) (gate route, isClassified bool) {
-	switch by := s.ruleOf(r.Task).by; {
+// reduce returns what the task's current rule needs of a route. It reports false, with the zero route, for a message
+// that is unclassified.
+func (s *routing) reduce(r route) (_ route, isClassified bool) {
+	arguments := s.ruleOf(r.Task).arguments
+	switch {
 	case r.Task == "":
 		return route{}, r.Known
-	case by == 0:
+	case len(arguments) == 0:
 		return route{Known: true, Task: r.Task}, true
-	case by == r.By:
-		return r, true
-	default:
+	case len(arguments) != r.Arguments():
 		return route{}, false
 	}
-}
 
-// countAtGate adds a leased message to the counts of the limits, or removes it from them.
-func (s *routing) countAtGate(m *message, sign int) {
-	if !s.hasLimits {
-		return
-	}
-
-	gate, isClassified := s.gateOf(m.route)
-	if !isClassified {
-		s.unclassifiedLeases += sign
-		if s.unclassifiedLeases == 0 {
-			s.reopened[route{}] = struct{}{}
+	for i, b := range arguments {
+		if by, _ := r.Argument(i); by != b.by {
+			return route{}, false
 		}
-		return
 	}
-
-	limit := s.ruleOf(gate.Task).Concurrency
-	if limit == 0 {
-		return
-	}
-
-	before := s.leasedAt[gate]
-	after := before + sign
-	s.leasedAt[gate] = after
-	if after == 0 {
-		delete(s.leasedAt, gate)
-	}
-
-	if before < limit && after >= limit {
-		s.fullGates++
-	}
-	if before >= limit && after < limit {
-		s.fullGates--
-		s.unparkGate(gate)
-		s.reopened[gate] = struct{}{}
-	}
-}
-
-// mayHoldJobs reports whether time, or the end of a lease, can let a job pass that is not an open message yet.
-func (s *routing) mayHoldJobs() bool {
-	return s.hasRates || s.fullGates > 0 || s.unclassifiedLeases > 0
+	return r, true
 }
 
 // offers reports whether the task's jobs may go to the claim, within their limit. A nil claim stands for any.
@@ -196,51 +210,13 @@ func (s *routing) digestOf(task string) string {
 	return digest
 }
 
-// awaitsClassification reports whether the task's concurrency may have to count leases that have no route yet.
-func (s *routing) awaitsClassification(task string) bool {
-	return s.unclassifiedLeases > 0 && s.ruleOf(task).Concurrency > 0
-}
-
-// checkGate reports whether the gate's limit allows another lease. If only its rate does not, it returns the wait.
-func (r *rules) checkGate(gate route) (isOpen bool, wait time.Duration) {
-	rule := r.ruleOf(gate.Task)
-	switch {
-	case rule.Concurrency > 0 && r.leasedAt[gate] >= rule.Concurrency:
-		return false, 0
-	case rule.Rate == 0:
-		return true, 0
-	}
-
-	wait = r.untilToken(gate, rule.Rate)
-	return wait == 0, wait
-}
-
-// isOpen is checkGate, and notes the wait for the round's event.
-func (r *rules) isOpen(gate route) bool {
-	if r.awaitsClassification(gate.Task) {
-		return false
-	}
-
-	isOpen, wait := r.checkGate(gate)
-	r.rateWait = sooner(r.rateWait, wait)
-	return isOpen
-}
-
-// sooner returns the shorter of two waits, of which 0 stands for none.
-func sooner(a, b time.Duration) time.Duration {
-	if a == 0 || b == 0 {
-		return max(a, b)
-	}
-	return min(a, b)
-}
-
-// admits reports whether the claim may lease a classified message now.
+// admits reports whether the claim may lease a classified message now, as far as the round knows; see mayLease.
 func (r *rules) admits(claim *Claim, classified route) bool {
 	if !r.routed {
 		return true
 	}
-	gate, _ := r.gateOf(classified)
-	return r.offers(claim, gate.Task) && r.isOpen(gate)
+	reduced, _ := r.reduce(classified)
+	return r.offers(claim, reduced.Task) && r.isOpen(reduced)
 }
 
 // readsFor reports whether the claim reads a partition that belongs to the task, which is empty for a shared one. The
@@ -249,7 +225,7 @@ func (r *rules) readsFor(claim *Claim, owner string) bool {
 	if owner == "" || !r.routed {
 		return true
 	}
-	return r.offers(claim, owner) && (r.ruleOf(owner).by != 0 || r.isOpen(route{Known: true, Task: owner}))
+	return r.offers(claim, owner) && r.isOpenFor(owner)
 }
 
 // readsForAny is readsFor for the claims of a round.
@@ -273,27 +249,13 @@ func (r *rules) describeRest(request *request) {
 }
 
 func (r *rules) leavesLimited(feed *Feed) bool {
-	if !r.hasLimits {
+	if !r.hasLimits() {
 		return false
 	}
 
 	waitsForLimit := func(m *message) bool { return m.lane != nil && r.ruleOf(m.route.Task).isLimited() }
 	isOfLimited := func(owner string) bool { return r.ruleOf(owner).isLimited() }
 	return slices.ContainsFunc(r.edits.opened, waitsForLimit) || feed.has(isOfLimited)
-}
-
-// takeReopened reports whether a job may wait at a gate that has had room since the last call, and still has.
-func (r *rules) takeReopened() (reopened bool) {
-	for gate := range r.reopened {
-		switch {
-		case gate == route{}:
-			reopened = reopened || r.unclassifiedLeases == 0
-		case gate.By == 0 || len(r.lanesAt[gate]) > 0:
-			reopened = reopened || r.leasedAt[gate] < r.ruleOf(gate.Task).Concurrency
-		}
-	}
-	clear(r.reopened)
-	return reopened
 }
 
 // takeReadied returns up to limit partitions in which a message has become ready since the last call, and can be

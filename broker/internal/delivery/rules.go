@@ -46,7 +46,12 @@ type rules struct {
 	log messageLog
 	// undos is nil unless the group has JobSettings.Undoes, and the round is an ordinary one.
 	undos *undoLog
-	// tx is set only in an ordinary round.
+	// isSharing says that the round holds the lock of its app, and knows all leases and balances of that.
+	isSharing bool
+	// claiming is the claim that is being served, or nil.
+	claiming *claimer
+	// appLog and tx are set only in an ordinary round.
+	appLog appLog
 	tx     *pg.BundleTx
 	policy *Policy
 	now    time.Time
@@ -82,9 +87,14 @@ type rules struct {
 	postponed   map[int64]time.Duration
 	// attempts is what has ended of the jobs of tasks.
 	attempts []entry
-	// spent has the balances of the task rates that were used, as they were before.
-	spent map[route]store.Balance
-	// rateWait, if not 0, is the time until a task's rate allows a job that it has held.
+	// spent and waitedBefore have the balances and the waiters of gates, as they were before they changed.
+	spent        map[gate]store.Balance
+	waitedBefore map[gate][]store.Waiter
+	// served counts the deliveries through the gates of shared limits.
+	served map[turn]int
+	// called has a partition for each other priority that should claim again.
+	called map[uint8]int64
+	// rateWait, if not 0, is the time until a job that a limit has held should be tried again.
 	rateWait time.Duration
 	// openedReplays says that replays have become open messages.
 	openedReplays bool

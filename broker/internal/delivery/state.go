@@ -199,7 +199,7 @@ func (s *state) countLease(m *message, sign int) {
 	}
 
 	s.leased += sign
-	s.countAtGate(m, sign)
+	s.countAtGates(m, sign)
 	m.partition.inFlight += sign
 	if m.replayed {
 		s.leasedReplays += sign

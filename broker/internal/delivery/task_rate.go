@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/internal/domain/taskinfo"
 	"waggle/pg"
 )
 
@@ -14,47 +15,51 @@ const (
 	pruneInterval = time.Second
 )
 
-// taskRates caches the balances of a group's gates. A gate without one has a full bucket. A round that uses tokens
-// appends their balances to a table, from which each later round reads what its broker has not seen.
+// taskRates caches the balances of gates. A gate without one has a full bucket. A round that uses tokens appends their
+// balances to a table, from which each later round reads what its broker has not seen. That is the app's limit_log, or
+// the group's task_rate while its limits are not shared.
 type taskRates struct {
-	balances map[route]store.Balance
-	// balancesOf counts them by task.
+	balances map[gate]store.Balance
+	// balancesOf counts them by limit.
 	balancesOf map[string]int
-	// balancesVersion is the last change whose balances have been read.
+	// balancesVersion is the last change of the group whose row of task_rate has been read.
 	balancesVersion int64
 	// prunedAt is when refilled balances were last evicted, and kept is how many were left.
 	prunedAt time.Time
 	kept     int
 }
 
-func (s *taskRates) setBalance(gate route, balance store.Balance) {
-	if _, exists := s.balances[gate]; !exists {
-		s.balancesOf[gate.Task]++
+func (s *taskRates) setBalance(g gate, balance store.Balance) {
+	if _, exists := s.balances[g]; !exists {
+		s.balancesOf[g.Limit]++
 	}
-	s.balances[gate] = balance
+	s.balances[g] = balance
 }
 
-func (s *taskRates) evictBalance(gate route) {
-	delete(s.balances, gate)
-	s.balancesOf[gate.Task]--
-	if s.balancesOf[gate.Task] == 0 {
-		delete(s.balancesOf, gate.Task)
-	}
+func (s *taskRates) evictBalance(g gate) {
+	delete(s.balances, g)
+	addCount(s.balancesOf, g.Limit, -1)
 }
 
-// addBalances applies stored balances, oldest first.
-func (s *taskRates) addBalances(rows []store.Balances) {
+// addBalances applies rows of task_rate, oldest first. Their values are not hidden.
+func (s *routing) addBalances(rows []store.Usage) {
 	for _, row := range rows {
-		for gate, balance := range row.Of {
-			s.setBalance(gate, balance)
+		for g, balance := range row.Balances {
+			if g.Value != 0 {
+				g.Value = s.valueKey().Hide(g.Value)
+			}
+			s.setBalance(g, balance)
 		}
 	}
 }
 
+// usesTaskRate reports whether the group's rounds read and write that table.
+func (s *routing) usesTaskRate() bool { return s.hasRates && s.app == nil }
+
 // catchUpBalances reports false if the transaction has not read all that the cached state lacks.
 func (t *Tx) catchUpBalances() bool {
 	g, since := t.group, t.lock.BalancesSince
-	if !g.state.hasRates {
+	if !g.state.usesTaskRate() {
 		return true
 	}
 	if since == nil || since.Generation != g.generation || since.Version > g.state.balancesVersion {
@@ -69,97 +74,128 @@ func (t *Tx) catchUpBalances() bool {
 // bucketAt returns the gate's bucket as of now. After the clock was set back, it refills from the first time that a
 // round uses it. Without the group's lock the time is an estimate, so the bucket then counts as full, which leads to a
 // round.
-func (r *rules) bucketAt(gate route, rate float64) bucket {
-	balance, isUsed := r.balances[gate]
+func (r *rules) bucketAt(g gate, limit taskinfo.Limit) bucket {
+	b := bucket{rate: limit.PerSecond(), tokens: limit.Capacity()}
+	balance, isUsed := r.balances[g]
 	elapsed := r.now.Sub(time.UnixMicro(balance.At))
 	isSetBack := elapsed < -clockSlack
 	if !isUsed || isSetBack && r.log == nil {
-		return bucket{rate: rate, tokens: burstOf(rate)}
+		return b
 	}
 
 	if isSetBack {
 		balance.At = r.now.UnixMicro()
-		r.balances[gate] = balance
+		r.balances[g] = balance
 	}
-	return refilled(rate, balance.Tokens, elapsed)
+	b.tokens = min(balance.Tokens+max(elapsed.Seconds(), 0)*b.rate, b.tokens)
+	return b
 }
 
-// untilToken returns the time until the gate's rate allows a delivery, or 0 if it does now.
-func (r *rules) untilToken(gate route, rate float64) time.Duration {
-	if _, isUsed := r.balances[gate]; !isUsed && gate.By != 0 && r.hasAllBalances(gate.Task) {
-		return pruneInterval
+// tokensAt returns how many deliveries the gate's rate allows now, and the time until it allows one if that is none.
+func (r *rules) tokensAt(g gate, limit taskinfo.Limit) (tokens int, wait time.Duration) {
+	if _, isUsed := r.balances[g]; !isUsed && g.Value != 0 && r.hasAllBalances(g.Limit) {
+		return 0, pruneInterval
 	}
-	b := r.bucketAt(gate, rate)
-	return b.wait()
+	b := r.bucketAt(g, limit)
+	return b.available(), b.wait()
 }
 
-// hasAllBalances reports whether the group has maxOpen balances, and the task at least an equal share of them. Its
+// hasAllBalances reports whether the group has maxOpen balances, and the limit at least an equal share of them. Its
 // further values then wait until others have refilled.
-func (r *rules) hasAllBalances(task string) bool {
-	return len(r.balances) >= r.jobs.MaxOpen && r.balancesOf[task]*len(r.balancesOf) >= r.jobs.MaxOpen
+func (r *rules) hasAllBalances(limit string) bool {
+	return len(r.balances) >= r.jobs.MaxOpen && r.balancesOf[limit]*len(r.balancesOf) >= r.jobs.MaxOpen
 }
 
 // pruneBalances evicts those that have refilled, once their number has doubled or has reached its limit.
 func (r *rules) pruneBalances() {
 	hasGrown := len(r.balances) > 2*r.kept || len(r.balances) >= r.jobs.MaxOpen
-	if !r.hasRates || !hasGrown || r.now.Sub(r.prunedAt).Abs() < pruneInterval {
+	if !hasGrown || r.now.Sub(r.prunedAt).Abs() < pruneInterval {
 		return
 	}
 
-	for gate := range r.balances {
-		rate := r.ruleOf(gate.Task).Rate
-		if rate == 0 || r.bucketAt(gate, rate).tokens >= burstOf(rate) {
-			r.evictBalance(gate)
+	for g, balance := range r.balances {
+		if r.hasRefilled(g, balance) {
+			r.evictBalance(g)
 		}
 	}
 	r.prunedAt, r.kept = r.now, len(r.balances)
 }
 
-// spendToken charges a delivery to the rate of the message's task, if it has one.
-func (r *rules) spendToken(m *message) {
-	rate := r.ruleOf(m.route.Task).Rate
-	if rate == 0 {
-		return
+func (r *rules) hasRefilled(g gate, balance store.Balance) bool {
+	b := r.budgets[g.Limit]
+	if b == nil {
+		return true
 	}
 
-	gate, _ := r.gateOf(m.route)
-	before := store.Balance{Tokens: r.bucketAt(gate, rate).tokens, At: r.now.UnixMicro()}
+	n, isKnown := r.numbersAt(b, g)
+	if !isKnown {
+		return balance.FullAt < r.now.UnixMicro()
+	}
+	return n.Rate == 0 || r.bucketAt(g, n.Limit).tokens >= n.Capacity()
+}
+
+// spendToken charges a delivery to the rate of a gate.
+func (r *rules) spendToken(g gate, b *budget, limit taskinfo.Limit) {
+	before := store.Balance{Tokens: r.bucketAt(g, limit).tokens, At: r.now.UnixMicro(), By: b.by}
+	after := before
+	after.Tokens--
+
+	const maxRefill = 100 * 365 * 24 * time.Hour // within the range of time.Duration
+	seconds := min((limit.Capacity()-after.Tokens)/limit.PerSecond(), maxRefill.Seconds())
+	after.FullAt = r.now.Add(time.Duration(seconds*float64(time.Second)) + time.Millisecond).UnixMicro()
+	before.FullAt = after.FullAt
+
 	if r.spent == nil {
-		r.spent = map[route]store.Balance{}
+		r.spent = map[gate]store.Balance{}
 	}
-	if _, isSpent := r.spent[gate]; !isSpent {
-		r.spent[gate] = before
+	if _, isSpent := r.spent[g]; !isSpent {
+		r.spent[g] = before
 	}
-	r.setBalance(gate, store.Balance{Tokens: before.Tokens - 1, At: before.At})
+	r.setBalance(g, after)
 }
 
-// refundTokens follows a transaction that has not committed. If it has after all, the next round reads its balances.
-func (r *rules) refundTokens() {
-	for gate, before := range r.spent {
-		r.setBalance(gate, before)
-		r.unparkGate(gate)
+// undoUsage follows a transaction that has not committed. If it has after all, the next round reads what it has stored.
+func (r *rules) undoUsage() {
+	for g, before := range r.spent {
+		r.setBalance(g, before)
+		r.unparkGate(g)
+	}
+	for g, before := range r.waitedBefore {
+		r.setWaiters(g, before)
+		r.unparkGate(g)
 	}
 }
 
-// spentBalances returns what the transaction must store, and when all of it has refilled.
-func (r *rules) spentBalances() (balances map[route]store.Balance, fullAt time.Time) {
-	balances = map[route]store.Balance{}
-	var longest float64
-	for gate := range r.spent {
-		rate := r.ruleOf(gate.Task).Rate
-		balances[gate] = r.balances[gate]
-		longest = max(longest, (burstOf(rate)-r.balances[gate].Tokens)/rate)
+// usage returns what the transaction must store of its limits, and false if that is nothing.
+func (r *rules) usage() (store.Usage, bool) {
+	if len(r.spent)+len(r.waitedBefore) == 0 {
+		return store.Usage{}, false
 	}
-	return balances, r.now.Add(time.Duration(longest*float64(time.Second)) + time.Millisecond)
+
+	u := store.Usage{At: r.now, FullAt: r.now, Balances: map[gate]store.Balance{}, Waiters: map[gate][]store.Waiter{}}
+	for g := range r.waitedBefore {
+		u.Waiters[g] = r.app.waiters[g]
+		u.FullAt = r.now.Add(waitersKept)
+	}
+	for g := range r.spent {
+		u.Balances[g] = r.balances[g]
+		if fullAt := time.UnixMicro(r.balances[g].FullAt); fullAt.After(u.FullAt) {
+			u.FullAt = fullAt
+		}
+	}
+	return u, true
 }
 
-// writeBalances queues the balances that the transaction has changed for the commit.
-func (t *Tx) writeBalances(tx *pg.BundleTx) {
-	if len(t.rules.spent) == 0 {
-		return
+// writeUsage queues that for the commit. It follows Write, and reports false if there is nothing.
+func (t *Tx) writeUsage(tx *pg.BundleTx) bool {
+	u, hasUsage := t.rules.usage()
+	switch {
+	case !hasUsage:
+	case t.rules.app != nil:
+		store.QueueUsage(tx, t.rules.app.ID, u)
+	default:
+		u.Version = t.change.Version
+		store.QueueBalances(tx, t.group.ID, t.group.generation, u)
 	}
-
-	balances, fullAt := t.rules.spentBalances()
-	row := store.Balances{Version: t.change.Version, Of: balances}
-	store.QueueBalances(tx, t.group.ID, t.group.generation, row, t.rules.now, fullAt)
+	return hasUsage
 }

@@ -53,7 +53,7 @@ func (g *Group) newTx() *Tx {
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}
-	if g.state != nil && g.state.hasRates && t.lock.Routed {
+	if g.state != nil && g.state.usesTaskRate() && t.lock.Routed {
 		t.lock.BalancesSince = &store.BalancesSince{Generation: g.generation, Version: g.state.balancesVersion}
 	}
 	return t
@@ -108,7 +108,7 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 
 	g.settings = *locked
 	t.rules = t.newRules(t.reader)
-	t.rules.tx = tx
+	t.rules.tx, t.rules.appLog = tx, t
 	t.rules.undos = newUndoLog(g, t.reader, tx)
 	t.wasLimited = t.rules.reachesLimit(0)
 	t.rules.pruneBalances()
@@ -228,7 +228,6 @@ func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
 	if t.rules.rate.taken {
 		store.QueueRate(tx, g.ID, t.rules.rate.tokens, t.rules.now)
 	}
-	t.writeBalances(tx)
 	return true, t.writeHistory(tx)
 }
 
@@ -256,7 +255,7 @@ func (t *Tx) end(committed bool) *Event {
 	}
 
 	if !committed {
-		t.rules.refundTokens()
+		t.rules.undoUsage()
 	}
 
 	var written []int64

@@ -206,7 +206,7 @@ func (m *messageMode) woken(p *catalog.Partition, message delivery.Announcement)
 // setOwner precedes each offer of a partition to the feed.
 func (m *messageMode) setOwner(p *catalog.Partition) {
 	if task := taskinfo.OwnerOf(p.Name); task != "" {
-		m.feed.SetOwner(p.ID, task)
+		m.feed.SetOwner(p.ID, task, taskinfo.IsBulk(p.Name))
 	}
 }
 

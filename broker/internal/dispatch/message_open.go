@@ -19,6 +19,9 @@ func (d *Dispatcher) RoundEnded(event *delivery.Event) {
 		s.dispatch()
 	}
 	d.unlock()
+	for _, partition := range event.Siblings {
+		d.tasks.Go(func() { d.wakeSibling(partition) })
+	}
 	if event.Announce == 0 {
 		return
 	}
@@ -28,6 +31,23 @@ func (d *Dispatcher) RoundEnded(event *delivery.Event) {
 		d.hints.Wake(q.Tenant, q.Name, p.Name)
 	} else if event.Woken {
 		d.tasks.Go(func() { d.announceUncached(event.Group.Queue, event.Announce) })
+	}
+}
+
+// wakeSibling wakes the pops of another priority, whose jobs wait for a limit. If it fails, they try again soon anyway.
+func (d *Dispatcher) wakeSibling(partition int64) {
+	ctx, cancel := context.WithTimeout(d.tasks.Context(), d.timing.Database)
+	defer cancel()
+	partitions, err := d.catalog.PartitionsByID(ctx, []int64{partition})
+	p := partitions[partition]
+	if err != nil || p == nil {
+		return
+	}
+
+	d.Wakes().wake(p, pushed{})
+	queues, err := d.catalog.QueuesByID(ctx, []int64{p.QueueID})
+	if q := queues[p.QueueID]; err == nil && q != nil {
+		d.hints.Wake(q.Tenant, q.Name, p.Name)
 	}
 }
 

@@ -18,7 +18,12 @@ const (
 	// ValuePartitions is the number of partitions over which senders spread a task that is limited by an argument.
 	ValuePartitions = 64
 
+	// BulkJobs is how many jobs with one value a sender puts there, before it uses a BulkPartition for them.
+	BulkJobs = 500
+
 	partitionPrefix = "task"
+	bulkMark        = "="
+	bulkDigits      = 16
 )
 
 // Digest returns the short form of a task's name, which keeps the URL of a pop small.
@@ -98,7 +103,18 @@ func ValuePartition(task string, number int) string {
 	return partitionPrefix + "." + strconv.Itoa(number) + ":" + task
 }
 
-// OwnerOf returns the task of a partition that Partition or ValuePartition has named, and otherwise nothing.
+// BulkPartition is Partition for the jobs of one value, which the token stands for. Brokers do not read on in it while
+// one of its jobs is held.
+func BulkPartition(task string, token uint64) string {
+	return fmt.Sprintf("%s%s%0*x:%s", partitionPrefix, bulkMark, bulkDigits, token, task)
+}
+
+// IsBulk reports whether BulkPartition has named a partition.
+func IsBulk(partition string) bool {
+	return strings.HasPrefix(partition, partitionPrefix+bulkMark) && OwnerOf(partition) != ""
+}
+
+// OwnerOf returns the task of a partition that one of the functions above has named, and otherwise nothing.
 func OwnerOf(partition string) (task string) {
 	rest, hasPrefix := strings.CutPrefix(partition, partitionPrefix)
 	if !hasPrefix {
@@ -106,7 +122,7 @@ func OwnerOf(partition string) (task string) {
 	}
 
 	number, task, _ := strings.Cut(rest, ":")
-	if number != "" && !isValuePartition(number) || CheckName("task", task) != nil {
+	if number != "" && !isValuePartition(number) && !isBulkPartition(number) || CheckName("task", task) != nil {
 		return ""
 	}
 	return task
@@ -116,4 +132,10 @@ func isValuePartition(suffix string) bool {
 	digits, hasDot := strings.CutPrefix(suffix, ".")
 	number, err := strconv.Atoi(digits)
 	return hasDot && err == nil && number >= 0 && number < ValuePartitions && strconv.Itoa(number) == digits
+}
+
+func isBulkPartition(suffix string) bool {
+	digits, hasMark := strings.CutPrefix(suffix, bulkMark)
+	_, err := strconv.ParseUint(digits, 16, 64)
+	return hasMark && len(digits) == bulkDigits && err == nil
 }

@@ -47,4 +47,6 @@ const (
 	ChildCancellations = 34
 	// Workflows adds the messages to jobs, the undoing of steps, overlapping waits and large values.
 	Workflows = 35
+	// SharedLimits makes limits span priorities and tasks, and adds their overrides and holds.
+	SharedLimits = 36
 )

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -58,7 +59,11 @@ type Loaded struct {
 	// Tasks are the rules of a routed group.
 	Tasks []TaskRule
 	// Balances are those of its rate limits, oldest first.
-	Balances []Balances
+	Balances []Usage
+	// App is nil unless the group has limits, and shares them.
+	App *App
+
+	hasSharedLimits bool
 }
 
 // Load reads a locked group with up to limit rows. after is zero for the first page, and otherwise has the version and
@@ -74,13 +79,14 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 		l.Rows, err = pgx.CollectRows(found, newRowScanner().scan)
 		return err
 	})
-	batch.Queue(statements.Text("read_settings"), group, migration.TaskRouting).QueryRow(l.scanSettings)
+	batch.Queue(statements.Text("read_settings"), group, migration.TaskRouting, migration.SharedLimits).
+		QueryRow(l.scanSettings)
 	if form.Routed {
 		batch.Queue(statements.Text("read_task_rules"), group).Query(func(found pgx.Rows) (err error) {
 			l.Tasks, err = pgx.CollectRows(found, scanTaskRule)
 			return err
 		})
-		queueBalances(batch, &l.Balances, "load_balances", group)
+		queueUsage(batch, &l.Balances, "load_balances", group)
 	}
 	if after.LastID > 0 {
 		noRows := Since{Version: after.Version, LastID: math.MaxInt64}
@@ -93,7 +99,15 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 	if !form.Covers(l.Jobs) && (len(l.Rows) > 0 || l.Jobs.Routed) {
 		return Load(ctx, tx, Form{Tracked: true, Routed: l.Jobs.Routed}, group, after, limit)
 	}
-	return l, nil
+
+	isLimited := func(rule TaskRule) bool { return len(rule.Limits) > 0 }
+	if !l.hasSharedLimits || !slices.ContainsFunc(l.Tasks, isLimited) {
+		return l, nil
+	}
+
+	var err error
+	l.App, err = findApp(ctx, tx, group)
+	return l, err
 }
 
 func (l *Loaded) scanSettings(row pgx.Row) error {
@@ -101,7 +115,7 @@ func (l *Loaded) scanSettings(row pgx.Row) error {
 	var name, queue string
 	var hasUndos, hasRouting bool
 	err := row.Scan(&l.Topics, &l.Filter, &j.MaxOpen, &j.Fair, &j.MaxInFlightPerPartition, &j.History, &j.Cancels,
-		&j.Flows, &j.Suspends, &j.Undoes, &hasUndos, &name, &queue, &hasRouting)
+		&j.Flows, &j.Suspends, &j.Undoes, &hasUndos, &name, &queue, &hasRouting, &l.hasSharedLimits)
 
 	_, isOfApp := taskinfo.AppOf(queue)
 	j.OfApp = isOfApp && name == taskinfo.Group

@@ -59,6 +59,8 @@ type Lock struct {
 	Since *Since
 	// BalancesSince is nil unless the cached state has a task with a rate.
 	BalancesSince *BalancesSince
+	// Share, unless it is nil, is queued after the group's lock.
+	Share *Share
 	// Replays is where the search for new replays begins.
 	Replays ReplayBound
 	// Wanted are partitions whose positions are read too.
@@ -77,14 +79,17 @@ type Lock struct {
 	// Positions has an entry for each of Wanted.
 	Positions []Position
 	// Balances are those after BalancesSince, oldest first. Only Queue reads them.
-	Balances []Balances
+	Balances []Usage
 }
 
 // Queue adds the statements to a batch, which fills in the results.
 func (l *Lock) Queue(batch *pgx.Batch) {
 	batch.Queue(statements.Text("lock_group"), l.Group)
 	if since := l.BalancesSince; since != nil {
-		queueBalances(batch, &l.Balances, "read_balances", l.Group, since.Generation, since.Version)
+		queueUsage(batch, &l.Balances, "read_balances", l.Group, since.Generation, since.Version)
+	}
+	if l.Share != nil {
+		l.Share.Queue(batch)
 	}
 	l.QueueUnlocked(batch)
 }

@@ -20,17 +20,17 @@ func TestEqualValuesShareAHash(t *testing.T) {
 
 	seen := map[uint64]bool{}
 	for _, payloads := range groups {
-		hash := Hash([]byte(payloads[0]), "c")
+		hash := Hash([]byte(payloads[0]), "c", "")
 		require.False(t, seen[hash], payloads[0])
 		seen[hash] = true
 		for _, payload := range payloads {
-			require.Equal(t, hash, Hash([]byte(payload), "c"), payload)
+			require.Equal(t, hash, Hash([]byte(payload), "c", ""), payload)
 		}
 	}
 }
 
 func TestStoredHashesDoNotChange(t *testing.T) {
-	require.Equal(t, uint64(0xd24ec4f1a98c6e5b), Hash([]byte(`{"c":"a"}`), "c"))
+	require.Equal(t, uint64(0xd24ec4f1a98c6e5b), Hash([]byte(`{"c":"a"}`), "c", ""))
 }
 
 func TestOtherMembersAndTheLayoutDoNotMatter(t *testing.T) {
@@ -42,7 +42,7 @@ func TestOtherMembersAndTheLayoutDoNotMatter(t *testing.T) {
 		crowded := map[string]any{"a": randomValue(random, 3), "c": value, "d": randomValue(random, 3)}
 		indented, err := json.MarshalIndent(crowded, " ", "\t")
 		require.NoError(t, err)
-		require.Equal(t, Hash(compact, "c"), Hash(indented, "c"), string(indented))
+		require.Equal(t, Hash(compact, "c", ""), Hash(indented, "c", ""), string(indented))
 	}
 }
 
@@ -62,11 +62,34 @@ func randomValue(random *rand.Rand, depth int) any {
 }
 
 func FuzzHash(f *testing.F) {
-	f.Add([]byte(`{"c":{"b":1.0,"a":"\ud800"},"d":[]}`), "c")
+	f.Add([]byte(`{"c":{"b":1.0,"a":"\ud800"},"d":[]}`), "c", "")
 	f.Fuzz(func(t *testing.T, payload []byte, name string) {
 		before := string(payload)
 		hash := Hash(payload, name)
 		require.Equal(t, before, string(payload), "payloads are shared")
 		require.Equal(t, hash, Hash(append([]byte(" "), payload...), name))
 	})
+}
+
+func TestOnlyAMissingArgumentHasTheDefault(t *testing.T) {
+	acme := Hash([]byte(`{"c":"acme"}`), "c", `"other"`)
+	require.Equal(t, acme, Hash([]byte(`{"x":1}`), "c", `"\u0061cme"`))
+	require.Equal(t, acme, HashText([]byte("acme")))
+	require.NotEqual(t, acme, Hash([]byte(`{"c":null}`), "c", `"acme"`))
+}
+
+func TestAKeyHidesHashesAndTexts(t *testing.T) {
+	key, err := NewKey(make([]byte, 64))
+	require.NoError(t, err)
+	other, err := NewKey(NewSecret())
+	require.NoError(t, err)
+
+	require.Equal(t, uint64(0xdc95c078a2408989), key.Hide(0), "stored hashes do not change")
+	require.NotEqual(t, key.Hide(7), other.Hide(7))
+
+	text, err := key.Open(key.Seal([]byte("acme")))
+	require.NoError(t, err)
+	require.Equal(t, "acme", string(text))
+	_, err = other.Open(key.Seal(text))
+	require.Error(t, err)
 }

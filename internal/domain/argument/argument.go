@@ -1,8 +1,10 @@
-// Package argument reads the value by which a task is limited from a job's payload.
+// Package argument reads the value by which a task is limited from a job's payload, and hides it from readers of the
+// database.
 package argument
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json/jsontext"
 
 	"github.com/cespare/xxhash/v2"
@@ -16,22 +18,29 @@ var canonical = []jsontext.Options{
 	jsontext.CanonicalizeRawFloats(true), jsontext.ReorderRawObjects(true),
 }
 
-// Hash returns a hash of the value of a member of a JSON object. It is the same for all ways to write one value, and
-// for a number and its text. A missing member and a payload that is no object count as null. Hashes are stored, so the
-// function must not change.
-func Hash(payload []byte, name string) uint64 {
+// Hash returns HashText for a member of a JSON object. If that is missing or the payload is no object, the value is
+// the JSON text otherwise, or null if that is empty.
+func Hash(payload []byte, name, otherwise string) uint64 {
 	value := member(payload, name)
 	if value == nil {
-		return xxhash.Sum64String("null")
+		value = jsontext.Value(cmp.Or(otherwise, "null"))
 	}
-
-	if value.Kind() == '"' {
-		text, _ := jsontext.AppendUnquote(nil, value) // it replaces invalid UTF-8
-		return xxhash.Sum64(text)
-	}
-	_ = value.Format(canonical...) // the decoder has checked it
-	return xxhash.Sum64(value)
+	return HashText(Text(value))
 }
+
+// Text returns the same for all ways to write one valid JSON value, and for a number and its text. It may change the
+// value's bytes.
+func Text(value jsontext.Value) []byte {
+	if value.Kind() == '"' {
+		text, _ := jsontext.AppendUnquote(nil, bytes.TrimSpace(value)) // it replaces invalid UTF-8
+		return text
+	}
+	_ = value.Format(canonical...)
+	return value
+}
+
+// HashText returns the hash of what Text has returned. Hashes are stored, so neither function may change.
+func HashText(text []byte) uint64 { return xxhash.Sum64(text) }
 
 // member returns a copy of the last member with the name, as a worker's parser would, or nil.
 func member(payload []byte, name string) (found jsontext.Value) {

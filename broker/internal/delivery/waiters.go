@@ -1,0 +1,225 @@
+package delivery
+
+import (
+	"slices"
+	"time"
+
+	"waggle/broker/internal/delivery/store"
+)
+
+// Tasks and priorities that share a gate have different workers and rounds, so whichever asked first would take all.
+// A task that is refused while its claim has room therefore joins the gate's list of waiters, which is stored, and
+// leaves it with its next job. A claim yields to the waiters of a higher priority, and leaves those of its own their
+// share. The lists only decide who goes first: one that is lost or outdated exceeds no limit.
+
+const (
+	// yieldWait is the time after which a claim that has yielded tries again.
+	yieldWait = 25 * time.Millisecond
+	// yieldLimit is how long room is left to a waiter that does not take it. Its job or its worker may be gone.
+	yieldLimit = 300 * time.Millisecond
+	// waitersKept is how long a list is stored, for the brokers that have not read it.
+	waitersKept = time.Minute
+)
+
+// waitingLists is a group's cache of those lists.
+type waitingLists struct {
+	// waiters are in the order of their refusals. No list is empty, or changed in place.
+	waiters map[gate][]store.Waiter
+	// wholeGates are those without a value that have a list.
+	wholeGates map[gate]struct{}
+	// yielding has the gates whose room this broker is leaving to a waiter.
+	yielding map[gate]yield
+}
+
+type yield struct {
+	to    store.Waiter
+	since time.Time
+}
+
+// turn is the use of a gate by one task.
+type turn struct {
+	gate
+	task string
+}
+
+func newWaitingLists() waitingLists {
+	return waitingLists{
+		waiters: map[gate][]store.Waiter{}, wholeGates: map[gate]struct{}{}, yielding: map[gate]yield{},
+	}
+}
+
+// mayHaveWaited reports whether the end of a lease can matter at a gate below its declared concurrency.
+func (a *sharedApp) mayHaveWaited(g gate) bool {
+	return a != nil && (len(a.waiters[g]) > 0 || a.mayHave(gate{Limit: g.Limit}) && g.Value != 0)
+}
+
+func (s *routing) setWaiters(g gate, waiters []store.Waiter) {
+	a := s.app
+	if len(waiters) == 0 {
+		delete(a.waiters, g)
+		delete(a.wholeGates, g)
+		delete(a.yielding, g)
+		return
+	}
+
+	if len(a.waiters) > 2*MaxOpen {
+		a.waitingLists = newWaitingLists()
+	}
+	a.waiters[g] = waiters
+	if g.Value == 0 {
+		a.wholeGates[g] = struct{}{}
+	}
+}
+
+// changeWaiters is setWaiters for the transaction to store.
+func (r *rules) changeWaiters(g gate, waiters []store.Waiter) {
+	if r.waitedBefore == nil {
+		r.waitedBefore = map[gate][]store.Waiter{}
+	}
+	if _, isChanged := r.waitedBefore[g]; !isChanged {
+		r.waitedBefore[g] = r.app.waiters[g]
+	}
+	r.setWaiters(g, waiters)
+}
+
+func (r *rules) removeWaiter(g gate, gone store.Waiter) {
+	isGone := func(w store.Waiter) bool { return w == gone }
+	r.changeWaiters(g, slices.DeleteFunc(slices.Clone(r.app.waiters[g]), isGone))
+}
+
+// positionAt returns the index of the group's task in a gate's list, or -1.
+func (s *routing) positionAt(g gate, task string) int {
+	isOwn := func(w store.Waiter) bool { return w.Priority == s.app.priority && w.Task == task }
+	return slices.IndexFunc(s.app.waiters[g], isOwn)
+}
+
+// addsWaiters reports whether a refusal now shows that a worker could have taken the job.
+func (r *rules) addsWaiters() bool { return r.isSharing && r.claiming != nil && r.claiming.room > 0 }
+
+// addWaiter follows a refusal.
+func (r *rules) addWaiter(g gate, task string) {
+	if !r.addsWaiters() || r.positionAt(g, task) >= 0 {
+		return
+	}
+
+	w := store.Waiter{Task: task, Priority: r.app.priority, Since: r.now.UnixMicro()}
+	w.Partition = r.claiming.anyPartition()
+	r.changeWaiters(g, append(slices.Clone(r.app.waiters[g]), w))
+}
+
+// anyPartition returns one that the claim has reason to look at.
+func (c *claimer) anyPartition() int64 {
+	if first := c.claim.Feed.order.Front(); first != nil {
+		return first.Value.(*unreadPartition).id
+	}
+	for class := range classes {
+		if first := c.ready[class].Front(); first != nil {
+			return first.Value.(*partition).id
+		}
+	}
+	return 0
+}
+
+// noteServed follows a delivery through a gate.
+func (r *rules) noteServed(g gate, task string) {
+	if r.app == nil {
+		return
+	}
+
+	if r.served == nil {
+		r.served = map[turn]int{}
+	}
+	r.served[turn{g, task}]++
+	if i := r.positionAt(g, task); i >= 0 {
+		r.removeWaiter(g, r.app.waiters[g][i])
+	}
+}
+
+// yields reports whether the task must leave a gate's room to its waiters.
+func (r *rules) yields(task string, g gate, room int) bool {
+	for r.app != nil {
+		first, mustYield := r.firstAhead(task, g, room)
+		if !mustYield || !r.addsWaiters() {
+			return mustYield
+		}
+
+		current := r.app.yielding[g]
+		if current.to != first {
+			r.app.yielding[g] = yield{to: first, since: r.now}
+			r.call(first)
+			return true
+		}
+		if r.now.Sub(current.since).Abs() < yieldLimit {
+			return true
+		}
+		r.removeWaiter(g, first)
+	}
+	return false
+}
+
+// firstAhead returns a waiter to which the task must yield. Those of its own priority that this round has not served
+// get a place each if they were refused earlier, and as many as the task has had.
+func (r *rules) firstAhead(task string, g gate, room int) (first store.Waiter, mustYield bool) {
+	earlier, others := 0, 0
+	isPassed := false
+	for _, w := range r.app.waiters[g] {
+		switch {
+		case w.Priority < r.app.priority:
+			return w, true
+		case w.Priority > r.app.priority:
+		case w.Task == task:
+			isPassed = true
+		case r.served[turn{g, w.Task}] == 0:
+			if others == 0 {
+				first = w
+			}
+			others++
+			if !isPassed {
+				earlier++
+			}
+		}
+	}
+	return first, room <= max(earlier, others*r.served[turn{g, task}])
+}
+
+// stopYielding follows the sight of a gate without room.
+func (r *rules) stopYielding(g gate) {
+	if r.isSharing {
+		delete(r.app.yielding, g)
+	}
+}
+
+// callWaiters has the round's event wake the highest priority that waits at a gate.
+func (r *rules) callWaiters(g gate) {
+	if r.app == nil || len(r.app.waiters[g]) == 0 {
+		return
+	}
+	r.call(slices.MinFunc(r.app.waiters[g], func(a, b store.Waiter) int { return int(a.Priority) - int(b.Priority) }))
+}
+
+func (r *rules) call(w store.Waiter) {
+	if w.Priority == r.app.priority || w.Partition == 0 {
+		return
+	}
+	if r.called == nil {
+		r.called = map[uint8]int64{}
+	}
+	r.called[w.Priority] = w.Partition
+}
+
+// dropIdleWaiters ends a claim. A task can have been refused for a partition that another broker had emptied.
+func (c *claimer) dropIdleWaiters() {
+	if !c.isSharing {
+		return
+	}
+
+	for g := range c.app.wholeGates {
+		for _, w := range c.app.waiters[g] {
+			isOwner := func(owner string) bool { return owner == w.Task }
+			isOwn := w.Priority == c.app.priority && c.offers(c.claim, w.Task)
+			if isOwn && c.limitedLanes[w.Task] == 0 && !c.claim.Feed.has(isOwner) && !c.claim.FeedIsPartial {
+				c.removeWaiter(g, w)
+			}
+		}
+	}
+}
