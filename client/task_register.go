@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 )
 
 var errNoRegistration = fmt.Errorf("routing and limiting tasks is %w: upgrade all brokers to 0.7.0 or later, "+
@@ -32,8 +34,11 @@ type TaskRegistration struct {
 type RegisteredTask struct {
 	// Name is the task's name.
 	Name string `json:"name"`
-	// Limit replaces the stored one, and nil removes that. A change needs the manage grant.
+	// Limit is the short form of one unnamed limit, and the only one that brokers of 0.7.0 read.
 	Limit *TaskRule `json:"limit,omitempty"`
+	// Limits has at most four entries, and excludes Limit. Either replaces the stored limits, which are removed if the
+	// task has neither. A change needs the manage grant.
+	Limits []TaskLimit `json:"limits,omitempty"`
 }
 
 // TaskRegistrationResult is the response to a TaskRegistration.
@@ -47,7 +52,7 @@ type TaskRegistrationResult struct {
 }
 
 // RegisterTasks states a worker's tasks and their limits. Package task calls it for its workers. The error matches
-// ErrUnsupported if the broker is older than 0.7.0, or a task has a limit before `waggle migrate finalize`.
+// ErrUnsupported if the brokers are too old for the request, or its limits need `waggle migrate finalize`.
 func (c *Client) RegisterTasks(ctx context.Context, r TaskRegistration) (TaskRegistrationResult, error) {
 	if r.Tasks == nil {
 		r.Tasks = []RegisteredTask{}
@@ -60,5 +65,14 @@ func (c *Client) RegisterTasks(ctx context.Context, r TaskRegistration) (TaskReg
 
 	var result TaskRegistrationResult
 	err := c.sendJSON(ctx, call{method: http.MethodPost, path: path}, r, &result)
+	if refusesLimits(err) {
+		return result, errNoSharedLimits
+	}
 	return result, replaceMissingRoute(err, errNoRegistration)
+}
+
+// refusesLimits reports whether a broker of 0.7.0 has taken RegisteredTask.Limits for an unknown field.
+func refusesLimits(err error) bool {
+	refused, ok := errors.AsType[*Error](err)
+	return ok && strings.Contains(refused.Message, `"limits" is not a field of a task`)
 }

@@ -30,18 +30,32 @@ type TaskSchedule struct {
 	NoOverlap bool `json:"noOverlap,omitempty"`
 }
 
-// DeclareApp creates an app's queues and schedules, and returns what it lacked the grants to update. Most programs use
-// package task instead of this and the next two methods.
-func (c *Client) DeclareApp(ctx context.Context, app string, schedules ...TaskSchedule) (warnings []string, _ error) {
+// DeclaredApp is the response to DeclareTaskApp.
+type DeclaredApp struct {
+	// Warnings say what the caller lacked the grants to update.
+	Warnings []string `json:"warnings"`
+	// PartitionSalt keeps the partitions of jobs from revealing the argument by which their task is limited. It is
+	// empty unless the broker has an encryption key.
+	PartitionSalt string `json:"partitionSalt"`
+}
+
+// DeclareTaskApp creates an app's queues and schedules. Most programs use package task instead of this and the next
+// methods.
+func (c *Client) DeclareTaskApp(ctx context.Context, app string, schedules ...TaskSchedule) (DeclaredApp, error) {
 	request := struct {
 		App       string         `json:"app"`
 		Schedules []TaskSchedule `json:"schedules,omitempty"`
 	}{app, schedules}
-	var response struct {
-		Warnings []string `json:"warnings"`
-	}
-	err := c.sendTask(ctx, call{method: http.MethodPost, path: "/api/v1/tasks/declare"}, request, &response)
-	return response.Warnings, err
+
+	var declared DeclaredApp
+	err := c.sendTask(ctx, call{method: http.MethodPost, path: "/api/v1/tasks/declare"}, request, &declared)
+	return declared, err
+}
+
+// DeclareApp is DeclareTaskApp for a caller that needs only the warnings.
+func (c *Client) DeclareApp(ctx context.Context, app string, schedules ...TaskSchedule) (warnings []string, _ error) {
+	declared, err := c.DeclareTaskApp(ctx, app, schedules...)
+	return declared.Warnings, err
 }
 
 // UniqueJob is a job of which only one is unfinished at a time.
