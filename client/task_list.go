@@ -15,19 +15,21 @@ var errNoTaskControl = fmt.Errorf("listing and pausing tasks is %w: upgrade all 
 // TaskHold is the reason for which a task's waiting jobs are not delivered. It is empty if there is none.
 type TaskHold string
 
-// The reasons. If several apply, the first one is reported.
+// The reasons. If several apply to the same jobs, the first one is reported.
 const (
 	// TaskPaused means that the task has been paused.
 	TaskPaused TaskHold = "paused"
 	// TaskNoWorker means that no connected worker receives the task.
 	TaskNoWorker TaskHold = "no_worker"
-	// TaskAtConcurrency means that as many jobs run as the limit allows, of the task or of one value of its argument.
+	// TaskOnHold means that a limit has a hold, for all values of its argument or for one.
+	TaskOnHold TaskHold = "on_hold"
+	// TaskAtConcurrency means that as many jobs run as a limit allows, in all or for one value of its argument.
 	TaskAtConcurrency TaskHold = "concurrency"
 	// TaskAtRate means that jobs wait while the task has a rate limit and no other reason applies.
 	TaskAtRate TaskHold = "rate"
 )
 
-// TaskRule is the limit that the brokers enforce for a task, in each priority.
+// TaskRule is the short form of a TaskLimit.
 type TaskRule struct {
 	// Concurrency is the most jobs that run at a time, or 0.
 	Concurrency int `json:"concurrency,omitempty"`
@@ -59,6 +61,9 @@ type TaskBacklog struct {
 	OldestQueuedAt time.Time `json:"oldestQueuedAt,omitzero"`
 	// Held is empty unless jobs are queued.
 	Held TaskHold `json:"held,omitempty"`
+	// HeldBy is the limit, or its value, that holds most of them. It is nil unless Held is the Reason of a limit, and
+	// for brokers before 0.8.0.
+	HeldBy *LimitUse `json:"heldBy,omitempty"`
 }
 
 // TaskFigures describe the jobs and attempts of a task that ended during some time. They are statistics: each broker
@@ -105,7 +110,9 @@ type TaskStatus struct {
 	Paused bool `json:"paused"`
 	// PartlyPaused says that it is paused, but not in all queues, as after one of them was deleted.
 	PartlyPaused bool `json:"partlyPaused,omitempty"`
-	// Limit is nil if the task has none.
+	// Limits are those that a worker has stated, without overrides.
+	Limits []TaskLimit `json:"limits,omitempty"`
+	// Limit is the first of them, with its rate per second. It is nil if the task has none.
 	Limit *TaskRule `json:"limit,omitempty"`
 	// Queues has the queues with unfinished jobs of the task, highest priority first.
 	Queues []TaskQueueStatus `json:"queues"`
@@ -141,6 +148,11 @@ func (a *Admin) Tasks(ctx context.Context, q TaskQuery) (TaskList, error) {
 
 	var list TaskList
 	err := a.sendTaskControl(ctx, call{method: http.MethodGet, path: "/api/v1/tasks?" + query.Encode()}, nil, &list)
+	for i, task := range list.Tasks {
+		if rule := task.Limit; rule != nil && task.Limits == nil { // a broker of 0.7.0
+			list.Tasks[i].Limits = []TaskLimit{{Concurrency: rule.Concurrency, Rate: rule.Rate, By: rule.By}}
+		}
+	}
 	return list, err
 }
 
