@@ -23,6 +23,8 @@ var repairedColumns = map[string][]string{
 	"waits":         {"job_step.deadline", "job_step.started_at", "replay.wakes_at"},
 	"rates":         {"consumer_group.rate_at"},
 	"task_rates":    {"task_rate.taken_at", "task_rate.full_at"},
+	"limit_rates":   {"limit_log.taken_at", "limit_log.full_at"},
+	"limit_holds":   {"limit_override.held_at", "limit_override.held_until"},
 	"kafka_groups": {
 		"kafka_group.check_at", "kafka_group.deadline", "kafka_group.not_before", "kafka_member.seen_at",
 	},

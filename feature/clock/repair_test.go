@@ -124,6 +124,16 @@ var repairCases = []struct {
 		ended:  "taken_at <= now() and full_at = taken_at + interval '1 hour' from waggle.task_rate",
 	},
 	{
+		name: "limit_rates", atOnce: true,
+		insert: "insert into waggle.limit_log select 1, 1, at, at + interval '1 hour', '', '' from t",
+		ended:  "taken_at <= now() and full_at = taken_at + interval '1 hour' from waggle.limit_log",
+	},
+	{
+		name: "limit_holds", atOnce: true,
+		insert: "insert into waggle.limit_override select 1, 0, 1, 0, at, ends, 0, 'api', '' from t",
+		ended:  "held_at <= now() and held_until = held_at + interval '1 minute' from waggle.limit_override",
+	},
+	{
 		name: "kafka_groups", insert: kafkaRows, atOnce: true,
 		ended: `greatest(check_at, seen_at) <= now() and not_before < now() + interval '1 second'
 			and deadline - now() between '0' and '1 minute' from waggle.kafka_group, waggle.kafka_member`,

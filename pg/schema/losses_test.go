@@ -79,6 +79,30 @@ var lossCases = map[string]struct {
 		"insert into waggle.job_mailbox values (1, now(), gen_random_uuid(), 1, 1, 0)",
 		migration.Workflows, "job-messages",
 	},
+	"a limit as in 0.7.0": {addLimited, migration.SharedLimits, ""},
+	"a named limit":       {withLimits(`[{"name":"api","rate":1}]`), migration.SharedLimits, "shared-limits"},
+	"two limits":          {withLimits(`[{"rate":1},{"concurrency":1}]`), migration.SharedLimits, "shared-limits"},
+	"a rate per minute":   {withLimits(`[{"rate":60,"per":60}]`), migration.SharedLimits, "shared-limits"},
+	"a burst":             {withLimits(`[{"rate":1,"burst":5}]`), migration.SharedLimits, "shared-limits"},
+	"a default":           {withLimits(`[{"rate":1,"by":"a","default":"7"}]`), migration.SharedLimits, "limit-defaults"},
+	"an overridden rate":  {withOverride("rate = 2"), migration.SharedLimits, "limit-overrides"},
+	"an overridden concurrency": {
+		withOverride("concurrency = 2"), migration.SharedLimits, "limit-overrides",
+	},
+	"a hold":        {withOverride("held_until = now() + interval '1 hour'"), migration.SharedLimits, "limit-holds"},
+	"an ended hold": {withOverride("held_until = now()"), migration.SharedLimits, ""},
+}
+
+const addLimited = "insert into waggle.task (queue_id, name, rate_per_second) values (1, 'resize', 1);"
+
+func withLimits(list string) string {
+	return addLimited + "update waggle.task set limits = '" + list + "'"
+}
+
+func withOverride(assignment string) string {
+	return `insert into waggle.limit_app values (1, 1, gen_random_uuid(), 1, false, 'shop', '', '');
+		insert into waggle.limit_override values (1, 0, 1, 0, null, null, 0, 'api', '');
+		update waggle.limit_override set ` + assignment
 }
 
 func lossNames(t *testing.T, err error) (names []string) {
@@ -113,6 +137,32 @@ func TestDownRefusesEachLossUnlessItIsAccepted(t *testing.T) {
 			_, err := m.Down(t.Context(), c.step-1, want...)
 			require.NoError(t, err)
 		})
+	}
+}
+
+func TestOnlyAConnectedWorkersSharedLimitIsAnObstacle(t *testing.T) {
+	t.Parallel()
+	db, _ := openFinalized(t)
+	conn := open(t, db.URL)
+	execute(t, conn, addApp+addLimited)
+	const named, connected = `[{"name":"api","rate":1}]`, "now(), false, 'w', '', '', '{resize}'"
+
+	for _, c := range []struct {
+		limits, worker string
+		obstacles      int
+	}{
+		{named, connected, 1},
+		{`[{"rate":1,"by":"a","default":"7"}]`, connected, 0},
+		{named, "now(), true, 'w', '', '', '{resize}'", 0},
+		{named, "now(), false, 'w', '', '', '{other}'", 0},
+		{named, "now() - interval '61 seconds', false, 'w', '', '', '{resize}'", 0},
+	} {
+		execute(t, conn, "update waggle.task set limits = '"+c.limits+"'")
+		execute(t, conn, "delete from waggle.task_worker; insert into waggle.task_worker values (1, "+c.worker+")")
+
+		found, err := compat.FindObstacles(t.Context(), conn, schema.BuildKnows, migration.SharedLimits-1)
+		require.NoError(t, err)
+		require.Len(t, found, c.obstacles, "%+v", c)
 	}
 }
 

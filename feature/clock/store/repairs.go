@@ -37,6 +37,8 @@ var Repairs = []Repair{
 	{Name: "waits", migration: migration.Steps},
 	{Name: "rates"},
 	{Name: "task_rates", migration: migration.TaskRouting},
+	{Name: "limit_rates", migration: migration.SharedLimits},
+	{Name: "limit_holds", migration: migration.SharedLimits},
 	{Name: "kafka_groups"},
 	{Name: "kafka_transactions"},
 	{Name: "timers"},

@@ -48,6 +48,27 @@ var (
 			probes: []probe{rowsOf("lost_job_messages", "", "job_mailbox")},
 		},
 	}
+
+	limitLosses = []Loss{
+		{
+			Name: "shared-limits",
+			Text: "Named and further limits, `per` and `burst`. A task keeps its first limit, " +
+				"for itself and for each priority",
+			probes: []probe{rowsOf("lost_limits", "task", "task.limits").with(appQueue, beyondOneOwnLimit)},
+		},
+		{
+			Name: "limit-defaults", Text: "The defaults of `by` arguments. Jobs that omit one then share the value null",
+			probes: []probe{rowsOf("lost_limits", "task", "task.limits").with(appQueue, withDefault)},
+		},
+		{
+			Name: "limit-overrides", Text: "The overrides of limits, whose declared numbers then apply",
+			probes: []probe{rowsOf("lost_overrides", "limit", "limit_override").with(false)},
+		},
+		{
+			Name: "limit-holds", Text: "The holds of limits, whose jobs then start",
+			probes: []probe{rowsOf("lost_overrides", "limit", "limit_override").with(true)},
+		},
+	}
 )
 
 var stepTables = []string{"stepped_job", "replay.job", "replayed_job"}

@@ -98,6 +98,15 @@ var Features = []*Feature{
 		probes: []probe{{statement: "workflows", step: migration.Workflows}},
 	},
 	{
+		Name: "shared-limits", Title: "named limits, several limits of a task, overrides and holds",
+		Page:    "guides/tasks.md",
+		Release: "0.8.0", Step: migration.SharedLimits,
+		Effect: LockedOut, Older: "apply only a task's first limit, to that task and each priority alone",
+		Stop:   "Deploy workers whose tasks each have at most one unnamed limit, without `per` or `burst`",
+		Loses:  limitLosses,
+		probes: sharedLimits(),
+	},
+	{
 		Name: "outcomes", Title: "the outcomes of lost responses", Page: "reference/failover.md#outcomes",
 		Release: "0.8.0",
 		Effect:  Ignores, Older: "stores no response, so a write whose response is lost has an unknown outcome",

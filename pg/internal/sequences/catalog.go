@@ -5,7 +5,9 @@ type sequence struct {
 	table, column string
 	// baseline says that the first migration creates the table.
 	baseline bool
-	holders  []holder
+	// unindexed says that no index begins with the identity column.
+	unindexed bool
+	holders   []holder
 }
 
 // holder is a column that holds IDs. There are no foreign keys, so an ID can stay there after its row is gone.
@@ -32,7 +34,9 @@ func staging(table, column string) holder {
 
 // allHolders begins with the identity column itself.
 func (s sequence) allHolders() []holder {
-	return append([]holder{indexed(s.table, s.column)}, s.holders...)
+	own := indexed(s.table, s.column)
+	own.indexed = !s.unindexed
+	return append([]holder{own}, s.holders...)
 }
 
 // catalog lists every sequence of the schema. TestCatalogCoversTheSchema keeps it complete.
@@ -117,4 +121,9 @@ var catalog = []sequence{
 		indexed("compaction_removal", "index_id"),
 		indexed("compaction_empty", "index_id"),
 	}},
+	{table: "limit_app", column: "id", holders: []holder{
+		indexed("limit_override", "app_id"),
+		indexed("limit_log", "app_id"),
+	}},
+	{table: "limit_log", column: "version", unindexed: true},
 }
