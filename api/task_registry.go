@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"waggle/api/internal/web"
 	"waggle/feature"
@@ -22,8 +21,7 @@ const (
 
 var (
 	registrationFields   = fieldSet{Of: "a registration", Names: []string{"app", "worker", "tasks", "renew", "stopped"}}
-	registeredTaskFields = fieldSet{Of: "a task", Names: []string{"name", "limit"}}
-	taskLimitFields      = fieldSet{Of: "a limit", Names: []string{"concurrency", "rate", "by"}}
+	registeredTaskFields = fieldSet{Of: "a task", Names: []string{"name", "limit", "limits"}}
 	taskPauseFields      = fieldSet{Of: "a pause", Names: []string{"app", "task", "paused"}}
 )
 
@@ -59,7 +57,7 @@ func readRegistration(body []byte) (taskregistry.Registration, error) {
 	r := registrationFields.readBodyFields(body)
 	registration := taskregistry.Registration{
 		App: r.taskName("app"), Worker: r.name("worker"), Renew: r.flag("renew"), Stopped: r.flag("stopped"),
-		Tasks: map[string]taskinfo.Limit{},
+		Tasks: map[string]taskinfo.Limits{},
 	}
 	if len(registration.Worker) > maxWorkerID {
 		r.note(fmt.Errorf("worker must have at most %d bytes", maxWorkerID))
@@ -71,7 +69,7 @@ func readRegistration(body []byte) (taskregistry.Registration, error) {
 		if _, isRepeated := registration.Tasks[name]; isRepeated {
 			fields.note(fmt.Errorf("name %s is repeated; name each task once", name))
 		}
-		registration.Tasks[name] = fields.taskLimit()
+		registration.Tasks[name] = fields.taskLimits()
 		if fields.err != nil {
 			r.note(fmt.Errorf("tasks[%d]: %w", i, fields.err))
 			break
@@ -85,30 +83,6 @@ func (r *fieldReader) taskName(field string) string {
 	name := r.text(field, "")
 	r.note(taskinfo.CheckName(field, name))
 	return name
-}
-
-// taskLimit reads the optional field limit.
-func (r *fieldReader) taskLimit() taskinfo.Limit {
-	if isAbsent(r.object["limit"]) {
-		return taskinfo.Limit{}
-	}
-
-	fields := taskLimitFields.readFields(r.object["limit"])
-	concurrency, err := fields.number("concurrency", 0, 1, taskinfo.MaxConcurrency)
-	fields.note(err)
-	limit := taskinfo.Limit{Concurrency: int(concurrency), By: fields.text("by", "")}
-	if raw := fields.object["rate"]; !isAbsent(raw) {
-		limit.Rate, err = strconv.ParseFloat(string(raw), 64)
-		if err != nil || limit.Rate == 0 {
-			fields.note(errors.New("rate must be a positive number of jobs per second"))
-		}
-	}
-
-	fields.note(limit.Check())
-	if fields.err != nil {
-		r.note(fmt.Errorf("limit: %w", fields.err))
-	}
-	return limit
 }
 
 // pauseTask is POST /api/v1/tasks/pause.

@@ -15,7 +15,7 @@ func TestARegistrationIsReadAsItWasWritten(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
-		want := map[string]taskinfo.Limit{}
+		want := map[string]taskinfo.Limits{}
 		var tasks []map[string]any
 		for i := range random.IntN(5) {
 			name := fmt.Sprintf("é<\"%d", i)
@@ -24,11 +24,17 @@ func TestARegistrationIsReadAsItWasWritten(t *testing.T) {
 				Rate:        float64(random.IntN(2)) * (taskinfo.MinRate + random.Float64()),
 			}
 			task := map[string]any{"name": name}
+			want[name] = nil
 			if limit != (taskinfo.Limit{}) {
 				limit.By = []string{"", "customer id"}[random.IntN(2)]
+				want[name] = taskinfo.Limits{limit}
 				task["limit"] = limit
 			}
-			want[name] = limit
+			if limit.Rate > 0 && random.IntN(2) == 0 {
+				shared := taskinfo.Limit{Name: name, Rate: limit.Rate, Per: 60, Burst: 1 + random.IntN(9)}
+				want[name] = append(want[name], shared)
+				task["limit"], task["limits"] = nil, want[name]
+			}
 			tasks = append(tasks, task)
 		}
 		body, err := json.Marshal(map[string]any{"app": "shop", "worker": "w", "tasks": tasks})
@@ -43,6 +49,7 @@ func TestARegistrationIsReadAsItWasWritten(t *testing.T) {
 func FuzzReadRegistration(f *testing.F) {
 	f.Add([]byte(`{"app":"a","worker":"w","tasks":[{"name":"t","limit":{"concurrency":1,"rate":1e-3,"by":"b"}}]}`))
 	f.Add([]byte(`{"app":"a","worker":"w","tasks":[{"name":"t","limit":{"rate":"NaN"}},null],"renew":true}`))
+	f.Add([]byte(`{"app":"a","worker":"w","tasks":[{"name":"t","limits":[{"name":"n","rate":5,"by":"b","default":1}]}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		registration, err := readRegistration(body)
 		if err != nil {
@@ -51,11 +58,9 @@ func FuzzReadRegistration(f *testing.F) {
 
 		require.NoError(t, taskinfo.CheckName("app", registration.App))
 		require.NotEmpty(t, registration.Worker)
-		for name, limit := range registration.Tasks {
+		for name, limits := range registration.Tasks {
 			require.NoError(t, taskinfo.CheckName("name", name))
-			if limit != (taskinfo.Limit{}) {
-				require.NoError(t, limit.Check())
-			}
+			require.NoError(t, limits.Check())
 		}
 	})
 }

@@ -31,6 +31,22 @@ var badRegistryRequests = [][2]string{
 	{registerTasks(`{"name":"a","limit":{"rate":1e999}}`), "limit: rate must"},
 	{registerTasks(`{"name":"a","limit":{"by":"customer"}}`), "concurrency or rate must be set"},
 	{registerTasks(`{"name":"a","limit":{"rate":1,"by":"\u0000"}}`), "limit: by must"},
+	{registerTasks(`{"name":"a","limit":{"rate":1},"limits":[{"rate":1}]}`), "put all in limits"},
+	{registerTasks(`{"name":"a","limits":[{"rate":1},{"rate":2},{"rate":3},{"rate":4},{"rate":5}]}`), "at most four"},
+	{registerTasks(`{"name":"a","limits":[{"name":"x","rate":1},{"name":"x","rate":1}]}`), "name x is repeated"},
+	{registerTasks(`{"name":"a","limits":[{"name":"x y","rate":1}]}`), "limits[0]: name must"},
+	{registerTasks(`{"name":"a","limits":[{"rate":1,"per":0}]}`), "per must"},
+	{registerTasks(`{"name":"a","limits":[{"rate":1,"per":1e9}]}`), "per must"},
+	{registerTasks(`{"name":"a","limits":[{"rate":1e6,"per":0.5}]}`), "per second"},
+	{registerTasks(`{"name":"a","limits":[{"rate":1,"burst":0}]}`), "burst must"},
+	{registerTasks(`{"name":"a","limits":[{"concurrency":1,"burst":2}]}`), "rate must be set"},
+	{registerTasks(`{"name":"a","limits":[{"rate":1,"default":2}]}`), "by must be set"},
+	{`POST tasks/limits/set {"app":"shop","name":"x"}`, "concurrency or rate must"},
+	{`POST tasks/limits/set {"app":"shop","name":"x","rate":-1}`, "rate must"},
+	{`POST tasks/limits/reset {"app":"shop"}`, "name"},
+	{`POST tasks/limits/reset {"app":"shop","name":"x","value":"` + strings.Repeat("v", 1024) + `"}`, "value must"},
+	{`POST tasks/limits/hold {"app":"shop","name":"x"}`, "durationMs is required"},
+	{`POST tasks/limits/hold {"app":"shop","name":"x","durationMs":604800001}`, "durationMs must"},
 	{`POST tasks/pause {"app":"shop","task":"a"}`, "paused is required"},
 	{`POST tasks/pause {"app":"shop","paused":true}`, "task must"},
 	{"GET tasks?app=%00", "app must"},
@@ -64,6 +80,11 @@ func TestTheTaskRegistryIsAsDescribed(t *testing.T) {
 	s.expect("GET tasks?app=shop&since=0001-01-02T00:00:00Z",
 		`200 …"queued":1…"held":"paused"…"workers":1…"limit":{"rate":0.5,"by":"photo"}…"priority":"low"`)
 	s.expect("GET tasks/activity?app=shop&task=resize&minutes=120", `200 …"minutes":5,"points":[]`)
+
+	post("tasks/limits/set", `{"app":"shop","name":"resize","value":7,"rate":8}`, "200 {}")
+	post("tasks/limits/hold", `{"app":"shop","name":"resize","durationMs":1000}`, `200 {"heldUntil":"`)
+	post("tasks/limits/reset", `{"app":"shop","name":"resize","value":"7"}`, `200 {"removed":true}`)
+	s.expect(`POST tasks/limits/set {"app":"shop","name":"resise","rate":8}`, "404 …did you mean resize?")
 
 	post("tasks/register", worker+`,"renew":true,"stopped":true}`, "200 ")
 	s.expect("GET tasks", `200 …"workers":0`)

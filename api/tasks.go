@@ -58,8 +58,12 @@ func (s *taskHandlers) taskRoutes() []*web.Route {
 		taskRoute("/api/v1/tasks/find", nil, s.findUnique),
 		taskRoute("/api/v1/tasks/register", nil, s.registerWorker),
 		taskRoute("/api/v1/tasks/pause", nil, s.pauseTask),
+		taskRoute("/api/v1/tasks/limits/set", nil, s.setLimit),
+		taskRoute("/api/v1/tasks/limits/reset", nil, s.resetLimit),
+		taskRoute("/api/v1/tasks/limits/hold", nil, s.holdLimit),
 		s.taskReportRoute("/api/v1/tasks", s.listAppTasks),
 		s.taskReportRoute("/api/v1/tasks/activity", s.showTaskActivity),
+		s.taskReportRoute("/api/v1/tasks/limits", s.listLimits),
 	}
 }
 
@@ -188,8 +192,9 @@ func (s *taskHandlers) declareApp(ctx context.Context, x *web.Exchange, body []b
 
 	warnings, err := s.tasks.Declare(ctx, taskCaller(x), app, schedules)
 	return struct {
-		Warnings []string `json:"warnings"`
-	}{warnings}, err
+		Warnings      []string `json:"warnings"`
+		PartitionSalt string   `json:"partitionSalt,omitempty"`
+	}{warnings, s.tasks.Registry.PartitionSalt(x.Tenant, app)}, err
 }
 
 // submitUnique is POST /api/v1/tasks/submit.

@@ -28,7 +28,7 @@ var withCron, withoutCron, unstated = taskinfo.SetOf("digest"), taskinfo.Set("--
 
 func (f *fixture) newWorker(task string, declared taskinfo.Set) *worker {
 	registration := taskregistry.Registration{
-		Tenant: ana.Tenant, App: "shop", Worker: uuid.NewString(), Tasks: map[string]taskinfo.Limit{task: {}},
+		Tenant: ana.Tenant, App: "shop", Worker: uuid.NewString(), Tasks: map[string]taskinfo.Limits{task: nil},
 	}
 	ctx := featuretest.Granted(f.t, "consume:shop.*")
 	return &worker{f: f, ctx: ctx, registration: registration, declared: declared}

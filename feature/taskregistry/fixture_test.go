@@ -17,12 +17,12 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-type limits = map[string]taskinfo.Limit
+type limits = map[string]taskinfo.Limits
 
 var (
 	tenant = broker.DefaultTenant
-	two    = taskinfo.Limit{Concurrency: 2}
-	slow   = taskinfo.Limit{Rate: 0.5, By: "customer"}
+	two    = taskinfo.Limits{{Concurrency: 2}}
+	slow   = taskinfo.Limits{{Rate: 0.5, By: "customer"}}
 )
 
 type fixture struct {

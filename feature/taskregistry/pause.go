@@ -59,7 +59,7 @@ func (s *Service) planPause(queue string, stored store.Tasks, task string, pause
 		return nil, nil
 	}
 
-	changes := []store.Change{{Task: task, Old: old, New: store.Rule{Limit: old.Limit, Paused: paused}}}
+	changes := []store.Change{{Task: task, Old: old, New: store.Rule{Limits: old.Limits, Paused: paused}}}
 	return changes, s.checkRules(queue, stored, changes)
 }
 

@@ -29,8 +29,8 @@ type Registration struct {
 	Worker string
 	// Sender describes the process, so that its pops are not taken for those of an older worker.
 	Sender tally.Worker
-	// Tasks has the limit of each task by its name. The zero limit is none.
-	Tasks map[string]taskinfo.Limit
+	// Tasks has the limits of each task by its name.
+	Tasks map[string]taskinfo.Limits
 	// Renew marks a repetition, which stores only the limits that no worker has stated.
 	Renew bool
 	// Stopped says that the worker has left.
@@ -51,9 +51,12 @@ func (s *Service) Register(ctx context.Context, r Registration) (Registered, err
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
 
-	toConsume := func(queue string) grant.Need { return grant.ToConsume(queue, taskinfo.Group) }
 	names, err := GrantedQueues(ctx, r.App, toConsume)
 	if err != nil {
+		return Registered{}, err
+	}
+
+	if err := r.checkNamedLimits(); err != nil {
 		return Registered{}, err
 	}
 
@@ -70,38 +73,48 @@ func (s *Service) Register(ctx context.Context, r Registration) (Registered, err
 	return Registered{Routed: true, Warnings: found.list()}, err
 }
 
+// has reports whether the limits of any task meet a condition.
+func (r *Registration) has(condition func(taskinfo.Limits) bool) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.Tasks)), condition)
+}
+
 func (r *Registration) hasLimit() bool {
-	for _, limit := range r.Tasks {
-		if limit != (taskinfo.Limit{}) {
-			return true
-		}
-	}
-	return false
+	return r.has(func(limits taskinfo.Limits) bool { return len(limits) > 0 })
 }
 
 func (s *Service) register(ctx context.Context, r *Registration, names []string, found warnings) error {
+	isRecorded := false
 	if r.Renew && !r.Stopped {
-		done, err := store.Renew(ctx, s.env.DB, r.Tenant, names, r.Worker, r.Tasks)
-		if err != nil || done {
+		var err error
+		isRecorded, err = store.Renew(ctx, s.env.DB, r.Tenant, names, r.Worker)
+		if err != nil || isRecorded && !r.hasLimit() {
 			return err
 		}
 	}
 
-	queues, err := s.findQueues(ctx, r.Tenant, names)
+	all, err := store.FindQueues(ctx, s.env.DB, r.Tenant, taskinfo.Queues(r.App))
+	queues := slices.DeleteFunc(slices.Clone(all), func(q store.Queue) bool { return !slices.Contains(names, q.Name) })
 	switch {
 	case err != nil:
 		return err
 	case r.Stopped:
 		return store.StopWorker(ctx, s.env.DB, queues, r.Worker)
-	case len(queues) == 0: // not 404, which workers take for an older broker
+	case !slices.ContainsFunc(queues, isRouted): // not 404, which workers take for an older broker
 		return feature.Refuse(http.StatusConflict, "app_not_declared",
 			"app %s has no queue with the group tasks; declare it first, or restart the worker", r.App)
 	}
 
+	if err := s.prepareLimits(ctx, r, all); err != nil {
+		return err
+	}
+	ruled := queues
+	if len(r.namedLimits()) > 0 { // each priority must count the task's jobs
+		ruled = all
+	}
 	plan := func(queue store.Queue, stored store.Tasks) ([]store.Change, error) {
 		return s.planRegistration(ctx, r, queue.Name, stored, found)
 	}
-	if err := s.change(ctx, s.env.DB, r.Tenant, queues, plan); err != nil {
+	if err := s.change(ctx, s.env.DB, r.Tenant, ruled, plan); err != nil || isRecorded {
 		return err
 	}
 	return s.addWorker(ctx, r, queues, found)
@@ -118,14 +131,17 @@ func (s *Service) planRegistration(
 		change := store.Change{Task: name, Old: task.Rule, New: task.Rule, Registers: true}
 		change.New.Orphaned = false
 
-		switch limit := r.Tasks[name]; {
-		case limit == task.Limit, r.Renew && task.IsRegistered && limit == taskinfo.Limit{}:
-		case r.Renew && task.IsRegistered:
+		limits := r.Tasks[name]
+		isStated := r.Renew && task.IsRegistered
+		lacksDefaults := slices.Equal(limits.WithoutDefaults(), task.Limits) // an older worker or broker has stored them
+		switch {
+		case slices.Equal(limits, task.Limits), isStated && len(limits) == 0:
+		case isStated && !lacksDefaults:
 			found.add("the limit of task %s is not the one of this worker, because a worker that started later or an "+
 				"operator has changed it; restart this worker to state it again", name)
 		case lacksManage == nil:
-			change.New.Limit = limit
-		case task.Limit != taskinfo.Limit{}:
+			change.New.Limits = limits
+		case len(task.Limits) > 0:
 			found.add("task %s keeps its stored limit; start a worker with the grant manage:%s.* to change it",
 				name, r.App)
 		case r.Renew:
@@ -135,8 +151,8 @@ func (s *Service) planRegistration(
 			return nil, lacksManage
 		}
 
-		isNeedless := change.New == change.Old && (task.IsFresh || !change.Registers)
-		isSurplus := change.New == change.Old && !exists && rows >= s.bounds.names
+		isNeedless := !change.AltersRule() && (task.IsFresh || !change.Registers)
+		isSurplus := !change.AltersRule() && !exists && rows >= s.bounds.names
 		if isNeedless || isSurplus {
 			continue
 		}
@@ -144,6 +160,11 @@ func (s *Service) planRegistration(
 			rows++
 		}
 		changes = append(changes, change)
+	}
+
+	changes = agreeOnNamedLimits(stored, changes, r.Renew)
+	if err := checkLimitNames(stored, changes); err != nil {
+		return nil, err
 	}
 	return changes, s.checkRules(queue, stored, changes)
 }

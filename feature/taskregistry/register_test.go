@@ -27,8 +27,9 @@ func TestTheLatestRegistrationStatesTheLimits(t *testing.T) {
 	f.exec("delete from waggle.setting where name like 'change:%'")
 	f.accept(first(limits{"render": two, "sync": slow}))
 	require.Equal(t, 3, f.count("task where name = 'sync' and rate_per_second = 0.5 and limit_by = 'customer'"))
-	require.Equal(t, start+3, f.generations())
-	require.Equal(t, 3, f.count("setting where name like 'change:%'"))
+	require.Equal(t, start+6, f.generations(), "the app's first limit also makes its groups share")
+	require.Equal(t, 6, f.count("setting where name like 'change:%'"))
+	start += 3
 
 	f.accept(first(limits{"render": two, "sync": slow}))
 	require.Equal(t, start+3, f.generations())
@@ -97,7 +98,7 @@ func TestLimitsNeedManage(t *testing.T) {
 
 	f.accept(renewal(limits{"render": two}))
 	require.Empty(t, f.warningsOf(consumer, first(limits{"render": two})))
-	for _, other := range []taskinfo.Limit{{}, slow} {
+	for _, other := range []taskinfo.Limits{{}, slow} {
 		want := "task render keeps its stored limit; start a worker with the grant manage:shop.* to change it"
 		require.Equal(t, []string{want}, f.warningsOf(consumer, first(limits{"render": other})))
 	}

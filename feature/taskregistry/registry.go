@@ -1,4 +1,4 @@
-// Package taskregistry stores which workers know which tasks, and the rule of each task: its limit, its pause, and
+// Package taskregistry stores which workers know which tasks, and the rule of each task: its limits, its pause, and
 // whether it is orphaned. Package delivery enforces the rules.
 //
 // # Rules
@@ -7,6 +7,11 @@
 // Brokers cache the rules with the generation of the queue's group tasks. Every change therefore locks the queues in
 // the order of their IDs, raises that generation, which waits for the current round, and then writes the rows. After
 // the commit it wakes the waiting pops of all brokers. A request that changes nothing locks neither queue nor group.
+//
+// # Shared limits
+//
+// The rule of each task repeats the numbers of its named limits, so a registration that changes one rewrites all tasks
+// that name it. Overrides and holds belong to the app. They lock only its row, which each claim of a limited job reads.
 //
 // # Workers
 //
@@ -48,6 +53,8 @@ const (
 type bounds struct {
 	// rules counts the tasks with a limit or a pause. No task without one is added beyond names.
 	rules, names, orphans, workers int
+	// overrides counts those of a whole app, with its holds.
+	overrides int
 }
 
 // Service is one broker's access to the registry. It is safe for concurrent use, and checks the grants in each context.
@@ -58,15 +65,23 @@ type Service struct {
 
 // New returns a service.
 func New(env feature.Env) *Service {
-	return &Service{env: env, bounds: bounds{rules: 2000, names: 5000, orphans: 1000, workers: 10_000}}
+	limits := bounds{rules: 2000, names: 5000, orphans: 1000, workers: 10_000, overrides: 2_000_000}
+	return &Service{env: env, bounds: limits}
 }
 
-// Expire is a batch of the leader job that deletes workers that have left, unused tasks and refilled rates.
+// Expire is a batch of the leader job that deletes workers that have left, unused tasks, and what limits no longer
+// need.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	if !s.env.DB.HasStep(migration.TaskActivity) {
 		return 0, false, nil
 	}
-	return store.Expire(ctx, fenced, AbsentAfter, tasksKept)
+	rows, more, err = store.Expire(ctx, fenced, AbsentAfter, tasksKept)
+	if err != nil || !s.env.DB.HasStep(migration.SharedLimits) {
+		return rows, more, err
+	}
+
+	shared, moreShared, err := store.ExpireShared(ctx, fenced)
+	return rows + shared, more || moreShared, err
 }
 
 // GrantedQueues returns the names of the app's queues for which the request meets a need, highest priority first. The
@@ -93,11 +108,13 @@ func NoApp(app string) error {
 // findQueues returns those of an app's named queues that exist, or nothing unless one of them is routed.
 func (s *Service) findQueues(ctx context.Context, tenant uuid.UUID, names []string) ([]store.Queue, error) {
 	queues, err := store.FindQueues(ctx, s.env.DB, tenant, names)
-	if !slices.ContainsFunc(queues, func(queue store.Queue) bool { return queue.IsRouted }) {
+	if !slices.ContainsFunc(queues, isRouted) {
 		return nil, err
 	}
 	return queues, nil
 }
+
+func isRouted(queue store.Queue) bool { return queue.IsRouted }
 
 // planner decides what to change in a queue. It may be called several times.
 type planner func(queue store.Queue, stored store.Tasks) ([]store.Change, error)
@@ -132,7 +149,7 @@ func (s *Service) change(ctx context.Context, db writer, tenant uuid.UUID, queue
 
 	// A failed commit may have taken effect, and a needless wake costs one poll.
 	for _, queue := range queues {
-		if slices.ContainsFunc(changes[queue.ID], func(c store.Change) bool { return c.New != c.Old }) {
+		if slices.ContainsFunc(changes[queue.ID], store.Change.AltersRule) {
 			s.env.Broker.AnnounceTaskRules(tenant, queue.Name, queue.Version)
 		}
 	}
@@ -178,10 +195,10 @@ func write(ctx context.Context, tx pg.Tx, tenant uuid.UUID, queues []store.Queue
 func auditChange(tx pg.Tx, tenant uuid.UUID, queue string, change store.Change) {
 	entry := audit.Change{Tenant: tenant, Queue: queue, Target: change.Task}
 	switch {
-	case change.New.Limit != change.Old.Limit:
+	case !slices.Equal(change.New.Limits, change.Old.Limits):
 		entry.Action = "task.limit"
-		entry.Old = limitValues(change.Old.Limit)
-		entry.New = limitValues(change.New.Limit)
+		entry.Old = limitValues(change.Old.Limits)
+		entry.New = limitValues(change.New.Limits)
 	case change.New.Paused && !change.Old.Paused:
 		entry.Action = "task.pause"
 	case change.Old.Paused && !change.New.Paused:
@@ -192,14 +209,19 @@ func auditChange(tx pg.Tx, tenant uuid.UUID, queue string, change store.Change) 
 	audit.Stage(tx, entry)
 }
 
-func limitValues(limit taskinfo.Limit) audit.Values {
-	return audit.Values{"concurrency": limit.Concurrency, "rate": limit.Rate, "by": limit.By}
+func limitValues(limits taskinfo.Limits) audit.Values {
+	plain := limits.Plain()
+	values := audit.Values{"concurrency": plain.Concurrency, "rate": plain.Rate, "by": plain.By}
+	if !limits.IsPlain() {
+		values["limits"] = limits
+	}
+	return values
 }
 
 // checkRules refuses changes that give a queue too many limits and pauses. A queue that has too many can lose some.
 func (s *Service) checkRules(queue string, stored store.Tasks, changes []store.Change) error {
 	count := func(rule store.Rule) int {
-		if rule.Paused || rule.Limit != (taskinfo.Limit{}) {
+		if rule.Paused || len(rule.Limits) > 0 {
 			return 1
 		}
 		return 0

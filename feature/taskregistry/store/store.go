@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/domain/taskinfo"
 	"waggle/internal/storage/sqlfs"
 	"waggle/internal/storage/sweep"
 	"waggle/pg"
@@ -56,22 +55,10 @@ type Worker struct {
 }
 
 // Renew records that a worker is alive, in one round trip. It reports false if the worker or one of its tasks must be
-// registered again, or if one of its limits is not the stored one.
-func Renew(
-	ctx context.Context, db *pg.DB, tenant uuid.UUID, queues []string, worker string, tasks map[string]taskinfo.Limit,
-) (done bool, _ error) {
-	names, concurrencies, rates, bys := []string{}, []int{}, []float64{}, []string{} // nil would be sent as null
-	for name, limit := range tasks {
-		if limit != (taskinfo.Limit{}) {
-			names = append(names, name)
-			concurrencies = append(concurrencies, limit.Concurrency)
-			rates = append(rates, limit.Rate)
-			bys = append(bys, limit.By)
-		}
-	}
-
+// registered again.
+func Renew(ctx context.Context, db *pg.DB, tenant uuid.UUID, queues []string, worker string) (done bool, _ error) {
 	err := db.WriteIdempotent(ctx, func(batch *pgx.Batch) {
-		renew := batch.Queue(sql("renew"), tenant, queues, worker, freshFor.Seconds(), names, concurrencies, rates, bys)
+		renew := batch.Queue(sql("renew"), tenant, queues, worker, freshFor.Seconds())
 		renew.QueryRow(func(row pgx.Row) error { return row.Scan(&done) })
 	})
 	return done, err

@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -15,12 +17,17 @@ const freshFor = 24 * time.Hour
 
 // Rule is what rounds enforce for a task. The zero value is that of a task without a row.
 type Rule struct {
-	// Limit is zero for none.
-	Limit taskinfo.Limit
+	// Limits may be empty.
+	Limits taskinfo.Limits
 	// Paused says that no job is delivered.
 	Paused bool
 	// Orphaned says that any worker may receive its jobs.
 	Orphaned bool
+}
+
+// Equal reports whether rounds would do the same under both rules.
+func (r Rule) Equal(other Rule) bool {
+	return r.Paused == other.Paused && r.Orphaned == other.Orphaned && slices.Equal(r.Limits, other.Limits)
 }
 
 // Task is a row of waggle.task.
@@ -40,8 +47,10 @@ type namedTask struct {
 }
 
 func scanTask(row pgx.CollectableRow) (t namedTask, err error) {
-	err = row.Scan(&t.queue, &t.name, &t.Limit.Concurrency, &t.Limit.Rate, &t.Limit.By, &t.Paused, &t.Orphaned,
+	var plain taskinfo.Limit
+	err = row.Scan(&t.queue, &t.name, &plain.Concurrency, &plain.Rate, &plain.By, &t.Limits, &t.Paused, &t.Orphaned,
 		&t.IsRegistered, &t.IsFresh)
+	t.Limits = taskinfo.StoredLimits(plain, t.Limits)
 	return t, err
 }
 
@@ -84,22 +93,29 @@ type Change struct {
 	Registers bool
 }
 
+// AltersRule reports whether rounds must learn of the change.
+func (c Change) AltersRule() bool { return !c.New.Equal(c.Old) }
+
 // WriteTasks stores changes after Lock. If one alters a rule, it first raises the generation of the queue's group.
 func WriteTasks(ctx context.Context, tx pg.Tx, queue int64, changes []Change) error {
 	var names, arguments []string
 	var concurrencies []int
 	var rates []float64
 	var paused, orphaned, registers []bool
-	altersRule := false
+	var lists []*string
+	altersRule, hasList := false, false
 	for _, change := range changes {
 		names = append(names, change.Task)
-		concurrencies = append(concurrencies, change.New.Limit.Concurrency)
-		rates = append(rates, change.New.Limit.Rate)
-		arguments = append(arguments, change.New.Limit.By)
+		plain := change.New.Limits.Plain()
+		concurrencies = append(concurrencies, plain.Concurrency)
+		rates = append(rates, plain.Rate)
+		arguments = append(arguments, plain.By)
+		lists = append(lists, listOf(change.New.Limits))
+		hasList = hasList || !change.New.Limits.IsPlain() || !change.Old.Limits.IsPlain()
 		paused = append(paused, change.New.Paused)
 		orphaned = append(orphaned, change.New.Orphaned)
 		registers = append(registers, change.Registers)
-		altersRule = altersRule || change.New != change.Old
+		altersRule = altersRule || change.AltersRule()
 	}
 
 	batch := &pgx.Batch{}
@@ -107,5 +123,17 @@ func WriteTasks(ctx context.Context, tx pg.Tx, queue int64, changes []Change) er
 		batch.Queue(sql("raise_generation"), queue)
 	}
 	batch.Queue(sql("write_tasks"), queue, names, concurrencies, rates, arguments, paused, orphaned, registers)
+	if hasList { // only then is migration.SharedLimits needed
+		batch.Queue(sql("write_limits"), queue, names, lists)
+	}
 	return tx.SendBatch(ctx, batch).Close()
+}
+
+// listOf returns the column limits, which is null if the other columns say everything.
+func listOf(limits taskinfo.Limits) *string {
+	if limits.IsPlain() {
+		return nil
+	}
+	encoded, _ := json.Marshal(limits) // its numbers have been checked
+	return new(string(encoded))
 }
