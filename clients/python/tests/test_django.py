@@ -1,7 +1,9 @@
 import contextlib
+import hashlib
 import importlib
 import json
 import os
+import re
 import uuid
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -16,10 +18,10 @@ from scripted import refusing_url
 from tasks_support import APPS, WAIT, python, until, working
 
 from waggle import Client, ForbiddenError, InvalidRequestError, UnavailableError
-from waggle._tasks import api
+from waggle._tasks import api, routing
 from waggle._tasks.connection import Connection
 from waggle.django import WaggleBackend
-from waggle.tasks import Limit
+from waggle.tasks import App, Limit
 
 
 @pytest.fixture(scope="module")
@@ -275,24 +277,54 @@ def test_a_limited_task_has_its_own_partitions_and_keeps_its_results(tasks, monk
     monkeypatch.setattr(api, "request", record)
     backend = task_backends["limited"]
     sync = tasks.sync.using(backend="limited")
+    app = backend._app("default")
+    sync.enqueue(0)  # The declaration brings the salt.
     later = sync.using(run_after=datetime.now(UTC) + timedelta(hours=1)).enqueue(1, "ana")
-    results = [sync.enqueue(1, "ana"), sync.enqueue(2, customer="ana"), sync.enqueue(3)]
+    results = [sync.enqueue(1, "ana"), sync.using(priority=-1).enqueue(2, customer="ana"), sync.enqueue(3)]
+    salt = app._connection.spread(app.name).salt
     (app,) = backend._worker_apps(["default"])
     with working(app):
         partitions = [finished(result).return_value for result in results]
 
-    assert partitions == [f"task.{number}:store.tasks.sync" for number in (36, 36, 52)]
+    numbers = [hashlib.sha256((salt + text).encode()).digest()[0] % 64 for text in ("ana", "ana", "null")]
+    assert partitions == [f"task.{number}:store.tasks.sync" for number in numbers]
     assert (results[0].args, backend.get_result(later.id)) == ([1, "ana"], later)
     assert {"name": "store.tasks.sync", "limit": {"concurrency": 1, "by": "customer"}} in registered
     (job,) = app.jobs(state="delayed")
     assert job.arguments["customer"] == "ana"
 
 
-def test_mistakes_with_limits_are_refused(tasks):
+def test_a_large_backlog_of_one_value_gets_its_own_partition_and_keeps_its_results(tasks, monkeypatch):
+    monkeypatch.setattr(routing, "_BULK_JOBS", 0)
     sync = tasks.sync.using(backend="limited")
-    for changed in (sync.using(priority=0), sync.using(queue_name="mail")):
-        with pytest.raises(InvalidTask, match="has a limit"):
-            changed.enqueue(1)
+    sync.enqueue(0)  # The declaration brings the salt.
+    results = [sync.enqueue(1, customer) for customer in ("big", "big", "huge")]
+    (app,) = task_backends["limited"]._worker_apps(["default"])
+    with working(app):
+        first, second, other = [finished(result).return_value for result in results]
+
+    assert first == second != other
+    assert re.fullmatch(r"task=[0-9a-f]{16}:store\.tasks\.sync", first)
+
+
+def test_a_task_can_have_several_limits_and_a_named_one(tasks, name):
+    limits = [App(name).limit("crm", rate=5, by="customer"), Limit(concurrency=1, by="order")]
+    backend = WaggleBackend("default", {"OPTIONS": {"APP": name, "LIMITS": {"store.tasks.sync": limits}}})
+    backend.enqueue(tasks.sync, (7, "ana"), {})
+
+    (app,) = backend._worker_apps(["default"])
+    (job,) = app.jobs()
+    assert (job.arguments["order"], job.arguments["customer"]) == (7, "ana")
+    assert [limit.name for limit in app._tasks["store.tasks.sync"].limits] == ["crm", "store.tasks.sync"]
+
+    foreign = WaggleBackend("default", {"OPTIONS": {"LIMITS": {"store.tasks.sync": limits}}})
+    with pytest.raises(InvalidTask, match="belongs to the app"):
+        foreign.enqueue(tasks.sync, (7,), {})
+
+
+def test_mistakes_with_limits_are_refused(tasks):
+    with pytest.raises(InvalidTask, match="has a limit"):
+        tasks.sync.using(backend="limited", queue_name="mail").enqueue(1)
 
     with pytest.raises(ImproperlyConfigured, match="LIMITS must map"):
         WaggleBackend("default", {"OPTIONS": {"LIMITS": {"store.tasks.sync": 5}}})

@@ -217,7 +217,7 @@ async def test_no_submit_overtakes_those_that_wait_for_the_declaration(monkeypat
         passed.append(number)
 
     monkeypatch.setattr("waggle._tasks.api.declare", declare)
-    declaration = connection.Declaration(None, "shop")
+    declaration = connection.Declaration(None, "shop", connection.Spread())
     submits = []
     for number in range(10):
         submits.append(asyncio.create_task(submit(number)))

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import threading
+from datetime import timedelta
 
 import pytest
 import tasks_support
@@ -160,8 +161,6 @@ def test_bad_limits_are_refused():
     def gather(results: Outcomes[int], **rest: int): ...
 
     app = App("shop")
-    limited = app.task(resize, limit=Limit(rate=1), priority="low")
-    external = app.external_task(sync, limit=Limit(rate=1))
     mistakes = [
         ("needs concurrency, rate or both", lambda: Limit(by="customer")),
         ("concurrency must", lambda: Limit(concurrency=0)),
@@ -176,13 +175,10 @@ def test_bad_limits_are_refused():
         (r"choose from \['customer', 'order'\]", lambda: app.task(sync, limit=Limit(rate=1, by="client"))),
         ("not an argument", lambda: app.task(gather, limit=Limit(rate=1, by="results"))),
         ("not an argument", lambda: app.task(gather, limit=Limit(rate=1, by="rest"))),
-        ("within its priority 'low'", lambda: limited.options(priority="normal")),
-        ("within its priority 'normal'", lambda: external.options(priority="high").job()),
     ]
     for problem, mistake in mistakes:
         with pytest.raises(InvalidRequestError, match=problem):
             mistake()
-    limited.options(priority="low")
 
 
 def test_a_worker_registers_renews_and_stops(app, rig, caplog):
@@ -241,6 +237,66 @@ def test_only_a_limit_needs_brokers_that_route(app, rig, caplog, status, code):
     app.task(sync, limit=Limit(rate=1))
     with pytest.raises(UnsupportedError, match=r"'sync' has a limit.*upgrade every broker.*migrate finalize"):
         run_until_first_pop(app, rig)
+
+
+def respond_as_release_0_7(body):
+    if any("limits" in task for task in body["tasks"]):
+        return reply(400, {"error": 'tasks[0]: "limits" is not a field of a task; the fields are name, limit'})
+    return reply(200, {"routed": True, "renewMs": 10})
+
+
+def test_a_worker_registers_all_that_its_limits_say(app, rig):
+    respond_to_registrations(rig, lambda _: reply(200, {"routed": True}))
+    shared = app.limit("api", rate=10, per=timedelta(minutes=1), burst=3, by="photo")
+    app.task(resize, limit=[shared, Limit(concurrency=2)])
+    app.task(sync, limit=(Limit(rate=5, per=1, by="customer"),))
+    app.task(resize, name="free", limit=[])
+    run_until_first_pop(app, rig)
+
+    named = {"name": "api", "rate": 10, "per": 60, "burst": 3, "by": "photo", "default": ""}
+    assert registrations(rig)[0]["tasks"] == [
+        {"name": "resize", "limits": [named, {"concurrency": 2}]},
+        {"name": "sync", "limit": {"rate": 5, "by": "customer"}},
+        {"name": "free"},
+    ]
+
+
+def test_an_older_broker_gets_no_defaults_and_each_renewal_offers_them(app, rig):
+    respond_to_registrations(rig, respond_as_release_0_7)
+    app.task(sync, limit=Limit(rate=1, by="order"))
+    with working(app):
+        tasks_support.until(lambda: rig.pops() and len(registrations(rig)) >= 4)
+
+    limit = {"rate": 1, "by": "order"}
+    offered, accepted = {"name": "sync", "limits": [limit | {"default": 0}]}, {"name": "sync", "limit": limit}
+    assert [body["tasks"] for body in registrations(rig)[:4]] == [[offered], [accepted]] * 2
+
+
+@pytest.mark.parametrize("respond", [respond_as_release_0_7, lambda _: reply(409, {"code": "migration_required"})])
+@pytest.mark.parametrize(
+    "limit_of",
+    [
+        lambda app: app.limit("api", rate=1),
+        lambda _: Limit(rate=1, per=60),
+        lambda _: Limit(rate=1, burst=2),
+        lambda _: [Limit(rate=1), Limit(concurrency=1)],
+    ],
+)
+def test_a_worker_does_not_start_with_a_limit_that_the_brokers_lack(app, rig, respond, limit_of):
+    respond_to_registrations(rig, respond)
+    app.task(resize, limit=Limit(rate=1))
+    app.task(sync, limit=limit_of(app))
+    with pytest.raises(UnsupportedError, match=r"'sync' has a named limit.*to 0\.8\.0.*migrate finalize"):
+        run_until_first_pop(app, rig)
+    assert len(registrations(rig)) == 1
+
+
+def test_another_refusal_of_limits_is_not_taken_for_an_older_broker(app, rig):
+    respond_to_registrations(rig, lambda _: reply(400, {"error": "tasks[0]: limits: the default is wrong"}))
+    app.task(sync, limit=Limit(rate=1, by="order"))
+    with pytest.raises(InvalidRequestError, match="the default is wrong"):
+        run_until_first_pop(app, rig)
+    assert len(registrations(rig)) == 1
 
 
 def test_a_worker_that_may_not_store_its_limit_does_not_start(app, rig):

@@ -1,9 +1,9 @@
 """Assertions for mypy about the types that users see. Nothing runs this file."""
 
-from datetime import date
+from datetime import date, datetime
 from typing import Any, assert_type
 
-from waggle.tasks import App, Task, current_job
+from waggle.tasks import App, Limit, Task, current_job
 
 
 def steps(app: App, count: Task[[str], int]) -> None:
@@ -25,3 +25,10 @@ async def async_steps(app: App, count: Task[[str], int]) -> None:
     assert_type(await job.wait_for_async("a", type=date), date)
     assert_type(await job.run_async("a", count.job("x")), int)
     assert_type(await app.signal_async("a"), bool)
+
+
+async def limits(app: App) -> None:
+    """A list may mix both kinds of limit."""
+    shared = app.limit("a", rate=1)
+    assert_type(app.task(limit=[shared, Limit(concurrency=1)])(date.today), Task[[], date])
+    assert_type(await shared.hold_async(1, None), datetime)

@@ -91,6 +91,13 @@ class Item:
             self.partition = str(partition)
             self.placed = True
 
+    def place_in(self, partition: str) -> None:
+        """Do the same for a partition with any name."""
+        if not self.placed:
+            self.json = b'{"partition":%b,%b' % (dumps(partition).encode(), self.json[1:])
+            self.partition = partition
+            self.placed = True
+
 
 def message_of[T = Any](data: T, options: SendOptions) -> Message[T]:
     """Return the message for the keyword arguments of a send. Raises InvalidRequestError for an unknown one."""

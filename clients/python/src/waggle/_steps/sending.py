@@ -14,8 +14,7 @@ from .._handle.ref import JobRef, parse_ref
 from .._json import dumps, utf8, with_member
 from .._reports import is_large
 from .._tasks import api
-from .._transport import Response
-from ..errors import InvalidRequestError, UnsupportedError
+from ..errors import InvalidRequestError
 from . import values
 
 type Request[T] = Callable[[AsyncClient], Awaitable[T]]
@@ -31,7 +30,7 @@ def signal(app: str, name: str, value: object, send_timeout: float | None) -> Re
     problem = f"a large signal {values.NEEDS_WORKFLOWS}" if is_large(text) else values.NEEDS_STEPS
 
     async def request(client: AsyncClient) -> bool:
-        response = await _post(client, "tasks/signal", body, send_timeout, problem)
+        response = await api.post(client, "tasks/signal", body, send_timeout, problem)
         return not response.read(lambda fields: bool(fields["duplicate"]))
 
     return request
@@ -44,7 +43,7 @@ def forget_signal(app: str, name: str, send_timeout: float | None) -> Request[bo
 
     async def request(client: AsyncClient) -> bool:
         problem = f"forget_signal {values.NEEDS_WORKFLOWS}"
-        response = await _post(client, "tasks/signal/forget", body, send_timeout, problem)
+        response = await api.post(client, "tasks/signal/forget", body, send_timeout, problem)
         return response.read(lambda fields: bool(fields["forgotten"]))
 
     return request
@@ -60,7 +59,8 @@ def message(ref: JobRef, topic: str, value: object, message_id: str | None) -> R
     body = with_member(dumps(fields), "value", _encode(value))
 
     async def request(client: AsyncClient) -> bool:
-        post = partial(_post, client, "tasks/send", body, None, f"send {values.NEEDS_WORKFLOWS}", affinity=ref.queue)
+        problem = f"send {values.NEEDS_WORKFLOWS}"
+        post = partial(api.post, client, "tasks/send", body, None, problem, affinity=ref.queue)
         response = await job_api.after_replay(ref, post)
         # A random ID is known only if this request was repeated.
         return not response.read(lambda fields: bool(fields["duplicate"])) or message_id is None
@@ -75,7 +75,7 @@ def find(app: str, task: str, unique: str, send_timeout: float | None) -> Reques
     body = dumps({"app": app, "task": task, "unique": unique})
 
     async def request(client: AsyncClient) -> JobRef | None:
-        response = await _post(client, "tasks/find", body, send_timeout, f"find {values.NEEDS_WORKFLOWS}")
+        response = await api.post(client, "tasks/find", body, send_timeout, f"find {values.NEEDS_WORKFLOWS}")
         return response.read(lambda fields: None if fields["job"] is None else parse_ref(fields["job"]))
 
     return request
@@ -84,12 +84,3 @@ def find(app: str, task: str, unique: str, send_timeout: float | None) -> Reques
 def _encode(value: object) -> str:
     """The type that the waiting job declares is not known here, so any form of the value will do."""
     return values.encode(Any, value, "value", only_declared=True)
-
-
-async def _post(
-    client: AsyncClient, route: str, body: str, send_timeout: float | None, unsupported: str, **options: Any
-) -> Response:
-    try:
-        return await api.submit(client._transport, route, body, client._producer.deadline(send_timeout), **options)
-    except UnsupportedError as error:
-        raise UnsupportedError(unsupported, status=error.status, code=error.code) from None

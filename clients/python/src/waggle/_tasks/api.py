@@ -13,6 +13,7 @@ from .._refusal import printable
 from .._transport import Response, Transport
 from .._worker.options import retry_delay
 from ..errors import UnsupportedError, WaggleError
+lazy from .._client import AsyncClient
 
 Row = dict[str, Any]
 
@@ -62,12 +63,23 @@ async def submit(transport: Transport, route: str, body: str, deadline: Deadline
         return await request_with_retries(transport, "POST", route, body=body, retry_for=retry_for, **options)
 
 
-async def declare(transport: Transport, app: str, schedules: Sequence[Mapping[str, object]] = ()) -> None:
-    """Create an app's queues and schedules, and log the broker's warnings."""
+async def post(
+    client: AsyncClient, route: str, body: str, send_timeout: float | None, unsupported: str, **options: Any
+) -> Response:
+    """Make another write with the retries of a send. `unsupported` is the error for brokers that lack the route."""
+    try:
+        return await submit(client._transport, route, body, client._producer.deadline(send_timeout), **options)
+    except UnsupportedError as error:
+        raise UnsupportedError(unsupported, status=error.status, code=error.code) from None
+
+
+async def declare(transport: Transport, app: str, schedules: Sequence[Mapping[str, object]] = ()) -> str:
+    """Create an app's queues and schedules, log the broker's warnings, and return the salt of its partitions."""
     fields = {"app": app, "schedules": schedules} if schedules else {"app": app}
     response = await request(transport, "POST", "tasks/declare", body=dumps(fields), rounds=1)
     for warning in response.read(lambda body: list(body.get("warnings") or ())):
         logging.getLogger("waggle").warning("app %r: %s", app, printable(str(warning)))
+    return response.read(lambda body: str(body.get("partitionSalt") or ""))
 
 
 async def read_rows(transport: Transport, route: str, query: Row, retry_for: float = RETRY_FOR) -> list[Row]:

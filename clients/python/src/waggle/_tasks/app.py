@@ -11,10 +11,13 @@ from .._eager import eager
 from ..errors import InvalidRequestError
 from . import tracing
 from .connection import Connection, check_discovery
+from .limit import Limit
 from .middleware import HandlerMiddleware, SendMiddleware
+from .named_limit import NamedLimit
 from .options import TASK_HEADER, WEIGHTS, TaskOptions, check_name
 from .outcomes import Outcomes
 from .task import Definition, FlowJob, Task
+from .task_limits import LimitNames
 lazy from .._steps import sending
 lazy from .flow import Flow, OnFailure
 lazy from .flow_handle import FlowHandle
@@ -72,6 +75,7 @@ class App:
         self._send_timeout = check_send_timeout(send_timeout)
         self._queues = {f"{name}.{priority}": weight for priority, weight in WEIGHTS.items()}
         self._tasks: dict[str, Definition] = {}
+        self._limit_names = LimitNames()
         # Running workers learn of a new task through these, in the thread that defines it.
         self._on_define: list[Callable[[], None]] = []
         self._send_middleware: list[SendMiddleware] = []
@@ -94,6 +98,29 @@ class App:
     def external_task(self) -> _Decorator:
         """The same for a task that another program runs. The function gives only its name and types."""
         return cast(_Decorator, partial(self._define, True))
+
+    def limit(
+        self,
+        name: str,
+        *,
+        rate: float | None = None,
+        per: Duration | None = None,
+        burst: int | None = None,
+        concurrency: int | None = None,
+        by: str | None = None,
+    ) -> NamedLimit:
+        """Return one budget for all tasks that have it as their `limit`, without a request. The options are Limit's.
+
+        Workers store the numbers at their start, and the last one wins. Without options, the result serves only `set`,
+        `reset` and `hold`, also for a task's own limits, which are called TASK, TASK#2 and so on.
+        """
+        check_name(name, "limit")
+        if all(option is None for option in (rate, per, burst, concurrency, by)):
+            return NamedLimit(self, name, None)
+
+        numbers = Limit(rate=rate, per=per, burst=burst, concurrency=concurrency, by=by)
+        self._limit_names.declare(name, numbers)
+        return NamedLimit(self, name, numbers)
 
     @overload
     def flow[R](
@@ -192,6 +219,7 @@ class App:
             return partial(self._define, is_external, **options)
 
         task = Definition(self, function, options, is_external)
+        self._limit_names.add_task(task.name, task.limits)
         if self._tasks.setdefault(task.name, task) is not task:
             raise InvalidRequestError(f"the app {self.name!r} already has a task {task.name!r}; set another name=")
 

@@ -21,6 +21,7 @@ from ..errors import InvalidRequestError, WaggleError
 from ..outbox import OutboxMessage
 from . import api
 from .job_outbox import JobOutbox
+from .routing import Spread
 
 DECLARE_WAIT = 3.0
 """The seconds after the start of a declaration at which plain submits go on without it."""
@@ -43,6 +44,7 @@ class Connection:
         self._clients = [] if client is None else [client]
         self._inherited: Knowledge | None = None
         self._declarations: dict[tuple[AsyncClient, str], Declaration] = {}
+        self._spreads: dict[str, Spread] = {}
 
     @property
     def client(self) -> Client:
@@ -76,8 +78,12 @@ class Connection:
         """Return a client's declaration of an app. Use it on the client's loop."""
         key = (client, app)
         if key not in self._declarations:
-            self._declarations[key] = Declaration(client._transport, app)
+            self._declarations[key] = Declaration(client._transport, app, self.spread(app))
         return self._declarations[key]
+
+    def spread(self, app: str) -> Spread:
+        """Return what chooses the partitions of an app's jobs. Any thread may use it."""
+        return self._spreads.get(app) or self._spreads.setdefault(app, Spread())
 
     def insert(self, transaction: object, queue: str, message: OutboxMessage[Any], delay: Duration | None) -> None:
         """Write a job to the outbox."""
@@ -101,11 +107,12 @@ class Connection:
 
 
 class Declaration:
-    """Declares an app once for all submits of a process."""
+    """Declares an app once for all submits of a process, and passes the salt of its partitions to `spread`."""
 
-    def __init__(self, transport: Transport, app: str) -> None:
+    def __init__(self, transport: Transport, app: str, spread: Spread) -> None:
         self._transport = transport
         self._app = app
+        self._spread = spread
         self._is_done = False
         self._request: asyncio.Task[WaggleError | None] | None = None
         self._retry_at = 0.0
@@ -160,7 +167,7 @@ class Declaration:
 
     async def _declare(self) -> WaggleError | None:
         try:
-            await api.declare(self._transport, self._app)
+            self._spread.salt = await api.declare(self._transport, self._app)
         except WaggleError as error:
             error.outcome_unknown = False  # No job has been sent.
             if error.retryable and not self._is_unavailable:

@@ -11,7 +11,7 @@ from .._message import Message, metadata_fields
 from .._tags import Tags, check_tags
 from .._worker.options import Backoff, JobRules
 from ..errors import InvalidRequestError
-from .limit import Limit
+from .task_limits import Limits
 
 Priority = Literal["high", "normal", "low"]
 
@@ -42,8 +42,9 @@ class TaskOptions(TypedDict, total=False):
     """When an attempt is cancelled and fails. The default is 10 minutes, and None means never."""
     priority: Priority
     """The priority of its jobs, unless a send sets one. Default "normal"."""
-    limit: Limit | None
-    """Bounds its jobs over all workers, which store it at their start. A send cannot then change the priority."""
+    limit: Limits | None
+    """Bounds its jobs over all workers, which store it at their start: a Limit, one from `App.limit`, or a list of up
+    to four. A job starts when all have room."""
     cron: str | None
     """Runs the task without arguments on this schedule, which a worker stores at its start."""
     timezone: str | None
@@ -66,7 +67,7 @@ class SubmitOptions(TypedDict, total=False):
     delay: Duration | None
     """Postpones the job by up to 90 days."""
     priority: Priority | None
-    """Replaces the priority of a task without a limit."""
+    """Replaces the task's priority."""
     unique: str | None
     """While a job of this task and value is unfinished, `submit` returns its handle. Up to 1,024 bytes."""
     debounce: Duration | None
@@ -83,7 +84,7 @@ class SubmitOptions(TypedDict, total=False):
 
 
 def check_name(name: str, kind: str) -> str:
-    """Return a valid name of an app or task."""
+    """Return a valid name of an app, task or limit."""
     size = len(utf8(name, f"the {kind} name"))
     if not 0 < size <= _MAX_NAME_BYTES or " " in name or not name.isprintable():
         raise InvalidRequestError(

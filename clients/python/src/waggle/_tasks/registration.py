@@ -9,10 +9,9 @@ from functools import partial
 from .._json import dumps
 from .._mailbox import Mailbox
 from .._refusal import printable
-from .._transport import Transport
-from ..errors import NotFoundError, UnsupportedError, WaggleError
+from .._transport import Response, Transport
+from ..errors import InvalidRequestError, NotFoundError, UnsupportedError, WaggleError
 from . import api
-from .limit import limit_fields
 from .routing import MAX_TASKS, digests_of
 lazy from .app import App
 lazy from .task import Definition
@@ -23,6 +22,10 @@ _MIN_INTERVAL = 1.0
 _MAX_INTERVAL = 300.0
 _STOP_TIMEOUT = 1.0
 _MAX_WARNINGS = 2 * MAX_TASKS
+
+# The fields of `limit`, which is all that a broker of release 0.7.0 knows, and its response to `limits`.
+_PLAIN_FIELDS = {"concurrency", "rate", "by"}
+_LIMITS_UNKNOWN = '"limits" is not a field'
 
 
 class Registration:
@@ -97,17 +100,15 @@ class Registration:
                 self._warn_once(f"{consequence}: {error}")
 
     async def _register(self, definitions: list[Definition], flags: dict[str, bool]) -> None:
-        tasks = _task_fields(definitions)
-        body = dumps({"app": self._app.name, "worker": self._worker_id, "tasks": tasks, **flags})
-        query = {"scheduleDigests": self._schedule_digests}  # Release 0.7.0 would refuse it in the body.
+        if len(definitions) > MAX_TASKS:
+            definitions = [task for task in definitions if task.limits]
+
         try:
-            response = await api.request(
-                self._transport, "POST", "tasks/register", query=query, body=body, limited=False, rounds=1
-            )
+            response = await self._post_for_any_release(definitions, flags)
         except (UnsupportedError, NotFoundError) as error:
-            limited = [task["name"] for task in tasks if "limit" in task]
+            limited = [task for task in definitions if task.limits]
             if limited:
-                raise _limits_unsupported(limited[0], error) from None
+                raise _limits_unsupported(limited, error) from None
             return
 
         warnings, interval = response.read(_read_response)
@@ -115,6 +116,25 @@ class Registration:
         self._interval = min(max(interval, _MIN_INTERVAL), _MAX_INTERVAL)
         for warning in warnings:
             self._warn_once(printable(str(warning)))
+
+    async def _post_for_any_release(self, definitions: list[Definition], flags: dict[str, bool]) -> Response:
+        """A broker of release 0.7.0 gets the limits without their defaults, if it lacks nothing else."""
+        try:
+            return await self._post([_task_fields(task) for task in definitions], flags)
+        except InvalidRequestError as error:
+            if error.status != 400 or _LIMITS_UNKNOWN not in str(error):
+                raise
+            if any(map(_needs_shared_limits, definitions)):
+                raise UnsupportedError(str(error), status=error.status, code=error.code) from None
+
+        return await self._post([_task_fields(task, with_defaults=False) for task in definitions], flags)
+
+    async def _post(self, tasks: list[api.Row], flags: dict[str, bool]) -> Response:
+        body = dumps({"app": self._app.name, "worker": self._worker_id, "tasks": tasks, **flags})
+        query = {"scheduleDigests": self._schedule_digests}  # Release 0.7.0 would refuse it in the body.
+        return await api.request(
+            self._transport, "POST", "tasks/register", query=query, body=body, limited=False, rounds=1
+        )
 
     def _warn_once(self, warning: str) -> None:
         if warning not in self._warnings and len(self._warnings) < _MAX_WARNINGS:
@@ -147,17 +167,21 @@ async def _wait(event: asyncio.Event, timeout: float) -> bool:
     return event.is_set()
 
 
-def _task_fields(tasks: list[Definition]) -> list[api.Row]:
-    if len(tasks) > MAX_TASKS:
-        tasks = [task for task in tasks if task.limit is not None]
+def _task_fields(task: Definition, *, with_defaults: bool = True) -> api.Row:
+    limits = [limit.fields() for limit in task.limits]
+    if not with_defaults:
+        for limit in limits:
+            limit.pop("default", None)
 
-    rows = []
-    for task in tasks:
-        row: api.Row = {"name": task.name}
-        if task.limit is not None:
-            row["limit"] = limit_fields(task.limit)
-        rows.append(row)
-    return rows
+    if not limits:
+        return {"name": task.name}
+    if len(limits) == 1 and limits[0].keys() <= _PLAIN_FIELDS:
+        return {"name": task.name, "limit": limits[0]}
+    return {"name": task.name, "limits": limits}
+
+
+def _needs_shared_limits(task: Definition) -> bool:
+    return "limits" in _task_fields(task, with_defaults=False)
 
 
 def _read_response(fields: api.Row) -> tuple[list[object], float]:
@@ -165,10 +189,16 @@ def _read_response(fields: api.Row) -> tuple[list[object], float]:
     return list(fields.get("warnings") or ()), interval
 
 
-def _limits_unsupported(task: str, cause: WaggleError) -> UnsupportedError:
+def _limits_unsupported(limited: list[Definition], cause: WaggleError) -> UnsupportedError:
+    newer = [task for task in limited if _needs_shared_limits(task)]
+    if newer:
+        problem = f"the task {newer[0].name!r} has a named limit, several limits, per or burst"
+    else:
+        problem = f"the task {limited[0].name!r} has a limit"
+
     return UnsupportedError(
-        f"the task {task!r} has a limit, which the brokers cannot enforce yet; "
-        "upgrade every broker to 0.7.0 or later, then run `waggle migrate finalize`",
+        f"{problem}, which the brokers cannot enforce yet; "
+        f"upgrade every broker to {'0.8.0' if newer else '0.7.0'} or later, then run `waggle migrate finalize`",
         status=cause.status,
         code=cause.code,
     )

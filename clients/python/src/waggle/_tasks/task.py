@@ -23,7 +23,6 @@ from . import api, tracing
 from .context import current_attempt
 from .flow_id import work_headers
 from .handle import TaskHandle
-from .limit import check_limit
 from .middleware import Send, sending
 from .notices import Notices
 from .options import (
@@ -39,8 +38,9 @@ from .options import (
     rules_of,
     schedule_fields,
 )
-from .routing import task_partition, value_number
+from .routing import task_partition
 from .signature import Signature, check_function
+from .task_limits import limits_of
 lazy from .._steps.sending import find
 lazy from .app import App
 
@@ -60,9 +60,7 @@ class Definition:
         self.is_external = is_external
         self.rules = rules_of(options)
         self.priority = options.get("priority", "normal")
-        self.limit = options.get("limit")
-        if self.limit is not None:
-            check_limit(self.limit, function)
+        self.limits = limits_of(app.name, self.name, function, options.get("limit"))
 
         self.cron = options.get("cron")
         self.schedule_fields = schedule_fields(options)
@@ -78,14 +76,6 @@ class Definition:
         if self._signature is None:
             self._signature = Signature(self.function, self.is_external, self._ignores_unknown_args)
         return self._signature
-
-    def check_priority(self, priority: str | None) -> None:
-        """Refuse another priority for a limited task, because each priority has a limit of its own."""
-        if self.limit is not None and priority not in (None, self.priority):
-            raise InvalidRequestError(
-                f"the task {self.name!r} has a limit, which holds only within its priority {self.priority!r}; "
-                "remove priority"
-            )
 
 
 class Task[**P, R]:
@@ -115,7 +105,6 @@ class Task[**P, R]:
         changed = copy.copy(self)
         changed._options = self._options | options
         check_submit_options(changed._options)
-        self._definition.check_priority(changed._options.get("priority"))
         return changed
 
     def submit(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskHandle[R]:
@@ -232,15 +221,17 @@ class Submission:
             headers[TAGS_HEADER] = encode_tags(tags)
         return Send(task=self.task.name, queue=self.queue, arguments=self._arguments, headers=headers)
 
-    def _message(self, send: Send, partition: str | None = None) -> Message[Any]:
+    def _message(self, send: Send) -> Message[Any]:
         key = self._options.get("key")
         delay = self._options.get("delay") or None
-        return Message(send.arguments, key=key, headers=send.headers, delay=delay, partition=partition)
+        return Message(send.arguments, key=key, headers=send.headers, delay=delay)
 
-    def _push_partition(self, send: Send) -> str | None:
-        if self._options.get("key"):
-            return None
-        return self.partition or task_partition(self.task.name, value_number(self.task.limit, send.arguments))
+    def _push_partition(self, send: Send) -> str:
+        if self.partition is not None:
+            return self.partition
+
+        place = self._connection.spread(self.task.app.name).place(self.task.name, self.task.limits, send.arguments)
+        return task_partition(self.task.name, place)
 
     async def _try_to_declare(self, client: AsyncClient, deadline: Deadline) -> None:
         await self._connection.declaration(client, self.task.app.name).attempt(deadline)
@@ -254,9 +245,11 @@ class Submission:
         if self._options.get("unique") is not None:
             return await self._send_unique(client, self._message(send), deadline)
 
-        message = self._message(send, self._push_partition(send))
-        item = encode_item(self.queue, message, self.transaction_id)
+        item = encode_item(self.queue, self._message(send), self.transaction_id)
         await self._try_to_declare(client, deadline)
+        if not self.key:  # The partition depends on the declaration's salt.
+            item.place_in(self._push_partition(send))
+
         results = await client._producer.send(self.queue, [item], deadline)
         tracing.record_message(results[0].message_id, item.partition)
         return self._handle(ref_of(self.queue, GROUP, item, results[0]))

@@ -120,7 +120,7 @@ class TaskWorker(Consumer[Client]):
             if options.queue in app._queues:
                 options.task_digests = digests
                 # A limited job that waits for a slot would use up its limit, and could start in a burst.
-                options.may_prefetch = all(task.limit is None for task in tasks)
+                options.may_prefetch = not any(task.limits for task in tasks)
 
         if self._scheduler is not None:
             self._scheduler.apply_options()

@@ -46,8 +46,11 @@ class TaskHarness:
     simulated clock, on which signals and the keys of `app.client.kv` also expire. To send a signal or message while a
     job waits, first call `run` with a duration. A cancelled job is undone when jobs next run.
 
-    A task's timeout, limit and schedule do not apply, and a job with a `transaction` is sent without it. For an
-    external task, call `stub`, or also pass an app of the same name that has its handler.
+    Limits follow that clock too, with their overrides and holds. Jobs run one at a time, so a limit's concurrency
+    matters only while a handler waits for another job.
+
+    A task's timeout and schedule do not apply, and a job with a `transaction` is sent without it. For an external
+    task, call `stub`, or also pass an app of the same name that has its handler.
     """
 
     def __init__(self, app: App, *others: App) -> None:
@@ -108,7 +111,7 @@ class _ModelConnection(Connection):
 
     def __init__(self, apps: list[App]) -> None:
         self.apps = apps
-        self.model = Model()
+        self.model = Model(lambda: [task for app in apps for task in app._definitions()])
         # The tasks whose handlers are replaced, by queue and name.
         self.stubs: dict[tuple[str, str], Definition] = {}
         # Guards the model and the stubs. It is never held while a handler runs.
@@ -186,7 +189,7 @@ class _ModelConnection(Connection):
         if unhandled:
             remedy = f"the task {unhandled[0]!r} has no handler; stub it, or give TaskHarness an app with its handler"
         elif math.isinf(span):
-            remedy = "a handler waits for its own job or key; continue in a flow's next stage instead"
+            remedy = "a handler waits for its own job, key or place in a limit; continue in a flow's next stage instead"
         else:
             remedy = "raise the timeout, or omit it to pass all delays"
 

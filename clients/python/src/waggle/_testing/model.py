@@ -10,10 +10,12 @@ from typing import Any
 from .._handle.ref import JobRef
 from .._tasks.api import Row
 from .._tasks.options import FLOW_HEADER, GROUP, TASK_HEADER, WEIGHTS
+from .._tasks.task import Definition
 from .._worker.job import Job, JobCancelledError
 from .._worker.outcome import Rejection
 from ..errors import NotFoundError
 from .model_kv import ModelKV
+from .model_limits import ModelLimits
 from .model_undo import ModelUndo, Undoing
 from .sent import SentMessage, read_item
 
@@ -100,10 +102,11 @@ class ModelFlow:
 class Model:
     """The state of a test harness. Its user provides the locking."""
 
-    def __init__(self) -> None:
+    def __init__(self, definitions: Callable[[], list[Definition]]) -> None:
         self.now = 0.0
         self._began_at = datetime.now(UTC)
         self.kv = ModelKV(lambda: self.time_at(self.now))
+        self.limits = ModelLimits(definitions)
         # The jobs that have been sent, and those of them that have not ended.
         self.jobs: dict[str, ModelJob] = {}
         self.open: dict[str, ModelJob] = {}
@@ -229,15 +232,20 @@ class Model:
         return flow.state
 
     def next_job(self, until: float, has_handler: Callable[[SentMessage], object]) -> ModelJob | None:
-        """Return the job that runs next, if it is due by that time, and move the clock to it."""
+        """Return the job that runs next, if it can start by that time, and move the clock to it."""
         waiting = [job for job in self._not_behind_keys() if job.due <= until]
         if math.isinf(until) and not all(has_handler(job.message) for job in waiting):
             # A child without a handler is the test's mistake, which its parent's timeout would hide.
             waiting = [job for job in waiting if job.waits_for != "run" or job.due <= self.now]
 
-        for job in sorted(waiting, key=self._urgency):
+        running = [job for job in self.open.values() if job.running is not None]
+        starts = self.limits.earliest_starts(waiting, running, self.now)
+        for job in sorted(waiting, key=lambda job: (starts[job.id], _rank_of(job), self.limits.turn_of(job))):
+            if starts[job.id] > until or math.isinf(starts[job.id]):
+                break
             if has_handler(job.message):
-                self.now = max(self.now, job.due)
+                self.now = starts[job.id]
+                self.limits.start(job, self.now)
                 job.waits_for = None
                 return job
         return None
@@ -308,10 +316,6 @@ class Model:
                 taken.add(job.order_key)
         return free
 
-    def _urgency(self, job: ModelJob) -> tuple[float, int]:
-        priority = job.message.queue.rpartition(".")[2]
-        return max(job.due, self.now), _RANKS.get(priority, 0)
-
     def _schedule(self, job: ModelJob) -> None:
         job.arrival = self.now + (job.message.delay or 0)
         job.due = job.arrival
@@ -358,3 +362,8 @@ class Model:
             if stage:
                 return
         flow.state = "completed"
+
+
+def _rank_of(job: ModelJob) -> int:
+    priority = job.message.queue.rpartition(".")[2]
+    return _RANKS.get(priority, 0)

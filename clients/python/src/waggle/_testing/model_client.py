@@ -142,6 +142,13 @@ class _Transport(Transport):
             case ["tasks", "find"]:
                 found = model.find(fields)
                 return {"job": None if found is None else found.ref.encode()}
+            case ["tasks", "limits", "set"]:
+                model.limits.set(fields)
+                return {}
+            case ["tasks", "limits", "reset"]:
+                return {"removed": model.limits.reset(fields)}
+            case ["tasks", "limits", "hold"]:
+                return {"heldUntil": format_time(model.time_at(model.limits.hold(fields, model.now)))}
             case ["tasks", "jobs"]:
                 return list_jobs(model, fields)
             case ["tasks", "steps"] if method == "GET":

@@ -23,13 +23,13 @@ from .._tasks.app import App
 from .._tasks.connection import Connection, check_discovery
 from .._tasks.context import current_job
 from .._tasks.options import DEFAULT_TIMEOUT, Priority, SubmitOptions, TaskOptions, check_name, rules_of
-from .._tasks.routing import value_number
 from .._tasks.task import Definition, Submission
+from .._tasks.task_limits import TaskLimit
 from .._worker.job import Job
 from ..errors import ForbiddenError, InvalidRequestError
 from ._attempt import Attempt
 from ._commit import after_commits
-from ._limits import by_field, check_limited_task, check_limits
+from ._limits import by_fields, check_limits, task_limits
 from ._results import apply_status, new_result
 from ._stored import QUEUE_NAME, ResultId, limited_transaction_id, read_job
 from ._values import argument_fields
@@ -62,7 +62,7 @@ class WaggleBackend(BaseTaskBackend):
     IMPORTS: The modules with tasks, besides the module `tasks` of each installed application.
     RETRIES, BACKOFF, TIMEOUT: As in `waggle.tasks.TaskOptions`, for all tasks of this backend.
     SEND_TIMEOUT: The limit for `enqueue`, as the `send_timeout` of an App.
-    LIMITS: A `waggle.tasks.Limit` by a task's module path. `using` cannot change such a task's priority or queue.
+    LIMITS: The `limit` of `waggle.tasks.TaskOptions`, by a task's module path. `using` cannot change its queue.
     ENQUEUE_ON_COMMIT: False sends a job at once, even if its database transaction then rolls back. Default True.
     """
 
@@ -101,8 +101,7 @@ class WaggleBackend(BaseTaskBackend):
             _check_run_after(task.run_after)
         try:
             check_name(task.module_path, "task")
-            if task.module_path in self._limits:
-                check_limited_task(task, self._limits[task.module_path])
+            self._limits_of(task)
         except InvalidRequestError as problem:
             raise InvalidTask(str(problem)) from None
         _tasks.setdefault(task.module_path, task)
@@ -124,15 +123,16 @@ class WaggleBackend(BaseTaskBackend):
             options["delay"] = max(run_after.timestamp() - now.timestamp(), 0)
             payload["run_after"] = format_time(run_after)
 
-        definition = self._define(self._app(task.queue_name), task, task.queue_name)
-        limit = definition.limit
-        if limit is not None:
+        app = self._app(task.queue_name)
+        definition = self._define(app, task, task.queue_name)
+        if definition.limits:
             _check_same_queue(task)
-            payload |= by_field(task, limit, plain_args, plain_kwargs)
+            payload |= by_fields(task, definition.limits, plain_args, plain_kwargs)
 
         submission = Submission(definition, options, (), payload)
-        if limit is not None:
-            submission.transaction_id = limited_transaction_id(definition.name, value_number(limit, payload))
+        if definition.limits:
+            place = app._connection.spread(app.name).place(definition.name, definition.limits, payload)
+            submission.transaction_id = limited_transaction_id(definition.name, place)
         result_id = ResultId(submission.transaction_id, priority, task.queue_name)
         submission.partition = result_id.partition([definition.name])
         result = new_result(task, self.alias, result_id, payload)
@@ -186,7 +186,6 @@ class WaggleBackend(BaseTaskBackend):
         for path in self._limits:
             if path not in _tasks:
                 raise InvalidRequestError(f"LIMITS names the unknown task {path!r}; correct it, or extend IMPORTS")
-            check_limited_task(_tasks[path], self._limits[path])
 
         apps = []
         for queue_name in queue_names:
@@ -195,7 +194,9 @@ class WaggleBackend(BaseTaskBackend):
 
             app = self._app(queue_name)
             for path, task in _tasks.items():
-                app._tasks[path] = self._define(app, task, queue_name)
+                definition = self._define(app, task, queue_name)
+                app._limit_names.add_task(path, definition.limits)
+                app._tasks[path] = definition
             apps.append(app)
         return apps
 
@@ -211,9 +212,16 @@ class WaggleBackend(BaseTaskBackend):
                 if issubclass(type(value), Task):  # isinstance would evaluate lazy objects
                     _tasks.setdefault(value.module_path, value)
 
+    def _limits_of(self, task: Task) -> list[TaskLimit]:
+        """A named limit must belong to the app of the queue that the task was declared with."""
+        declared = _tasks.get(task.module_path, task)
+        return task_limits(self._app_name(declared.queue_name), task, self._limits.get(task.module_path))
+
+    def _app_name(self, queue_name: str) -> str:
+        return self._name if queue_name == "default" else f"{self._name}.{queue_name}"
+
     def _app(self, queue_name: str) -> App:
-        name = self._name if queue_name == "default" else f"{self._name}.{queue_name}"
-        app = App(name, send_timeout=self._send_timeout)
+        app = App(self._app_name(queue_name), send_timeout=self._send_timeout)
         app._connection = _shared_connection(self.options.get("CLIENT"), self._discovery)
         return app
 
@@ -228,7 +236,7 @@ class WaggleBackend(BaseTaskBackend):
 
         definition = Definition(app, handle, {**self._task_options, "name": task.module_path}, is_external=False)
         definition.on_loss = report_loss
-        definition.limit = self._limits.get(task.module_path)  # Its `by` names an argument of Django's function.
+        definition.limits = self._limits_of(task)
         return definition
 
 
@@ -246,12 +254,11 @@ def _check_settings(params: Mapping[str, Any]) -> None:
 
 
 def _check_same_queue(task: Task) -> None:
-    """Refuse to send a limited task elsewhere, because each queue and priority has a limit of its own."""
-    declared = _tasks[task.module_path]
-    if (task.queue_name, _priority_of(task)) != (declared.queue_name, _priority_of(declared)):
+    """Refuse to send a limited task elsewhere, because each queue is an app with budgets of its own."""
+    if task.queue_name != _tasks[task.module_path].queue_name:
         raise InvalidTask(
-            f"the task {task.module_path!r} has a limit, which holds only within its queue and priority; "
-            "remove priority and queue_name from using()"
+            f"the task {task.module_path!r} has a limit, which holds only within its queue; "
+            "remove queue_name from using()"
         )
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from django.tasks.base import Task
 
 from .._tasks import hints
-from .._tasks.limit import Limit, check_limit
+from .._tasks.task_limits import TaskLimit, limits_of, listed
 from ..errors import InvalidRequestError
 from ._values import pack
 
@@ -14,24 +14,39 @@ from ._values import pack
 _PAYLOAD_FIELDS = ("args", "kwargs", "packed", "priority", "enqueued_at", "run_after")
 
 
-def check_limits(limits: object) -> Mapping[str, Limit]:
+def check_limits(limits: object) -> Mapping[str, object]:
     """Return the option's value. Raises InvalidRequestError."""
-    if not isinstance(limits, Mapping) or not all(isinstance(limit, Limit) for limit in limits.values()):
-        raise InvalidRequestError("LIMITS must map the module paths of tasks to waggle.tasks.Limit objects")
+    problem = "LIMITS must map the module paths of tasks to their limits"
+    if not isinstance(limits, Mapping):
+        raise InvalidRequestError(problem)
+
+    try:
+        for given in limits.values():
+            listed(given)
+    except InvalidRequestError as error:
+        raise InvalidRequestError(f"{problem}: {error}") from None
     return limits
 
 
-def check_limited_task(task: Task, limit: Limit) -> None:
-    """Raise InvalidRequestError unless the task can have this limit."""
-    check_limit(limit, task.func)
-    if limit.by in _PAYLOAD_FIELDS or (limit.by is not None and limit.by not in _argument_names(task)):
-        raise InvalidRequestError(f"the limit's by cannot be {limit.by!r}; use or rename another argument")
+def task_limits(app: str, task: Task, given: object) -> list[TaskLimit]:
+    """Return a task's limits, whose `by` names an argument of Django's function. Raises InvalidRequestError."""
+    limits = limits_of(app, task.module_path, task.func, given)
+    for by in _by_names(limits):
+        if by in _PAYLOAD_FIELDS or by not in _argument_names(task):
+            raise InvalidRequestError(f"the limit's by cannot be {by!r}; use or rename another argument")
+    return limits
 
 
-def by_field(task: Task, limit: Limit, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the part of a payload that repeats the argument of `by`, if the job has one."""
+def by_fields(
+    task: Task, limits: Sequence[TaskLimit], args: Sequence[Any], kwargs: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return the part of a payload that repeats the arguments of `by` that the job has."""
     given = dict(zip(_argument_names(task, only_positional=True), args, strict=False), **kwargs)
-    return {limit.by: pack(given[limit.by])} if limit.by is not None and limit.by in given else {}
+    return {by: pack(given[by]) for by in _by_names(limits) if by in given}
+
+
+def _by_names(limits: Sequence[TaskLimit]) -> list[str]:
+    return [limit.numbers.by for limit in limits if limit.numbers.by is not None]
 
 
 def _argument_names(task: Task, *, only_positional: bool = False) -> list[str]:

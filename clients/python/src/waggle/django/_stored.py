@@ -15,7 +15,7 @@ from .._json import dumps
 from .._message import partition_of
 from .._tasks import api
 from .._tasks.options import GROUP, TASK_HEADER, WEIGHTS
-from .._tasks.routing import task_partition
+from .._tasks.routing import TOKEN_BYTES, VALUE_PARTITIONS, Place, task_partition
 from .._transport import Transport
 from ..errors import NotFoundError
 
@@ -25,16 +25,26 @@ _ID = re.compile(rf"([0-9a-f]{{32}})([hnl])-({QUEUE_NAME.pattern})")
 _PRIORITIES = {priority[0]: priority for priority in WEIGHTS}
 
 # The ID of a limited task's job is a UUID of version 8. It begins with a hash of the task and the partition's number.
+# For one value's own partition, that number is beyond the shared ones, and two more bytes complete a short token.
+# The other 66 bits stay random.
 _LIMITED_VERSION = 8
 _TASK_HASH_BYTES = 4
 _NO_NUMBER = 0xFF
+_TOKEN_NUMBERS = 128
+_TOKEN_POSITIONS = (_TASK_HASH_BYTES, 5, 7)
 
 
-def limited_transaction_id(task: str, number: int | None) -> str:
+def limited_transaction_id(task: str, place: Place) -> str:
     """Return a new transaction ID that leads to one of a task's own partitions."""
     fields = bytearray(uuid.uuid4().bytes)
     fields[:_TASK_HASH_BYTES] = _task_hash(task)
-    fields[_TASK_HASH_BYTES] = _NO_NUMBER if number is None else number
+    if isinstance(place, bytes):
+        token = (VALUE_PARTITIONS + place[0] % _TOKEN_NUMBERS, place[1], place[2])
+        for position, byte in zip(_TOKEN_POSITIONS, token, strict=True):
+            fields[position] = byte
+    else:
+        fields[_TASK_HASH_BYTES] = _NO_NUMBER if place is None else place
+
     fields[6] = _LIMITED_VERSION << 4 | fields[6] & 0x0F
     return str(uuid.UUID(bytes=bytes(fields)))
 
@@ -64,10 +74,9 @@ class ResultId:
         if identifier.version != _LIMITED_VERSION:
             return str(partition_of(self.transaction_id))
 
-        number = identifier.bytes[_TASK_HASH_BYTES]
         for task in tasks:
             if identifier.bytes.startswith(_task_hash(task)):
-                return task_partition(task, None if number == _NO_NUMBER else number)
+                return task_partition(task, _place_in(identifier))
         return None
 
     def __str__(self) -> str:
@@ -109,6 +118,15 @@ async def _fetch(transport: Transport, queue: str, status: JobStatus) -> StoredJ
         if record["offset"] == status.offset:
             return StoredJob(status, record.get("headers", {}).get(TASK_HEADER, ""), record["payload"])
     return None
+
+
+def _place_in(identifier: uuid.UUID) -> Place:
+    number = identifier.bytes[_TASK_HASH_BYTES]
+    if number == _NO_NUMBER:
+        return None
+    if number < VALUE_PARTITIONS:
+        return number
+    return bytes(identifier.bytes[position] for position in _TOKEN_POSITIONS).ljust(TOKEN_BYTES, b"\0")
 
 
 def _task_hash(task: str) -> bytes:

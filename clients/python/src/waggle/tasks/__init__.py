@@ -17,6 +17,7 @@ from .._tasks.context import current_job
 from .._tasks.handle import TaskHandle
 from .._tasks.limit import Limit
 from .._tasks.middleware import Send
+from .._tasks.named_limit import NamedLimit
 from .._tasks.options import SubmitOptions, TaskOptions
 from .._tasks.outcomes import JobFailedError, Outcome, Outcomes
 from .._tasks.task import FlowJob, Task
@@ -39,6 +40,7 @@ __all__ = [
     "JobMessage",
     "Limit",
     "ListedJob",
+    "NamedLimit",
     "Outcome",
     "Outcomes",
     "Send",
