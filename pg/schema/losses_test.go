@@ -84,8 +84,10 @@ var lossCases = map[string]struct {
 	"two limits":          {withLimits(`[{"rate":1},{"concurrency":1}]`), migration.SharedLimits, "shared-limits"},
 	"a rate per minute":   {withLimits(`[{"rate":60,"per":60}]`), migration.SharedLimits, "shared-limits"},
 	"a burst":             {withLimits(`[{"rate":1,"burst":5}]`), migration.SharedLimits, "shared-limits"},
-	"a default":           {withLimits(`[{"rate":1,"by":"a","default":"7"}]`), migration.SharedLimits, "limit-defaults"},
-	"an overridden rate":  {withOverride("rate = 2"), migration.SharedLimits, "limit-overrides"},
+	"a default": {
+		withLimits(`[{"rate":1,"by":"a","default":"7"}]`), migration.SharedLimits, "limit-defaults",
+	},
+	"an overridden rate": {withOverride("rate = 2"), migration.SharedLimits, "limit-overrides"},
 	"an overridden concurrency": {
 		withOverride("concurrency = 2"), migration.SharedLimits, "limit-overrides",
 	},

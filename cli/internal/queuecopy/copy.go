@@ -58,7 +58,7 @@ type Queue struct {
 	// unique values.
 	checkpoints map[string]*checkpoint
 	tasks       groupState
-	read      map[fingerprint]bool
+	read        map[fingerprint]bool
 }
 
 // prepare creates the target queue. Retention stays off until Finish, because the groups have no positions yet.

@@ -96,7 +96,7 @@ func (g *groupCopy) copyJobs(ctx context.Context) error {
 	if err := g.copySettings(ctx, interim); err != nil {
 		return err
 	}
-	if err := g.copyTaskPauses(ctx); err != nil {
+	if err := g.copyTaskRules(ctx); err != nil {
 		return err
 	}
 

@@ -8,8 +8,8 @@ import (
 	"waggle/internal/domain/taskinfo"
 )
 
-// copyTaskPauses keeps the paused tasks of an app's group from running at the target. Workers store their own limits.
-func (g *groupCopy) copyTaskPauses(ctx context.Context) error {
+// copyTaskRules keeps the jobs of an app's group to the pauses and overrides that they have at the source.
+func (g *groupCopy) copyTaskRules(ctx context.Context) error {
 	app, isOfApp := taskinfo.AppOf(g.queue.Name)
 	if !isOfApp || g.group.Name != taskinfo.Group {
 		return nil
@@ -24,5 +24,5 @@ func (g *groupCopy) copyTaskPauses(ctx context.Context) error {
 			return fmt.Errorf("pause the task %q at the target: %w", task, err)
 		}
 	}
-	return nil
+	return g.queue.copyOverrides(ctx, app)
 }

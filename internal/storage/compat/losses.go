@@ -57,7 +57,7 @@ var (
 			probes: []probe{rowsOf("lost_limits", "task", "task.limits").with(appQueue, beyondOneOwnLimit)},
 		},
 		{
-			Name: "limit-defaults", Text: "The defaults of `by` arguments. Jobs that omit one then share the value null",
+			Name: "limit-defaults", Text: "The defaults of `by` arguments. Jobs that omit one then count as null",
 			probes: []probe{rowsOf("lost_limits", "task", "task.limits").with(appQueue, withDefault)},
 		},
 		{

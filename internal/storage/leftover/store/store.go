@@ -71,7 +71,7 @@ var additions = []addition{
 	{migration.Steps, "consumer_group.suspends", []string{"stepped_job", "job_step", "signal"}},
 	{migration.ChildCancellations, "", []string{"child_cancellation"}},
 	{migration.Workflows, "consumer_group.undoes", []string{"job_mailbox", "job_message"}},
-	{migration.SharedLimits, "task.limits", []string{"limit_app", "limit_override", "limit_log"}},
+	{migration.SharedLimits, "", []string{"limit_app", "limit_override", "limit_log"}},
 }
 
 // FindNewer returns the tables of a migration that is not applied, if they have had rows of another log.
