@@ -18,6 +18,7 @@ var messagePaths = []string{
 	"/api/v1/ephemeral/ack", "/streams/v1/cycle", "/inbox/:source", "/api/v1/pop/waits/:id/end",
 	"/api/v1/tasks/submit", "/api/v1/flows", "/api/v1/tasks/steps", "/api/v1/tasks/suspend",
 	"/api/v1/tasks/steps/batch", "/api/v1/tasks/waits", "/api/v1/tasks/undo", "/api/v1/tasks/find", "/api/v1/outcome",
+	"/api/v1/tasks/limits/hold",
 }
 
 // auditChanges puts the caller into the context of requests that may make an administrative change.
