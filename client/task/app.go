@@ -51,8 +51,9 @@ type App struct {
 	// inTest is set while package waggletest has replaced the connection.
 	inTest atomic.Bool
 
-	mu    sync.Mutex // guards tasks
-	tasks map[string]*definition
+	mu         sync.Mutex // guards what follows
+	tasks      map[string]*definition
+	limitNames limitNames
 }
 
 // NewApp returns an app without tasks. It does no I/O, so it can initialize a package variable. It panics unless the
@@ -69,7 +70,7 @@ func NewApp(name string, config Config) *App {
 
 	config.SendMiddleware = slices.Clone(config.SendMiddleware)
 	config.HandlerMiddleware = slices.Clone(config.HandlerMiddleware)
-	a := &App{name: name, config: config, tasks: map[string]*definition{}}
+	a := &App{name: name, config: config, tasks: map[string]*definition{}, limitNames: limitNames{}}
 	a.SetClient(config.Client)
 	return a
 }
@@ -121,7 +122,7 @@ func (a *App) logger() *slog.Logger {
 	return cmp.Or(a.config.Logger, slog.Default()).With("app", a.name)
 }
 
-// add panics if the definition is invalid, or its name is taken.
+// add panics if the definition is invalid, or its name or that of a limit is taken.
 func (a *App) add(d *definition) {
 	if err := d.check(); err != nil {
 		panic(fmt.Errorf("define task %q: %w", d.name, err))
@@ -132,6 +133,9 @@ func (a *App) add(d *definition) {
 
 	if a.tasks[d.name] != nil {
 		panic(fmt.Errorf("define task %q: app %q already has it; choose another name", d.name, a.name))
+	}
+	if err := a.limitNames.claimAll(d); err != nil {
+		panic(fmt.Errorf("define task %q: %w", d.name, err))
 	}
 	a.tasks[d.name] = d
 }

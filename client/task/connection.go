@@ -32,7 +32,7 @@ func newConnection(c *client.Client, app string) *connection {
 func (c *connection) declarationOf(app *App) *declaration {
 	d, found := c.declarations.Load(app)
 	if !found {
-		d, _ = c.declarations.LoadOrStore(app, &declaration{app: app, client: c.client})
+		d, _ = c.declarations.LoadOrStore(app, &declaration{app: app, client: c.client, partitioner: newPartitioner()})
 	}
 	return d.(*declaration)
 }

@@ -1,14 +1,16 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"waggle/client"
 	"waggle/internal/domain/taskinfo"
 )
 
-// A handler that waits for a job lends its slot, but keeps its key and its share of its task's limit. These checks
+// A handler that waits for a job lends its slot, but keeps its key and its places in its task's limits. These checks
 // refuse a wait for a job that needs one of those. They know only the jobs that the run itself has submitted.
 
 // blockage says that a job or flow cannot end before one run of a handler has. The zero value says nothing.
@@ -36,14 +38,18 @@ func blockageOf(ctx context.Context, stages ...stagePlan) blockage {
 
 // holdsBack returns what the handler holds that a new job needs, or "".
 func (d *Delivery) holdsBack(job *draft) string {
-	limit := d.definition.limit
-	switch {
-	case taskinfo.Queue(job.task.app.name, string(job.priority)) != d.Queue:
+	if job.task.app.name != d.definition.app.name {
 		return ""
-	case job.key != "" && job.key == d.Key:
+	}
+	if job.key != "" && job.key == d.Key && taskinfo.Queue(job.task.app.name, string(job.priority)) == d.Queue {
 		return "the handler's own key"
-	case job.task.name == d.Task && limit != nil && limit.Concurrency == 1 && limit.By == "":
-		return "the only place in the task's limit"
+	}
+
+	for _, limit := range d.definition.limits {
+		isShared := job.task.name == d.Task || limit.Name != "" && slices.Contains(job.task.limits, limit)
+		if isShared && limit.Concurrency == 1 && limit.By == "" {
+			return fmt.Sprintf("the only place in the task's limit %q", cmp.Or(limit.Name, d.Task))
+		}
 	}
 	return ""
 }

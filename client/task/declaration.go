@@ -24,6 +24,8 @@ type declaration struct {
 	app       *App
 	client    *client.Client
 	succeeded atomic.Bool
+	// partitioner gets its salt from the response.
+	partitioner *partitioner
 
 	mu     sync.Mutex // guards latest
 	latest *declareRequest
@@ -110,14 +112,15 @@ func (d *declaration) forWorker(ctx context.Context, schedules []client.TaskSche
 }
 
 func (d *declaration) send(ctx context.Context, schedules []client.TaskSchedule) error {
-	warnings, err := d.client.DeclareApp(ctx, d.app.name, schedules...)
+	declared, err := d.client.DeclareTaskApp(ctx, d.app.name, schedules...)
 	if err != nil {
 		return fmt.Errorf("declare app %q: %w", d.app.name, err)
 	}
 
-	for _, warning := range warnings {
+	for _, warning := range declared.Warnings {
 		d.app.logger().WarnContext(ctx, "the app is declared with a warning", "warning", warning)
 	}
+	d.partitioner.setSalt(declared.PartitionSalt)
 	d.succeeded.Store(true)
 	return nil
 }

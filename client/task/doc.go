@@ -16,7 +16,7 @@
 // at least once.
 //
 // A worker receives only the tasks that it defines. [Limited] bounds a task's concurrency or rate over all workers, and
-// [App.Jobs] finds jobs, for example by the tags of [WithTag].
+// [App.Limit] declares a limit that tasks share. [App.Jobs] finds jobs, for example by the tags of [WithTag].
 //
 // A job can continue where it stopped: [Step] stores a result, and [Sleep], [WaitFor] and [Run] suspend the job, which
 // then holds no worker. [App.Signal] ends a wait. Every run sees the same results, the same [StepFailedError] for a

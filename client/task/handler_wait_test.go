@@ -68,6 +68,11 @@ func TestAWaitForAJobThatCannotStartBeforeTheHandlerEndsFails(t *testing.T) {
 			}
 			return must(limited.Submit(ctx, task.None{})).Result(ctx)
 		}, append(options, task.Limited(task.Limit{Concurrency: 1}))...)
+		api := task.Limited(w.app.Limit("api", task.Limit{Concurrency: 1}))
+		sibling := task.Define(w.app, "sibling", double, api)
+		shared := define(w.app, "shared", func(ctx context.Context) (int, error) {
+			return must(sibling.Submit(ctx, number{1}, task.WithPriority(task.High))).Result(ctx)
+		}, append(options, api)...)
 		otherKey := define(w.app, "other", func(ctx context.Context) (int, error) {
 			return must(child.Submit(ctx, number{1}, task.WithKey("d"))).Result(ctx)
 		})
@@ -77,6 +82,7 @@ func TestAWaitForAJobThatCannotStartBeforeTheHandlerEndsFails(t *testing.T) {
 			submit(t, byFlow, task.WithKey("b")):    "the handler's own key",
 			submit(t, unique, task.WithUnique("u")): "the handler's own job",
 			submit(t, limited, task.WithKey("e")):   "the task's limit",
+			submit(t, shared):                       `the task's limit "api"`,
 		}
 		w.start()
 

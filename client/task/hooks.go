@@ -66,6 +66,23 @@ func (a attachedApp) Handler(queue, task string) (handler worker.Handler, rules 
 	return d.handler(queue), d.tasks[task].rules, true
 }
 
+func (a attachedApp) Limits(app string) map[string]taskinfo.Limits {
+	if app != a.app.name {
+		return nil
+	}
+
+	a.app.mu.Lock()
+	defer a.app.mu.Unlock()
+
+	limits := map[string]taskinfo.Limits{}
+	for name, d := range a.app.tasks {
+		if len(d.limits) > 0 {
+			limits[name] = d.limitsWithDefaults().Named(name)
+		}
+	}
+	return limits
+}
+
 func (a attachedApp) Detach() {
 	a.app.connection.Store(a.previous)
 	a.app.inTest.Store(false)

@@ -1,75 +1,103 @@
 package task
 
 import (
-	"crypto/sha256"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"waggle/client/internal/taskjson"
 	"waggle/internal/domain/taskinfo"
 )
 
-// Limit bounds the jobs of a task over all brokers and workers. It needs Concurrency, Rate or both.
+// Limit bounds jobs over all brokers, workers and priorities. It needs Concurrency, Rate or both.
 type Limit struct {
-	// Concurrency is the most jobs that run at a time, up to 1,000,000. The default is no bound.
+	// Concurrency is the most jobs that run at a time, up to 1,000,000. Suspended jobs do not count. The default is no
+	// bound.
 	Concurrency int
-	// Rate is the most attempts per second, from 0.00001 to 1,000,000. It includes retries, and allows one second's
-	// burst. The default is no bound.
+	// Rate is the most starts in Per, from 0.00001 to 1,000,000. It includes retries, and jobs that resume. The default
+	// is no bound.
 	Rate float64
-	// By is the JSON name of an argument. If it is set, the limit applies to each value of that argument, and jobs that
-	// lack it share one value.
+	// Per is from a millisecond to 31 days. The default is a second.
+	Per time.Duration
+	// Burst is how many starts can be saved up, so no span of Per has more than Rate plus Burst. The default is those
+	// of one second, and at least one.
+	Burst int
+	// By is the JSON name of an argument. If it is set, the limit applies to each value of that argument. A job that
+	// omits it has the value that its handler gets, normally the field's zero value.
 	By string
 }
 
-// Limited gives the task a limit, which also covers the jobs that are already queued. Jobs over it wait in the broker
-// and use no attempt. The default is none.
+// Budget is what [Limited] takes: a [Limit] for the task alone, or a *[NamedLimit] that tasks share.
+type Budget interface {
+	addTo(*definition)
+}
+
+// Limited gives the task up to four limits, which also cover the jobs that are already queued. A job starts when all
+// have room. Until then it waits in the broker, and uses no attempt. The default is none, and a second Limited adds to
+// the first.
 //
 //	task.Limited(task.Limit{Rate: 2, Concurrency: 3, By: "customer"})
 //
-// App.Run stores the limit, which needs the manage grant, and the worker that starts last wins. A limit holds for each
-// priority, so the task's jobs must have its DefaultPriority. For a [Remote] task nothing is stored: the limit only
-// tells senders how to keep a backlog of one value from delaying the others.
-func Limited(limit Limit) Option { return func(d *definition) { d.limit = &limit } }
-
-// checkLimit also refuses a misspelled By, with which all jobs would share one value.
-func (d *definition) checkLimit() error {
-	if d.limit == nil {
-		return nil
+// Giving one Limit to two tasks makes two budgets. To share one, use [App.Limit].
+//
+// App.Run stores the limits, which needs the manage grant, and the worker that starts last wins. For a [Remote] task
+// nothing is stored: its limits only tell senders how to keep a backlog of one value from delaying the others.
+func Limited(limits ...Budget) Option {
+	return func(d *definition) {
+		for _, limit := range limits {
+			if limit == nil {
+				d.limitErr = errNilLimit
+				return
+			}
+			limit.addTo(d)
+		}
 	}
-	if err := (taskinfo.Limit{Concurrency: d.limit.Concurrency, Rate: d.limit.Rate, By: d.limit.By}).Check(); err != nil {
+}
+
+var errNilLimit = errors.New("a limit is nil; call App.Limit before the task is defined")
+
+func (l Limit) addTo(d *definition) { d.limits = append(d.limits, l.stored("")) }
+
+func (l Limit) stored(name string) taskinfo.Limit {
+	stored := taskinfo.Limit{Name: name, Concurrency: l.Concurrency, Rate: l.Rate, Burst: l.Burst, By: l.By}
+	if l.Per != time.Second {
+		stored.Per = l.Per.Seconds()
+	}
+	return stored
+}
+
+// checkLimits also refuses a misspelled By, with which all jobs would share one value.
+func (d *definition) checkLimits() error {
+	if d.limitErr != nil {
+		return d.limitErr
+	}
+	if err := d.limits.Check(); err != nil {
 		return fmt.Errorf("the limit is invalid: %w", err)
 	}
 
-	names, known := taskjson.FieldNames(d.argsType)
-	if d.limit.By != "" && known && !slices.Contains(names, d.limit.By) {
-		return fmt.Errorf("the limit is by %q, which is not an argument; use one of the JSON names %q",
-			d.limit.By, names)
+	for _, limit := range d.limits.Named(d.name) {
+		names, known := taskjson.FieldNames(d.argsType)
+		if limit.By != "" && known && !slices.Contains(names, limit.By) {
+			return fmt.Errorf("limit %q is by %q, which is not an argument; use one of the JSON names %q",
+				limit.Name, limit.By, names)
+		}
 	}
 	return nil
 }
 
-// partitionOf returns the partition of a pushed job without a key. Brokers skip the partitions of a task that is held,
-// so its backlog does not delay other tasks.
-func (d *definition) partitionOf(args []byte) string {
-	if d.limit == nil || d.limit.By == "" {
-		return taskinfo.Partition(d.name)
-	}
+// addDefaults returns the limits with the values of jobs that omit their arguments.
+func (d *definition) addDefaults() taskinfo.Limits {
+	limits := slices.Clone(d.limits)
+	for i, limit := range limits {
+		if limit.By == "" {
+			continue
+		}
 
-	sum := sha256.Sum256(argumentText(args, d.limit.By))
-	return taskinfo.ValuePartition(d.name, int(sum[0])%taskinfo.ValuePartitions)
-}
-
-// argumentText returns the text of a string, and the JSON of any other value. args is a compact JSON object.
-func argumentText(args []byte, name string) []byte {
-	var members map[string]json.RawMessage
-	if json.Unmarshal(args, &members) != nil || members[name] == nil {
-		return []byte("null")
+		value := string(taskjson.DefaultOf(d.argsType, limit.By))
+		if value != "null" && len(value) <= taskinfo.MaxValueBytes {
+			limits[i].Default = value
+		}
 	}
-
-	var text *string
-	if json.Unmarshal(members[name], &text) != nil || text == nil {
-		return members[name]
-	}
-	return []byte(*text)
+	return limits
 }

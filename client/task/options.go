@@ -83,7 +83,7 @@ type sendOptions struct {
 	debounce *time.Duration
 }
 
-// WithPriority replaces the task's priority. A task with a limit refuses any other than its own.
+// WithPriority replaces the task's priority.
 func WithPriority(priority Priority) SendOption {
 	return func(o *sendOptions) { o.priority = priority }
 }

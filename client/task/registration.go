@@ -3,6 +3,7 @@ package task
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,8 @@ const (
 	maxRenewal     = 10 * time.Minute
 	// maxRegistrationWarnings bounds the distinct warnings that a worker logs.
 	maxRegistrationWarnings = 2 * taskinfo.MaxTasks
+	// maxNamedTasks bounds the tasks that an error names.
+	maxNamedTasks = 10
 	// noSchedules is the digest that stands for no task.
 	noSchedules = "------"
 )
@@ -35,6 +38,9 @@ type registration struct {
 	client  *client.Client
 	logger  *slog.Logger
 	request client.TaskRegistration
+	// withoutDefaults replaces the request's tasks for a broker of 0.7.0. It is nil unless the defaults are all that
+	// such a broker would refuse.
+	withoutDefaults []client.RegisteredTask
 	// limited has the names of the tasks with a limit.
 	limited  []string
 	interval time.Duration
@@ -50,16 +56,43 @@ func newRegistration(
 			App: app.name, Worker: uuid.NewString(), ScheduleDigests: digestsOf(schedules),
 		},
 	}
+
+	hasDefaults, restIsPlain := false, true
+	var plain []client.RegisteredTask
 	for _, name := range slices.Sorted(maps.Keys(tasks)) {
-		limit := (*client.TaskRule)(tasks[name].limit)
-		if limit != nil {
+		d := tasks[name]
+		if len(d.limits) > 0 {
 			r.limited = append(r.limited, name)
+		} else if len(tasks) > taskinfo.MaxTasks {
+			continue
 		}
-		if limit != nil || len(tasks) <= taskinfo.MaxTasks {
-			r.request.Tasks = append(r.request.Tasks, client.RegisteredTask{Name: name, Limit: limit})
-		}
+
+		r.request.Tasks = append(r.request.Tasks, registeredTask(name, d.limitsWithDefaults()))
+		plain = append(plain, registeredTask(name, d.limits))
+		hasDefaults = hasDefaults || !slices.Equal(d.limits, d.limitsWithDefaults())
+		restIsPlain = restIsPlain && d.limits.IsPlain()
+	}
+	if hasDefaults && restIsPlain {
+		r.withoutDefaults = plain
 	}
 	return r
+}
+
+// registeredTask uses the form that brokers of 0.7.0 read, if that can hold the limits.
+func registeredTask(name string, limits taskinfo.Limits) client.RegisteredTask {
+	task := client.RegisteredTask{Name: name}
+	if len(limits) == 1 && limits.IsPlain() {
+		task.Limit = &client.TaskRule{Concurrency: limits[0].Concurrency, Rate: limits[0].Rate, By: limits[0].By}
+		return task
+	}
+
+	for _, limit := range limits {
+		task.Limits = append(task.Limits, client.TaskLimit{
+			Name: limit.Name, Concurrency: limit.Concurrency, Rate: limit.Rate, Per: limit.Per, Burst: limit.Burst,
+			By: limit.By, Default: json.RawMessage(limit.Default),
+		})
+	}
+	return task
 }
 
 // digestsOf returns "" for more schedules than a broker takes, which then pauses none.
@@ -87,7 +120,8 @@ func (r *registration) start(ctx context.Context) (stop func(), _ error) {
 	switch {
 	case err == nil:
 	case len(r.limited) > 0:
-		return nil, fmt.Errorf("store the limit of task %q: %w", r.limited[0], err)
+		named := r.limited[:min(len(r.limited), maxNamedTasks)]
+		return nil, fmt.Errorf("store the limits of the tasks %q: %w", named, err)
 	case !errors.Is(err, client.ErrUnsupported):
 		r.warnOnce(ctx, err.Error())
 	}
@@ -141,6 +175,11 @@ func (r *registration) end(ctx context.Context) {
 
 func (r *registration) send(ctx context.Context) error {
 	result, err := r.client.RegisterTasks(ctx, r.request)
+	if errors.Is(err, client.ErrUnsupported) && r.withoutDefaults != nil {
+		plain := r.request
+		plain.Tasks = r.withoutDefaults
+		result, err = r.client.RegisterTasks(ctx, plain)
+	}
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ import (
 const (
 	noRoute     = `{"error":"not found","code":"no_such_route"}`
 	unfinalized = `{"error":"run waggle migrate finalize","code":"migration_required"}`
+	noLimits    = `{"error":"tasks[0]: \"limits\" is not a field of a task, so nothing was applied"}`
 	noGrant     = `{"error":"a limit needs manage","code":"missing_grant"}`
 )
 
@@ -112,14 +113,14 @@ func TestAWorkerRegistersRenewsAndStops(t *testing.T) {
 			}
 			return http.StatusOK, `{"routed":true,"warnings":["the limit was kept"],"renewMs":5000}`
 		})
-		task.Define(app, "resize", double, task.Limited(task.Limit{Rate: 2, Concurrency: 3, By: "n"}))
+		task.Define(app, "resize", double, task.Limited(task.Limit{Rate: 2, Concurrency: 3}))
 		task.Define(app, "double", double)
 		task.Remote[number, int](app, "remote", task.Limited(task.Limit{Concurrency: 1}))
 
 		require.NoError(t, runFor(t, app, 12*time.Second))
 
 		first := client.TaskRegistration{App: "shop", Worker: b.registrations[0].Worker, Tasks: []client.RegisteredTask{
-			{Name: "double"}, {Name: "resize", Limit: &client.TaskRule{Concurrency: 3, Rate: 2, By: "n"}},
+			{Name: "double"}, {Name: "resize", Limit: &client.TaskRule{Concurrency: 3, Rate: 2}},
 		}}
 		first.ScheduleDigests = "------"
 		renewal := first
@@ -164,6 +165,53 @@ func TestOnlyAWorkerWithALimitNeedsItsRegistration(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLimitsThatOlderBrokersLackAreRegisteredAsAList(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, app := newRegistry(always(http.StatusOK, `{}`))
+		ocr := app.Limit("ocr", task.Limit{Rate: 30, Per: time.Minute, Burst: 5, By: "customer"})
+		task.Define(app, "read", readPage, task.Limited(ocr, task.Limit{Concurrency: 20}))
+		task.Define(app, "sync", func(context.Context, struct{ ID *int }) (int, error) { return 0, nil },
+			task.Limited(task.Limit{Rate: 1, Per: time.Second, By: "ID"}))
+
+		require.NoError(t, runFor(t, app, time.Second))
+		require.JSONEq(t, `[
+			{"name":"read","limits":[
+				{"name":"ocr","rate":30,"per":60,"burst":5,"by":"customer","default":""},{"concurrency":20}]},
+			{"name":"sync","limit":{"rate":1,"by":"ID"}}
+		]`, string(must(json.Marshal(b.registrations[0].Tasks))))
+	})
+}
+
+func TestAnOlderBrokerGetsALimitWithoutItsDefaultAndRefusesOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var b *registry
+		refuseLists := func(earlier int) (int, string) {
+			if b.registrations[earlier].Tasks[0].Limits != nil {
+				return http.StatusBadRequest, noLimits
+			}
+			return http.StatusOK, `{}`
+		}
+		b, app := newRegistry(refuseLists)
+		task.Define(app, "double", double, task.Limited(task.Limit{Rate: 2, By: "n"}))
+
+		require.NoError(t, runFor(t, app, 30*time.Second))
+		require.Len(t, b.registrations, 6, "two each for the start, a renewal and the stop")
+		for i := 0; i < len(b.registrations); i += 2 {
+			listed, plain := b.registrations[i], b.registrations[i+1]
+			require.Equal(t, []client.TaskLimit{{Rate: 2, By: "n", Default: []byte("0")}}, listed.Tasks[0].Limits)
+			listed.Tasks = []client.RegisteredTask{{Name: "double", Limit: &client.TaskRule{Rate: 2, By: "n"}}}
+			require.Equal(t, listed, plain)
+		}
+
+		task.Define(app, "render", double, task.Limited(task.Limit{Rate: 2, Per: time.Minute}))
+		err := runFor(t, app, time.Minute)
+		require.ErrorIs(t, err, client.ErrUnsupported)
+		require.ErrorContains(t, err, "upgrade all brokers to 0.8.0 or later, then run `waggle migrate finalize`")
+	})
 }
 
 func TestAHungBrokerDelaysAStopByLessThanASecond(t *testing.T) {

@@ -75,14 +75,15 @@ func TestNilSlicesAndMapsAreSentAsEmptyOnes(t *testing.T) {
 	require.JSONEq(t, `{"list":[],"map":{}}`, string(encoded))
 }
 
-func TestOnlyTheQueueOfALimitedTaskStopsFetchingAhead(t *testing.T) {
+func TestALimitedHandlerStopsFetchingAheadInEveryPriority(t *testing.T) {
 	t.Parallel()
 	app := NewApp("shop", Config{})
 	nothing := func(context.Context, None) (None, error) { return None{}, nil }
-	Define(app, "resize", nothing, Limited(Limit{Rate: 1}), DefaultPriority(Low))
 	Remote[None, None](app, "remote", Limited(Limit{Rate: 1}))
+	require.False(t, app.newDispatcher(nil).RoutingFor("shop.normal").HasLimits)
 
+	Define(app, "resize", nothing, Limited(Limit{Rate: 1}), DefaultPriority(Low))
 	d := app.newDispatcher(nil)
 	require.Equal(t, jobrules.Routing{TaskDigests: "rNUy2J", HasLimits: true}, d.RoutingFor("shop.low"))
-	require.Equal(t, jobrules.Routing{TaskDigests: "rNUy2J"}, d.RoutingFor("shop.normal"))
+	require.Equal(t, jobrules.Routing{TaskDigests: "rNUy2J", HasLimits: true}, d.RoutingFor("shop.normal"))
 }

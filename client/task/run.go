@@ -113,12 +113,12 @@ func (d *dispatcher) RulesFor(m *client.Message) jobrules.Rules {
 	return jobrules.Rules{}
 }
 
-func (d *dispatcher) RoutingFor(queue string) (routing jobrules.Routing) {
+func (d *dispatcher) RoutingFor(string) (routing jobrules.Routing) {
 	if len(d.tasks) <= taskinfo.MaxTasks {
 		routing.TaskDigests = string(taskinfo.SetOf(slices.Collect(maps.Keys(d.tasks))...))
 	}
 	for _, task := range d.tasks {
-		if task.limit != nil && taskinfo.Queue(task.app.name, string(task.priority)) == queue {
+		if len(task.limits) > 0 {
 			routing.HasLimits = true
 		}
 	}

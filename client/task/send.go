@@ -70,17 +70,6 @@ func (t *Task[A, R]) newDraft(args A, options []SendOption) *draft {
 	return d
 }
 
-func (d *draft) check() error {
-	if err := d.sendOptions.check(); err != nil {
-		return err
-	}
-	if d.task.limit != nil && d.priority != d.task.priority {
-		return fmt.Errorf("its limit holds for each priority, so its jobs must have the priority %s; "+
-			"remove WithPriority, or define a second task", d.task.priority)
-	}
-	return nil
-}
-
 // checkForFlow refuses a job that is invalid, or has an option that a flow does not support.
 func (d *draft) checkForFlow() error {
 	switch {
@@ -145,15 +134,19 @@ func (d *draft) finalHeaders(ctx context.Context, given map[string]string) map[s
 }
 
 func (d *draft) submit(ctx context.Context, conn *connection) (job *client.JobHandle, err error) {
-	if err := conn.declarationOf(d.task.app).attempt(ctx); err != nil {
+	declaration := conn.declarationOf(d.task.app)
+	if err := declaration.attempt(ctx); err != nil {
 		return nil, err
+	}
+
+	partition := ""
+	if d.key == "" {
+		partition = declaration.partitioner.choose(d.task, d.args)
 	}
 
 	stream := conn.streams[d.priority]
 	err = d.send(ctx, func(ctx context.Context, item client.Item) (err error) {
-		if item.Key == "" {
-			item.Partition = d.task.partitionOf(d.args)
-		}
+		item.Partition = partition
 		job, err = stream.Submit(ctx, taskinfo.Group, item.Payload, func(sent *client.Item) { *sent = item })
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"sync"
 	"time"
 
 	"waggle/client/internal/jobrules"
@@ -39,8 +40,11 @@ type definition struct {
 	rules          jobrules.Rules
 	// ignoresUnknownArgs is set by IgnoreUnknownArgs.
 	ignoresUnknownArgs bool
-	// limit is nil for a task without one.
-	limit *Limit
+	// limits are in the order of their declaration, without defaults. limitErr is set if Limited has refused one.
+	limits   taskinfo.Limits
+	limitErr error
+	// limitsWithDefaults can call methods of A, so it is not called while packages are initialized.
+	limitsWithDefaults func() taskinfo.Limits
 	// argsType is A.
 	argsType reflect.Type
 	// run is nil for a remote task.
@@ -67,7 +71,7 @@ func Define[A, R any](
 }
 
 // Remote is Define for a task that another program runs, with that program's retries and timeout. This app's workers
-// leave its jobs to others. If the task has a limit there, repeat it here with [Limited].
+// leave its jobs to others. If the task has limits there, repeat them here with [Limited].
 // It panics if it gets Retries, Backoff, Timeout or IgnoreUnknownArgs, which only that program can apply.
 func Remote[A, R any](app *App, name string, options ...Option) *Task[A, R] {
 	d := newDefinition[A](app, name, options)
@@ -87,6 +91,7 @@ func (t *Task[A, R]) Name() string { return t.definition.name }
 func newDefinition[A any](app *App, name string, options []Option) *definition {
 	d := &definition{app: app, name: name, priority: Normal, rules: jobrules.Rules{Timeout: defaultTimeout}}
 	d.argsType = reflect.TypeFor[A]()
+	d.limitsWithDefaults = sync.OnceValue(d.addDefaults)
 	for _, option := range options {
 		option(d)
 	}
@@ -97,7 +102,7 @@ func (d *definition) check() error {
 	if err := taskinfo.CheckName("the name", d.name); err != nil {
 		return err
 	}
-	if err := d.checkLimit(); err != nil {
+	if err := d.checkLimits(); err != nil {
 		return err
 	}
 

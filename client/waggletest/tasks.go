@@ -18,8 +18,10 @@ import (
 //
 // Jobs run only during Drain, Advance, or a handle's Wait or Result, on that goroutine and highest priority first.
 // Delays take no real time, but a handler's timeout does. If the context of a wait has a timeout, the wait also ends
-// with context.DeadlineExceeded after that much simulated time. Limits hold no job back. Schedules do not fire: submit
-// their tasks instead.
+// with context.DeadlineExceeded after that much simulated time. Schedules do not fire: submit their tasks instead.
+//
+// Limits, overrides and holds follow the simulated clock, also those of a remote task. Advance(0) runs the jobs that
+// have room now. Handlers overlap only if one waits for another job, so a concurrency rarely holds a job back.
 //
 // Steps, sleeps, signals, messages and children work as on a broker, also their errors, repeats, order, cancellation
 // and undo. Drain and a handle's waits skip to the deadline of a wait, so a sleep passes at once, and a signal or
@@ -67,7 +69,7 @@ func NewTasks(t testing.TB, apps ...*task.App) *Tasks {
 
 // Stub runs a task's jobs with the handler until the test ends. The task may be remote, and its app joins the test if
 // it has not yet. The stub replaces any earlier handler, and runs without middleware. Its options, such as
-// task.Retries, have the defaults of task.Define.
+// task.Retries, have the defaults of task.Define. The task keeps its limits, unless the stub has task.Limited.
 //
 //	waggletest.Stub(tasks, resize, func(_ context.Context, p Photo) (string, error) { return "small.png", nil })
 func Stub[A, R any](

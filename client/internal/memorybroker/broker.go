@@ -30,6 +30,8 @@ const (
 var (
 	errStuck = errors.New("the wait needs a task that has no handler in this test; " +
 		"give it one with waggletest.Stub, or pass its app to waggletest.NewTasks")
+	errAtLimit = errors.New("the wait would never end, because waiting handlers have all places of a job's limit; " +
+		"use task.Run, which releases its place, or raise the limit")
 	errEndless = fmt.Errorf("jobs remain after %d deliveries; use Advance for tasks that never end", maxDeliveries)
 )
 
@@ -53,6 +55,7 @@ type Broker struct {
 	signals    map[signalName]*signal
 	// parents has the waits for children, by the ID of the flow.
 	parents map[string]*step
+	gates   map[gateID]*gate
 	kv      memorykv.Store
 	running int
 	// changed is closed and replaced when a job is sent or ends, a wait may be over, or a handler returns.
@@ -64,7 +67,7 @@ func New(handlerContext func() context.Context) *Broker {
 	b := &Broker{
 		began: time.Now(), handlerContext: handlerContext, changed: make(chan struct{}),
 		byID: map[string]*job{}, unique: map[uniqueValue]*job{}, flows: map[string]*flow{},
-		signals: map[signalName]*signal{}, parents: map[string]*step{},
+		signals: map[signalName]*signal{}, parents: map[string]*step{}, gates: map[gateID]*gate{},
 	}
 	config := client.Config{URLs: []string{"http://tasks.invalid"}, HTTP: &http.Client{Transport: newTransport(b)}}
 	c, err := client.New(config)
@@ -152,6 +155,9 @@ func (b *Broker) await(ctx context.Context, isDone func() bool) error {
 		return nil
 	}
 	if b.next() == nil {
+		if slices.ContainsFunc(b.open, b.lacksPlace) {
+			return errAtLimit
+		}
 		return errStuck
 	}
 
@@ -173,8 +179,8 @@ func (b *Broker) run(ctx context.Context, until time.Duration, isDone func() boo
 
 		j := b.next()
 		switch {
-		case j != nil && j.due <= until:
-			b.now = max(b.now, j.due)
+		case j != nil && b.startOf(j) <= until:
+			b.now = b.startOf(j)
 			b.deliver(j, callers)
 		case b.running > callers:
 			b.awaitChange(ctx)

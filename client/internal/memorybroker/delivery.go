@@ -28,19 +28,18 @@ const (
 	maxErrorBytes     = 1024
 )
 
-// next returns the job to deliver, or nil: the earliest, and among those that are due, that of the highest priority.
+// next returns the job to deliver, or nil: the earliest, and among those that can start, that of the highest priority.
 // If all that remain wait for children, those lack a handler. It then returns nil, rather than let the waits time out.
 func (b *Broker) next() *job {
 	var first *job
 	onlyParents := true
 	for _, j := range b.notBehindKeys() {
-		isFirst := first == nil || b.precedes(j, first)
-		if !isFirst && !onlyParents || !b.findHandler(j) {
+		if !b.findHandler(j) || b.lacksPlace(j) {
 			continue
 		}
 
 		onlyParents = onlyParents && j.awaitsChild(b.now)
-		if isFirst {
+		if first == nil || b.precedes(j, first) {
 			first = j
 		}
 	}
@@ -79,11 +78,14 @@ func (b *Broker) notBehindKeys() []*job {
 }
 
 func (b *Broker) precedes(j, other *job) bool {
-	due, otherDue := max(j.due, b.now), max(other.due, b.now)
-	if due != otherDue {
-		return due < otherDue
+	start, otherStart := b.startOf(j), b.startOf(other)
+	switch {
+	case start != otherStart:
+		return start < otherStart
+	case j.rank != other.rank:
+		return j.rank < other.rank
 	}
-	return j.rank < other.rank
+	return j.hasTurnBefore(other)
 }
 
 func (b *Broker) findHandler(j *job) bool {
@@ -94,6 +96,7 @@ func (b *Broker) findHandler(j *job) bool {
 	for _, app := range b.apps {
 		if handler, rules, found := app.Handler(j.item.Queue, j.task()); found {
 			j.handler, j.rules = &handler, rules
+			j.budgets = b.budgetsOf(j)
 			return true
 		}
 	}
@@ -155,11 +158,13 @@ func (b *Broker) callHandler(j *job, callers int) worker.Outcome {
 	ctx, j.interrupt = context.WithCancelCause(ctx)
 
 	handler := j.handler
+	leaveLimits := b.enterLimits(j)
 	b.running++
 	b.mu.Unlock()
 	defer func() {
 		b.mu.Lock()
 		b.running--
+		leaveLimits()
 		j.interrupt = nil
 		j.lease = ""
 		b.notify()

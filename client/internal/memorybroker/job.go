@@ -36,6 +36,8 @@ type job struct {
 	// handler is nil until an app is found that has the task.
 	handler *worker.Handler
 	rules   jobrules.Rules
+	// budgets are found with the handler.
+	budgets []budget
 	// interrupt is set while the handler runs.
 	interrupt   context.CancelCauseFunc
 	isCancelled bool
@@ -165,6 +167,7 @@ func (b *Broker) submitUnique(request client.UniqueJob) (_ *job, duplicate bool)
 		b.cancel(holder)
 	default:
 		holder.item = item
+		holder.handler = nil // its limits depend on the arguments
 		holder.arrival = b.now + item.Delay
 		holder.due = holder.arrival
 		return holder, true

@@ -40,6 +40,8 @@ func (f *fixture) Handler(_, task string) (worker.Handler, jobrules.Rules, bool)
 	return handler, jobrules.Rules{Timeout: time.Hour, Describe: error.Error}, f.handlers[task] != nil
 }
 
+func (*fixture) Limits(string) map[string]taskinfo.Limits { return nil }
+
 func (*fixture) Detach() {}
 
 // start adds a job of the app shop. The options may change its message.

@@ -45,6 +45,9 @@ func newTransport(b *Broker) transport {
 		"POST /api/v1/tasks/waits":            b.serveWatch,
 		"GET /api/v1/tasks/undo":              b.serveUndoing,
 		"POST /api/v1/tasks/undo":             withBody(b.serveUndo),
+		"POST /api/v1/tasks/limits/set":       withBody(b.serveSetLimit),
+		"POST /api/v1/tasks/limits/reset":     withBody(b.serveResetLimit),
+		"POST /api/v1/tasks/limits/hold":      withBody(b.serveHoldLimit),
 		"POST /api/v1/kv":                     withBody(b.serveKV),
 		"POST /api/v1/resources/kv/list":      withBody(b.serveKVList),
 		"GET /api/v1/resources/kv/namespaces": b.serveKVNamespaces,
@@ -85,6 +88,10 @@ func (b *Broker) respond(w http.ResponseWriter, r *http.Request, serve route) {
 		refusal := map[string]string{"error": err.Error()}
 		if errors.Is(err, errNotFound) {
 			status = http.StatusNotFound
+		}
+		if errors.Is(err, errLimitNotFound) {
+			status = http.StatusNotFound
+			refusal["code"] = "limit_not_found"
 		}
 		if refused, ok := errors.AsType[*conflict](err); ok {
 			status = http.StatusConflict

@@ -51,7 +51,7 @@ func (b *Broker) watch(ctx context.Context, waits []*step, timeout time.Duration
 			return
 		}
 
-		if j := b.next(); awaitsChild && j != nil && j.due <= b.now {
+		if j := b.next(); awaitsChild && j != nil && b.startOf(j) <= b.now {
 			b.deliver(j, callersOf(ctx))
 		} else {
 			b.awaitChange(limited)

@@ -9,6 +9,7 @@ import (
 	"waggle/client"
 	"waggle/client/internal/jobrules"
 	"waggle/client/worker"
+	"waggle/internal/domain/taskinfo"
 )
 
 var (
@@ -34,6 +35,9 @@ type Task struct {
 type App interface {
 	// Handler returns what the app's worker would run for a task of a queue.
 	Handler(queue, task string) (handler worker.Handler, rules jobrules.Rules, found bool)
+	// Limits returns the limits of each task that has some, including remote tasks, in the form of Limits.Named. It
+	// returns nothing for the name of another app.
+	Limits(app string) map[string]taskinfo.Limits
 	// Detach gives the app its previous client back.
 	Detach()
 }

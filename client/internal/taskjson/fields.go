@@ -42,6 +42,8 @@ type field struct {
 	typ      reflect.Type
 	isTagged bool
 	omitZero bool
+	// options are those of its tag.
+	options []string
 }
 
 func structOf(t reflect.Type) *structInfo {
@@ -77,7 +79,7 @@ func (s *structInfo) add(t reflect.Type, index []int, outer []reflect.Type) {
 		options := strings.Split(optionList, ",")
 		f := field{
 			name: cmp.Or(name, declared.Name), index: append(slices.Clip(index), i), typ: declared.Type,
-			isTagged: name != "", omitZero: slices.Contains(options, "omitzero"),
+			isTagged: name != "", omitZero: slices.Contains(options, "omitzero"), options: options,
 		}
 
 		inner := indirect(f.typ)
