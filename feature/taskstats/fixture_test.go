@@ -34,7 +34,11 @@ type fixture struct {
 // newFixture has the app shop, on a broker with an encryption key.
 func newFixture(t *testing.T) *fixture {
 	t.Parallel()
-	plane := featuretest.Open(t, pgtest.New(t, pgtest.Finalized()).URL, featuretest.Keyring(t))
+	return openFixture(t, pgtest.New(t, pgtest.Finalized()).URL)
+}
+
+func openFixture(t *testing.T, url string) *fixture {
+	plane := featuretest.Open(t, url, featuretest.Keyring(t))
 	f := &fixture{Service: New(plane.Env, taskregistry.New(plane.Env)), Plane: plane, t: t}
 	f.declare(tenant, "shop")
 	return f
@@ -64,16 +68,16 @@ func (f *fixture) push(queue, partition, task string, payloads ...string) {
 	}
 }
 
-func registration(worker, task string, limit taskinfo.Limit) taskregistry.Registration {
+func registration(worker, task string, limits ...taskinfo.Limit) taskregistry.Registration {
 	return taskregistry.Registration{
 		Tenant: tenant, App: "shop", Worker: worker, Sender: tally.Worker{Name: worker, Client: "sdk"},
-		Tasks: map[string]taskinfo.Limit{task: limit},
+		Tasks: map[string]taskinfo.Limits{task: limits},
 	}
 }
 
-func (f *fixture) register(worker, task string, limit taskinfo.Limit) {
+func (f *fixture) register(worker, task string, limits ...taskinfo.Limit) {
 	f.t.Helper()
-	f.must(f.registry.Register(f.t.Context(), registration(worker, task, limit)))
+	f.must(f.registry.Register(f.t.Context(), registration(worker, task, limits...)))
 }
 
 func (f *fixture) pause(task string) {

@@ -42,6 +42,10 @@ func (s *Service) List(ctx context.Context, tenant uuid.UUID, q client.TaskQuery
 	if err != nil {
 		return client.TaskList{}, err
 	}
+	if err := s.addLimitHolds(ctx, found); err != nil {
+		return client.TaskList{}, err
+	}
+
 	var rowMinutes int
 	list.Since, rowMinutes = figuresFrom(list.At, q.Since)
 	sums, err := store.SumByTask(ctx, s.env.DB, queues, rowMinutes, list.Since, s.bounds.Bounds)
@@ -189,8 +193,8 @@ func (q *queueState) addTo(status *client.TaskStatus, priority string) {
 
 	status.Workers = max(status.Workers, task.workers)
 	status.Paused = status.Paused || task.rule.Paused
-	if limit := task.rule.Limit; status.Limit == nil && limit != (taskinfo.Limit{}) {
-		status.Limit = &client.TaskRule{Concurrency: limit.Concurrency, Rate: limit.Rate, By: limit.By}
+	if status.Limits == nil && len(task.rule.Limits) > 0 {
+		addLimits(status, task.rule.Limits)
 	}
 	if !task.hasJobs() {
 		return
@@ -202,6 +206,9 @@ func (q *queueState) addTo(status *client.TaskStatus, priority string) {
 		Suspended: task.suspended, SuspendedIsMinimum: q.hasMoreSuspended,
 		OldestQueuedAt: task.queuedAt, Held: task.hold(q.olderWorkers),
 	}
+	if task.heldBy != nil && task.heldBy.Reason == backlog.Held {
+		backlog.HeldBy = task.heldBy
+	}
 	inQueue := client.TaskQueueStatus{Queue: q.Name, Priority: priority, TaskBacklog: backlog}
 	status.Queues = append(status.Queues, inQueue)
 	status.Queued += backlog.Queued
@@ -211,7 +218,25 @@ func (q *queueState) addTo(status *client.TaskStatus, priority string) {
 	status.MostFailures = max(status.MostFailures, backlog.MostFailures)
 	status.Suspended += backlog.Suspended
 	status.OldestQueuedAt = earlier(status.OldestQueuedAt, backlog.OldestQueuedAt)
-	status.Held = cmp.Or(status.Held, backlog.Held)
+	if status.Held == "" {
+		status.Held, status.HeldBy = backlog.Held, backlog.HeldBy
+	}
+}
+
+func addLimits(status *client.TaskStatus, limits taskinfo.Limits) {
+	first := limits.Plain()
+	status.Limit = &client.TaskRule{Concurrency: first.Concurrency, Rate: first.Rate, By: first.By}
+
+	for _, limit := range limits {
+		shown := client.TaskLimit{
+			Name: limit.Name, Concurrency: limit.Concurrency, Rate: limit.Rate, Per: limit.Per, Burst: limit.Burst,
+			By: limit.By,
+		}
+		if limit.Default != "" {
+			shown.Default = []byte(limit.Default)
+		}
+		status.Limits = append(status.Limits, shown)
+	}
 }
 
 func figuresOf(counts *tally.TaskCounts) client.TaskFigures {

@@ -45,7 +45,7 @@ func TestABacklogCountsUnreadAndOpenJobs(t *testing.T) {
 	require.Equal(t, client.TaskAtConcurrency, status.Held)
 	require.Len(t, status.Queues, 2)
 	require.Equal(t, "low", status.Queues[1].Priority)
-	require.Empty(t, status.Queues[1].Held, "a limit holds for each priority")
+	require.Equal(t, client.TaskAtConcurrency, status.Queues[1].Held, "the priorities share the limit")
 
 	f.exec("update waggle.open_message set due_at = now() where due_at is not null")
 	require.Equal(t, []int64{6, 0, 0}, counts(f.status("render")))
@@ -176,7 +176,7 @@ func TestReplaysCountWhileTheyWaitToBeOpened(t *testing.T) {
 
 func TestUncountedOpenMessagesMakeAMinimum(t *testing.T) {
 	f := newFixture(t)
-	f.register("w", "mail", taskinfo.Limit{})
+	f.register("w", "mail")
 	for _, payload := range []string{"1", "2"} {
 		f.push(normal, shared, "mail", payload)
 		f.PopTasks(t, normal, payload)
@@ -195,9 +195,9 @@ func TestUncountedOpenMessagesMakeAMinimum(t *testing.T) {
 func TestWorkersCountWhileTheyAreConnected(t *testing.T) {
 	f := newFixture(t)
 	for _, worker := range []string{"live", "silent", "stopped"} {
-		f.register(worker, "mail", taskinfo.Limit{})
+		f.register(worker, "mail")
 	}
-	last := registration("stopped", "mail", taskinfo.Limit{})
+	last := registration("stopped", "mail")
 	last.Stopped = true
 	f.must(f.registry.Register(t.Context(), last))
 	f.push(normal, shared, "unknown", "{}")
@@ -243,7 +243,7 @@ func TestAListShowsOnlyGrantedQueuesOfItsTenant(t *testing.T) {
 func TestGaugesSumTheTasksBeyondTheirCap(t *testing.T) {
 	f := newFixture(t)
 	f.bounds.queues = 2
-	f.register("w", "mail", taskinfo.Limit{})
+	f.register("w", "mail")
 	f.pause("mail")
 	for _, priority := range taskinfo.Priorities {
 		f.push(taskinfo.Queue("shop", priority), shared, "mail", "1")

@@ -28,8 +28,8 @@ func TestATaskIsOrphanedWhileItsOldJobsHaveNoWorker(t *testing.T) {
 	for _, task := range []string{"left", "lately", "paused", "limited"} {
 		f.push(normal, taskinfo.Partition(task), task, "{}")
 	}
-	f.register("left", "left", taskinfo.Limit{})
-	f.register("lately", "lately", taskinfo.Limit{})
+	f.register("left", "left")
+	f.register("lately", "lately")
 	f.register("limited", "limited", taskinfo.Limit{Concurrency: 2})
 	f.pause("paused")
 	f.exec(`update waggle.segment set created_at = now() - interval '25 hours';
@@ -45,7 +45,7 @@ func TestATaskIsOrphanedWhileItsOldJobsHaveNoWorker(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, changed)
 
-	renewal := registration("left", "left", taskinfo.Limit{})
+	renewal := registration("left", "left")
 	renewal.Renew = true
 	f.must(f.registry.Register(t.Context(), renewal))
 	f.pause("limited")

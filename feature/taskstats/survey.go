@@ -24,6 +24,8 @@ type queueState struct {
 	isPartial bool
 	// hasMoreSuspended says the same of its suspended jobs.
 	hasMoreSuspended bool
+	// unreadInBulk counts the unread jobs of each bulk partition.
+	unreadInBulk map[string]int64
 }
 
 // taskState is what a survey has found of a task in one queue.
@@ -34,8 +36,9 @@ type taskState struct {
 	// failing and mostFailures are as in client.TaskBacklog.
 	failing      int64
 	mostFailures int
-	// busiest is the most jobs that run with one value of the limit's argument.
-	busiest int64
+	// routes is set only by addRoutes, and heldBy by addLimitHolds.
+	routes []store.Route
+	heldBy *client.LimitUse
 	// queuedAt is since when the oldest queued job waits, and sentAt when the oldest unfinished one was sent.
 	queuedAt, sentAt time.Time
 	workers          int
@@ -54,7 +57,7 @@ func (q *queueState) task(name string) *taskState {
 func (s *Service) survey(ctx context.Context, queues []store.Queue, peekAge time.Duration) (survey, error) {
 	found := survey{}
 	for _, queue := range queues {
-		found[queue.ID] = &queueState{Queue: queue, tasks: map[string]*taskState{}}
+		found[queue.ID] = &queueState{Queue: queue, tasks: map[string]*taskState{}, unreadInBulk: map[string]int64{}}
 	}
 	if len(queues) == 0 {
 		return found, nil
@@ -142,7 +145,6 @@ func (found survey) addOpen(rows []store.Open) {
 		task := queue.task(*row.Task)
 		task.queued, task.running, task.retrying = row.Queued, row.Running, row.Retrying
 		task.failing, task.mostFailures = row.Failing, row.MostFailures
-		task.busiest = row.Busiest
 		task.queuedAt = timeOrZero(row.QueuedAt)
 		task.sentAt = timeOrZero(row.SentAt)
 	}
@@ -162,6 +164,9 @@ func (found survey) addUnread(partitions []store.Unread) (shared []store.Unread)
 		default:
 			sentAt := timeOrZero(unread.SentAt)
 			queue.task(owner).addQueued(jobs, sentAt, sentAt)
+			if taskinfo.IsBulk(unread.Partition) {
+				queue.unreadInBulk[unread.Partition] = jobs
+			}
 		}
 	}
 	return shared
@@ -196,16 +201,11 @@ func (t *taskState) hasJobs() bool { return t.queued+t.running+t.retrying+t.susp
 
 // isListed leaves out a task of which only a worker that has left is known.
 func (t *taskState) isListed() bool {
-	return t.hasJobs() || t.workers > 0 || t.rule.Paused || t.rule.Limit != taskinfo.Limit{}
+	return t.hasJobs() || t.workers > 0 || t.rule.Paused || len(t.rule.Limits) > 0
 }
 
 // hold takes a running job as proof of a worker, because older workers are recorded only at intervals.
 func (t *taskState) hold(olderWorkers int) client.TaskHold {
-	counted := t.running
-	if t.rule.By != "" {
-		counted = t.busiest
-	}
-
 	switch {
 	case t.queued == 0:
 		return ""
@@ -213,10 +213,8 @@ func (t *taskState) hold(olderWorkers int) client.TaskHold {
 		return client.TaskPaused
 	case t.workers == 0 && olderWorkers == 0 && t.running == 0:
 		return client.TaskNoWorker
-	case t.rule.Concurrency > 0 && counted >= int64(t.rule.Concurrency):
-		return client.TaskAtConcurrency
-	case t.rule.Rate > 0:
-		return client.TaskAtRate
+	case t.heldBy != nil:
+		return t.heldBy.Reason
 	}
 	return ""
 }

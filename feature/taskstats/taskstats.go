@@ -14,6 +14,11 @@
 //
 // Suspended jobs are no backlog. Lists and gauges count them separately, up to a bound for each queue.
 //
+// # Limits
+//
+// A limit's counts are the sums of its tasks. Those of its values come from the open messages, which have their hashes.
+// The tokens of a rate are not read, so a rate counts as the cause whenever jobs wait and no gate is closed.
+//
 // Surveys serve the list of tasks, the gauges for Prometheus, and the leader's search for orphaned tasks. They lock
 // nothing and use several snapshots, so they can miss a job that a round reads at that moment.
 package taskstats
@@ -51,7 +56,7 @@ type Service struct {
 
 // New returns a service.
 func New(env feature.Env, registry *taskregistry.Service) *Service {
-	perQueue := store.Bounds{OpenRows: 200_000, Suspended: 100_000, Partitions: 100_000, Tasks: 5000}
+	perQueue := store.Bounds{OpenRows: 200_000, Suspended: 100_000, Partitions: 100_000, Tasks: 5000, Routes: 20_000}
 	return &Service{env: env, registry: registry, bounds: bounds{Bounds: perQueue, queues: 600, peekBytes: 4 << 20}}
 }
 

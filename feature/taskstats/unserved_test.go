@@ -18,7 +18,7 @@ func (f *fixture) unserved() int {
 
 func TestATaskIsUnknownOnceAWorkerHasLeftItsJobsWaiting(t *testing.T) {
 	f := newFixture(t)
-	f.register("pod", "ship", taskinfo.Limit{})
+	f.register("pod", "ship")
 	f.exec("update waggle.task_worker set stopped = true")
 	f.push(normal, taskinfo.Partition("ship"), "ship", "1")
 	f.push(normal, taskinfo.Partition("refund"), "refund", "1", "2")
@@ -46,8 +46,8 @@ func TestATaskIsUnknownOnceAWorkerHasLeftItsJobsWaiting(t *testing.T) {
 
 func TestTheTaskOfStoppedWorkersCallsForThemEveryHour(t *testing.T) {
 	f := newFixture(t)
-	f.register("always", "ship", taskinfo.Limit{})
-	f.register("scaled", "render", taskinfo.Limit{})
+	f.register("always", "ship")
+	f.register("scaled", "render")
 	f.exec("delete from waggle.task_worker where worker = 'scaled'")
 	f.push(normal, taskinfo.Partition("render"), "render", "1")
 
@@ -56,7 +56,7 @@ func TestTheTaskOfStoppedWorkersCallsForThemEveryHour(t *testing.T) {
 		require.Equal(t, want, f.unserved(), waited)
 	}
 
-	f.register("scaled", "render", taskinfo.Limit{})
+	f.register("scaled", "render")
 	f.exec(`update waggle.task_worker set stopped = true where worker = 'scaled';
 		update waggle.segment set created_at = now() - interval '30 minutes'`)
 	require.Zero(t, f.unserved(), "a recent worker knows the task")

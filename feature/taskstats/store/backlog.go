@@ -20,23 +20,33 @@ type Bounds struct {
 	Partitions int
 	// Tasks counts the names in one result.
 	Tasks int
+	// Routes counts the combinations of a task and its values.
+	Routes int
 }
 
-// Rule is the limit and the pause of a task in a queue.
+// Rule is the limits and the pause of a task in a queue.
 type Rule struct {
 	// Queue is a row ID.
 	Queue int64
 	// Task is the name.
 	Task string
-	taskinfo.Limit
+	// Limits may be empty.
+	Limits taskinfo.Limits
 	// Paused and Orphaned are as in schema step 29.
 	Paused, Orphaned bool
+}
+
+func scanRule(row pgx.CollectableRow) (r Rule, _ error) {
+	var plain taskinfo.Limit
+	err := row.Scan(&r.Queue, &r.Task, &plain.Concurrency, &plain.Rate, &plain.By, &r.Limits, &r.Paused, &r.Orphaned)
+	r.Limits = taskinfo.StoredLimits(plain, r.Limits)
+	return r, err
 }
 
 // ReadRules returns the tasks that have a rule.
 func ReadRules(ctx context.Context, db *pg.DB, queues []Queue) ([]Rule, error) {
 	ids, _ := idsOf(queues)
-	return pg.Read(ctx, db, pgx.RowToStructByPos[Rule], sql("read_rules"), ids)
+	return pg.Read(ctx, db, scanRule, sql("read_rules"), ids)
 }
 
 // Workers counts the connected workers that have registered a task in a queue.
@@ -81,8 +91,6 @@ type Open struct {
 	// Queued, Running, Retrying, Failing and MostFailures are as in client.TaskBacklog.
 	Queued, Running, Retrying, Failing int64
 	MostFailures                       int
-	// Busiest is the most that run with one value of the limit's argument.
-	Busiest int64
 	// QueuedAt is since when the oldest queued one waits, and SentAt when the oldest of all was sent. Both may be nil.
 	QueuedAt, SentAt *time.Time
 	// IsPartial says that the queue has reached a bound.

@@ -8,13 +8,13 @@ from unnest($1::bigint[], $2::bigint[]) as i (queue_id, group_id)
 cross join (select null::uuid as job) before_step
 cross join lateral (
   with found as materialized (
-    select o.task, o.task_value, o.partition_id, o.due_at, o.replayed, bit_count(o.members::bit(64)) as jobs,
+    select o.task, o.partition_id, o.due_at, o.replayed, bit_count(o.members::bit(64)) as jobs,
            o.failures + o.expiries as failures,
            o.first_offset + 64 - length(rtrim(o.members::bit(64)::text, '0')) as lowest,
            case when o.due_at is null or o.due_at <= now() then 'queued' when o.leased then 'running' else 'retrying' end as state
     from waggle.open_message o where o.group_id = i.group_id order by o.id desc limit $3::int
   ), parts as (
-    select p.task, p.queued, p.running, p.retrying, 0 as busiest, least(p.due_at, q.created_at, w.replayed_at) as queued_at,
+    select p.task, p.queued, p.running, p.retrying, least(p.due_at, q.created_at, w.replayed_at) as queued_at,
            least(s.created_at, r.sent_at) as sent_at, p.failing, p.most_failures
     from (
       select task, partition_id, sum(jobs) filter (where state = 'queued') as queued,
@@ -38,11 +38,9 @@ cross join lateral (
                        where r.partition_id = p.partition_id and r.group_name = 'tasks'
                          and r.record_offset between p.lowest_queued_replay and p.lowest_queued_replay
                        order by r.record_offset limit 1) w on true
-    union all
-    select task, 0, 0, 0, sum(jobs), null, null, 0, 0 from found where state = 'running' group by task, task_value
   )
   select task, coalesce(sum(queued), 0)::bigint, coalesce(sum(running), 0)::bigint, coalesce(sum(retrying), 0)::bigint,
          coalesce(sum(failing), 0)::bigint, max(most_failures),
-         max(busiest)::bigint, min(queued_at), min(sent_at), (select count(*) from found) = $3::int or count(*) over () > $4::int
+         min(queued_at), min(sent_at), (select count(*) from found) = $3::int or count(*) over () > $4::int
   from parts group by task order by min(sent_at) limit $4::int
 ) c
