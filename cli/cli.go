@@ -22,6 +22,7 @@ type CLI struct {
 	Queue     QueueCmd     `cmd:"" help:"Inspect, configure, pause, purge and delete queues."`
 	Group     GroupCmd     `cmd:"" help:"List, describe and delete consumer groups."`
 	Task      taskCmd      `cmd:"" help:"List, pause and resume tasks."`
+	Limit     limitCmd     `cmd:"" help:"List and override the limits of tasks."`
 	Job       jobCmd       `cmd:"" help:"List, show, wait for and cancel jobs."`
 	Flow      flowCmd      `cmd:"" help:"List, show and cancel flows."`
 	Signal    signalCmd    `cmd:"" help:"Send a signal to the jobs of an app that wait for it, or forget one."`

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"waggle/api/frontend/limittext"
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/domain/health"
@@ -22,7 +23,7 @@ type taskCmd struct {
 	List    taskListCmd    `cmd:"" help:"List tasks with their backlogs, outcomes, durations and workers."`
 	Pause   taskPauseCmd   `cmd:"" help:"Stop delivering the jobs of one task. Running jobs continue."`
 	Resume  taskResumeCmd  `cmd:"" help:"Deliver the jobs of a paused task again."`
-	Unlimit taskUnlimitCmd `cmd:"" help:"Remove the limit that a worker has stated for a task."`
+	Unlimit taskUnlimitCmd `cmd:"" help:"Remove the limits that a worker has stated for a task."`
 }
 
 type taskListCmd struct {
@@ -144,8 +145,11 @@ func taskNotes(task *client.TaskStatus) (notes []string) {
 	if task.Held == client.TaskNoWorker {
 		notes = append(notes, "no worker")
 	}
-	if task.Limit != nil {
-		notes = append(notes, describeTaskLimit(task.Limit))
+	for _, limit := range task.Limits {
+		notes = append(notes, "limit "+limittext.Declared(limit))
+	}
+	if task.HeldBy != nil {
+		notes = append(notes, "held by "+limittext.Holder(task.HeldBy))
 	}
 	if task.Failing > 0 {
 		attempts := health.Counted(task.MostFailures, "failed attempt")
@@ -158,20 +162,4 @@ func taskNotes(task *client.TaskStatus) (notes []string) {
 		notes = append(notes, fmt.Sprintf("older workers: %d", task.OlderWorkers))
 	}
 	return notes
-}
-
-func describeTaskLimit(limit *client.TaskRule) string {
-	var parts []string
-	if limit.Concurrency > 0 {
-		parts = append(parts, fmt.Sprintf("%d at a time", limit.Concurrency))
-	}
-	if limit.Rate > 0 {
-		parts = append(parts, strconv.FormatFloat(limit.Rate, 'f', -1, 64)+"/s")
-	}
-
-	text := "limit " + strings.Join(parts, " and ")
-	if limit.By != "" {
-		text += " per " + limit.By
-	}
-	return text
 }

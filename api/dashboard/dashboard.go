@@ -89,6 +89,7 @@ var routes = []route{
 	{"", "Overview", "", (*visit).overview},
 	{"tasks", "Tasks", "", (*visit).tasks},
 	{"task", "Task", "tasks", (*visit).task},
+	{"limits", "Limits", "tasks", (*visit).limits},
 	{"jobs", "Jobs", "tasks", (*visit).jobList},
 	{"queues", "Queues", "", (*visit).queues},
 	{"queue", "Queue", "queues", (*visit).queue},

@@ -59,8 +59,8 @@ func (v *visit) task() {
 
 func (v *visit) showTaskState(t *client.TaskStatus) {
 	v.Title, v.Subtitle = visible(t.Task), "Task of app "+visible(t.App)
-	if t.Limit != nil {
-		v.Subtitle += ", limited to " + limitText(t.Limit)
+	if len(t.Limits) > 0 {
+		v.Subtitle += ", limited to " + limitsText(t)
 	}
 	v.Subtitle += v.lagNote
 
@@ -76,6 +76,10 @@ func (v *visit) showTaskState(t *client.TaskStatus) {
 		link("Jobs", href("jobs", "app", t.App, "task", t.Task)),
 		link("Failed jobs", href("jobs", "app", t.App, "task", t.Task, "state", string(client.JobsFailed))),
 		v.button(choose(t.Paused, "resume-task", "pause-task"), "app", t.App, "task", t.Task),
+	}
+
+	if len(t.Limits) > 0 {
+		v.Buttons = slices.Insert(v.Buttons, 2, link("Limits", limitsHref(t.App)))
 	}
 
 	if t.Suspended > 0 || t.SuspendedIsMinimum {
@@ -135,7 +139,8 @@ func (v *visit) taskCharts(t *client.TaskStatus, span time.Duration, ranges []ce
 
 func (v *visit) taskQueues(t *client.TaskStatus, now time.Time) {
 	s := v.section("Unfinished jobs",
-		"Queue", "Group", "Held", "#Queued", "#Running", "#Suspended", "#Retrying or snoozed", "#Longest wait").
+		"Queue", "Group", "Held", "Held by", "#Queued", "#Running", "#Suspended", "#Retrying or snoozed",
+		"#Longest wait").
 		orElse("None. Jobs that were sent with a delay are in the list of jobs until they are due.", "")
 
 	for i := range t.Queues {
@@ -145,8 +150,9 @@ func (v *visit) taskQueues(t *client.TaskStatus, now time.Time) {
 			wait.Text = readable.Seconds(max(now.Sub(q.OldestQueuedAt), 0))
 		}
 		held := choose(q.Held == "", text(""), holdBadges[q.Held])
-		s.add(queueLink(q.Queue), groupLink(q.Queue, taskinfo.Group), held,
+		s.add(queueLink(q.Queue), groupLink(q.Queue, taskinfo.Group), held, holderText(&q.TaskBacklog),
 			queued(&q.TaskBacklog), number(q.Running), suspended(&q.TaskBacklog), number(q.Retrying), wait)
 	}
 	s.omitIfAll("Suspended", "0")
+	s.omitIfEmpty("Held by")
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"waggle/client"
@@ -20,6 +19,7 @@ const taskRange = "1h"
 var holdBadges = map[client.TaskHold]cell{
 	client.TaskPaused:        badge("Paused", "warn"),
 	client.TaskNoWorker:      badge("No worker", "bad"),
+	client.TaskOnHold:        badge("Limit on hold", "blue"),
 	client.TaskAtConcurrency: badge("At its limit", "blue"),
 	client.TaskAtRate:        badge("Rate-limited", "blue"),
 }
@@ -69,7 +69,7 @@ func (v *visit) tasks() {
 	v.taskTables(tasks)
 }
 
-// taskTables adds a page of tasks, with a table for each app.
+// taskTables adds a page of tasks, with a table for each app, followed by its limits.
 func (v *visit) taskTables(tasks []client.TaskStatus) {
 	var pages section
 	tasks = paged(v, &pages, tasks)
@@ -78,12 +78,13 @@ func (v *visit) taskTables(tasks []client.TaskStatus) {
 	}
 
 	var s *section
+	var limitedApps []string
 	for i := range tasks {
 		t := &tasks[i]
 		if i == 0 || t.App != tasks[i-1].App {
 			s = v.section("App "+visible(t.App),
 				"Task", "State", "#Queued", "#Running", "#Suspended", "#Failing", "#Completed", "#Failed", "#Median",
-				"#P95", "#Workers", "Limit")
+				"#P95", "#Workers", "Limit", "Held by")
 			s.Links = []cell{link("Jobs", href("jobs", "app", t.App))}
 		}
 
@@ -93,12 +94,21 @@ func (v *visit) taskTables(tasks []client.TaskStatus) {
 			jobs(suspended(&t.TaskBacklog), client.JobSuspended), jobs(number(t.Failing), client.JobsFailing),
 			jobs(number(t.Completed), client.JobCompleted), jobs(number(t.Failed), client.JobsFailed),
 			taskDuration(t.MedianMs, t.Timed), taskDuration(t.P95Ms, t.Timed), workerCount(t),
-			cell{Text: limitText(t.Limit)})
+			cell{Text: limitsText(t)}, holderText(&t.TaskBacklog))
+
+		if len(t.Limits) > 0 && !slices.Contains(limitedApps, t.App) {
+			limitedApps = append(limitedApps, t.App)
+			s.Links = append(s.Links, link("Limits", limitsHref(t.App)))
+			if len(limitedApps) <= maxAppsWithLimits {
+				v.appLimits(t.App)
+			}
+		}
 	}
 
 	for _, s := range v.Sections {
 		s.omitIfAll("Suspended", "0")
 		s.omitIfAll("Failing", "0")
+		s.omitIfEmpty("Held by")
 	}
 	first := v.Sections[0]
 	first.Links = append(first.Links, pages.Links...)
@@ -164,24 +174,6 @@ func workerCount(t *client.TaskStatus) cell {
 		count.Text += " + " + number(t.OlderWorkers).Text + " older"
 	}
 	return count
-}
-
-func limitText(limit *client.TaskRule) string {
-	if limit == nil {
-		return ""
-	}
-
-	var parts []string
-	if limit.Concurrency > 0 {
-		parts = append(parts, number(limit.Concurrency).Text+" at a time")
-	}
-	if limit.Rate > 0 {
-		parts = append(parts, strconv.FormatFloat(limit.Rate, 'f', -1, 64)+"/s")
-	}
-	if limit.By == "" {
-		return strings.Join(parts, ", ")
-	}
-	return strings.Join(parts, ", ") + " per " + visible(limit.By)
 }
 
 // checkWorkers returns nil unless the task's jobs wait for a worker that knows it.

@@ -59,6 +59,7 @@ func TestDashboardShowsTasksAndTheirJobs(t *testing.T) {
 
 	for app, test := range map[string]func(operator, string){
 		"held": showsWhatHoldsATask, "figures": showsFiguresOfATask, "search": searchesJobs, "single": showsOneJob,
+		"limits": showsLimits,
 	} {
 		t.Run(app, func(t *testing.T) {
 			o := operator{T: t, broker: m, client: testkit.NewClient(t, m.URL), database: database}

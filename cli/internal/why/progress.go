@@ -26,7 +26,7 @@ func (f *Facts) leaseLength(lease *client.DeliveryLease) string {
 func IsRoutine(r Reason) bool {
 	return slices.Contains([]string{
 		"consumed", "ready", "leased", "in_flight", "behind_key", "idle_consumers", "uncommitted", "archiving",
-		"cancelled", "task_concurrency", "task_rate", "suspended",
+		"cancelled", "task_on_hold", "task_concurrency", "task_rate", "suspended",
 	}, r.Name)
 }
 

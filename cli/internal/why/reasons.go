@@ -57,7 +57,7 @@ type Facts struct {
 	// tasks is set for the group of an app, and onlyTask if all messages that were asked for belong to one task.
 	tasks    []task
 	onlyTask string
-	// job is the status of the message that was asked for, if that belongs to an app and is not open.
+	// job is the status of the message that was asked for, if that belongs to an app.
 	job *client.JobStatus
 }
 

@@ -3,7 +3,6 @@ package why
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"waggle/cli/internal/show"
 	"waggle/client"
@@ -50,13 +49,13 @@ func (f *Facts) heldTasks() (held []*task) {
 }
 
 // isSkipped reports whether the group leaves a partition unread because its whole task is held. A limit by an argument
-// holds only some values, so the group reads such a task's jobs.
+// holds only some values, so the group reads such a task's jobs, except in the partition of a single value.
 func (f *Facts) isSkipped(p *client.DeliveryPartition) bool {
 	t := f.heldTask(taskinfo.OwnerOf(p.Partition))
 	if t == nil {
 		return false
 	}
-	return t.here.Held == client.TaskPaused || t.here.Held == client.TaskNoWorker || t.Limit == nil || t.Limit.By == ""
+	return t.isHeldAsAWhole() || taskinfo.IsBulk(p.Partition)
 }
 
 // waitsForTask reports whether a reason of heldByTasks covers the partition's unread messages.
@@ -120,35 +119,19 @@ func (f *Facts) taskReason(t *task) Reason {
 	if oldest := t.here.OldestQueuedAt; !oldest.IsZero() {
 		r.Text += ", and the oldest has waited " + readable.Seconds(max(f.delivery.At.Sub(oldest), 0))
 	}
-	r.Text += "."
-
-	if t.here.Held == client.TaskAtRate && t.Limit != nil && t.Limit.By == "" {
-		needed := timeAtRate(float64(t.here.Queued), t.Limit.Rate)
-		r.Text += " Delivering them takes about " + readable.Seconds(needed) + "."
-	}
+	r.Text += "." + t.limitDetails()
 	return r
 }
 
 // cause completes a sentence about a held task.
 func (t *task) cause() string {
-	var limit client.TaskRule
-	if t.Limit != nil {
-		limit = *t.Limit
-	}
-	scope := ""
-	if limit.By != "" {
-		scope = " for each " + limit.By
-	}
-
 	switch t.here.Held {
 	case client.TaskPaused:
 		return "is paused"
 	case client.TaskNoWorker:
 		return "has no connected worker that knows it"
-	case client.TaskAtConcurrency:
-		return fmt.Sprintf("is at its limit of %s at a time%s", health.Counted(limit.Concurrency, "job"), scope)
-	case client.TaskAtRate:
-		return fmt.Sprintf("is limited to %s per second%s", strconv.FormatFloat(limit.Rate, 'f', -1, 64), scope)
+	case client.TaskOnHold, client.TaskAtConcurrency, client.TaskAtRate:
+		return t.limitCause()
 	}
 	return "is held (" + string(t.here.Held) + ")" // by a rule of a later release
 }
@@ -161,10 +144,9 @@ func (f *Facts) taskRemedy(t *task) string {
 		return fmt.Sprintf("Start a worker of app %s that has this task, or correct the name that its senders use. "+
 			"The jobs use no attempts meanwhile, but can be dead-lettered after a day. `%s` lists them.",
 			t.App, f.command("job list", nil, flagWith("--app", t.App), flagWith("--task", t.Task), "--state queued"))
-	case client.TaskAtConcurrency, client.TaskAtRate:
+	case client.TaskOnHold, client.TaskAtConcurrency, client.TaskAtRate:
 	}
-	return "The jobs start as the limit allows, and more workers do not help. " +
-		"To raise it, change the task's limit in its code and restart a worker."
+	return f.limitRemedy(t)
 }
 
 // causeAmongTasks explains a stopped partition whose open messages mostly wait for a held task. It returns nothing if

@@ -41,6 +41,7 @@ func (f *Facts) findTasks(ctx context.Context, cl *client.Client) {
 	case f.onlyTask == "" && f.job != nil && f.job.Details != nil:
 		f.onlyTask = f.job.Details.Task
 	}
+	f.findLimitOfJob(ctx, cl)
 }
 
 // isOfApp reports whether the group is the one that runs the tasks of an app.
@@ -52,7 +53,7 @@ func isOfApp(d *client.Delivery) bool {
 // findJob adds the status of the message that was asked for. A suspended job outlasts its message in the log.
 func (f *Facts) findJob(ctx context.Context, cl *client.Client) {
 	d := f.delivery
-	if f.asked.TransactionID == "" || d.Message != nil && d.Message.Open != nil {
+	if f.asked.TransactionID == "" {
 		return
 	}
 

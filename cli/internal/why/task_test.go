@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/domain/taskinfo"
 )
 
 // withTask adds a task that has queued jobs in the queue, and more in another.
@@ -24,8 +26,15 @@ func withTask(name string, held client.TaskHold, queued int64, change ...func(*c
 	}
 }
 
-func limitedTo(rule client.TaskRule) func(*client.TaskStatus) {
-	return func(s *client.TaskStatus) { s.Limit = &rule }
+// heldBy gives the task a limit that holds its jobs.
+func heldBy(limit client.LimitUse) func(*client.TaskStatus) {
+	return func(s *client.TaskStatus) {
+		use := limit
+		use.Name, use.Reason = cmp.Or(use.Name, s.Task), s.Queues[1].Held
+		use.Declared = cmp.Or(use.Declared, client.LimitOverride{Concurrency: use.Concurrency, Rate: use.Rate})
+		s.Limits = []client.TaskLimit{{By: use.By}}
+		s.Queues[1].HeldBy = &use
+	}
 }
 
 func inPartition(name string) func(*Facts) {
@@ -36,7 +45,15 @@ func TestReasonsOfTasks(t *testing.T) {
 	t.Parallel()
 	type counts = client.OpenCounts
 	paused := func(queued int64) func(*Facts) { return withTask("mail", client.TaskPaused, queued) }
-	byCustomer := limitedTo(client.TaskRule{Concurrency: 3, By: "customer"})
+	byCustomer := heldBy(client.LimitUse{Concurrency: 3, By: "customer"})
+	slow := heldBy(client.LimitUse{Rate: 0.5, Held: 5})
+	overridden := heldBy(client.LimitUse{
+		Name: "api", Rate: 30, Per: 60, Declared: client.LimitOverride{Rate: 90}, Held: 20,
+	})
+	atOtherPriority := func(s *client.TaskStatus) {
+		heldBy(client.LimitUse{Concurrency: 2, Running: 2})(s)
+		s.Running = 2
+	}
 	own := inPartition("task:mail")
 	noConsumers := func(f *Facts) { f.delivery.Consumers.PoppedHere = false }
 	jobOf := func(task string, state client.OpenState) func(*Facts) {
@@ -75,8 +92,20 @@ func TestReasonsOfTasks(t *testing.T) {
 			"task_concurrency", "at its limit of 3 jobs at a time for each customer",
 		},
 		"rate": {
-			openFacts(counts{}, 5, own, withTask("mail", client.TaskAtRate, 5, limitedTo(client.TaskRule{Rate: 0.5}))),
+			openFacts(counts{}, 5, own, withTask("mail", client.TaskAtRate, 5, slow)),
 			"task_rate", "limited to 0.5 per second. It has 5 queued jobs in bills. Delivering them takes about 10s",
+		},
+		"a shared rate": {
+			openFacts(counts{}, 5, own, withTask("mail", client.TaskAtRate, 5, overridden)), "task_rate",
+			"30 per minute by the limit api (an override of 90/min). It has 5 queued jobs in bills. " +
+				"Delivering the limit's 20 queued jobs of all tasks and priorities takes about 40s",
+		},
+		"another priority": {
+			openFacts(counts{}, 5, own, withTask("mail", client.TaskAtConcurrency, 5, atOtherPriority)),
+			"task_concurrency", "Jobs of other priorities",
+		},
+		"a broker that names no limit": {
+			openFacts(counts{}, 5, own, withTask("mail", client.TaskAtRate, 5)), "task_rate", "held by its limit",
 		},
 		"many": {
 			openFacts(counts{Ready: 12}, 0, manyTasks), strings.Repeat("task_no_worker ", maxShownTasks) + "more_tasks",
@@ -90,6 +119,15 @@ func TestReasonsOfTasks(t *testing.T) {
 		"a limit by an argument stops its own": {
 			openFacts(counts{Ready: 150}, 5, own, withTask("mail", client.TaskAtConcurrency, 155, byCustomer)),
 			"task_concurrency open_limit", "The cause is the held jobs of task mail, which is at its limit",
+		},
+		"a hold of all values stops none": {
+			openFacts(counts{Ready: 150}, 5, own, withTask("mail", client.TaskOnHold, 155, byCustomer)),
+			"task_on_hold", "waggle limit reset shop.mail",
+		},
+		"a held value's own partition is not read anyway": {
+			openFacts(counts{Ready: 150}, 5, inPartition(taskinfo.BulkPartition("mail", 1)),
+				withTask("mail", client.TaskAtConcurrency, 155, byCustomer)),
+			"task_concurrency", "155 queued",
 		},
 		"a paused task's own partition is not read anyway": {
 			openFacts(counts{Ready: 150}, 5, own, paused(155)), "task_paused", "155 queued",
