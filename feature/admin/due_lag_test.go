@@ -180,6 +180,7 @@ func TestAPauseCoversThePartitionsThatItsTaskOwns(t *testing.T) {
 	for _, name := range []string{
 		"task:a:b", "task.0:a:b", "task.9:a:b", "task.59:a:b", "task.63:a:b", "task.64:a:b", "task.07:a:b", "task.:a:b",
 		"task:a", "tasks:a:b", "my task:a:b", "task:a:b\n", "a:b",
+		taskinfo.BulkPartition("a:b", 0xaf), "task=af:a:b",
 	} {
 		j.exec(`update waggle.partition set name = $1 where name <> 'p'`, name)
 		want := time.Hour

@@ -57,7 +57,7 @@ left join lateral (
     left join lateral (select * from waggle.log_start f where f.partition_id = p.id limit 1) f on true
     where (c.id is not null or g.registered_at is not null)
       -- The pattern is taskinfo.OwnerOf.
-      and (substring(p.name from '^task(?:\.(?:[1-5]?[0-9]|6[0-3]))?:(.+)$') = any (g.paused)) is not true
+      and (substring(p.name from '^task(?:\.(?:[1-5]?[0-9]|6[0-3])|=[0-9a-fA-F]{16})?:(.+)$') = any (g.paused)) is not true
   ), pushed as (
     select partition_id, min(record_offset) as record_offset from due where since is null and not replayed group by partition_id
     union all
