@@ -1,9 +1,11 @@
 // What tasks tell a mock broker so that it can route and limit them.
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { Client } from "waggle";
 import { App } from "waggle/tasks";
 import { parseName } from "../dist/handle/name.js";
+import { nextPartition } from "../dist/tasks/partitions.js";
 import { Registration } from "../dist/tasks/registration.js";
 import { responseOf } from "../dist/testing/recording-client.js";
 import { pushReply, serve } from "./core-support.js";
@@ -15,8 +17,8 @@ const NOT_FINALIZED = { status: 409, body: { error: "not finalized", code: "migr
 const NO_GRANT = { status: 403, body: { error: "needs manage", code: "missing_grant" } };
 const BUSY = { status: 429, body: { error: "busy" } };
 
-/** Starts a mock without jobs. `register` responds to registrations. */
-async function setUp(t, register = () => REGISTERED) {
+/** Starts a mock without jobs. `register` responds to registrations, and `declare` to declarations. */
+async function setUp(t, register = () => REGISTERED, declare = () => ({ body: { warnings: [] } })) {
   const registrations = [];
   const pops = [];
   const server = await serve(t, (request) => {
@@ -24,6 +26,9 @@ async function setUp(t, register = () => REGISTERED) {
     if (pathname.endsWith("/tasks/register")) {
       registrations.push(request.body);
       return register(request.body, registrations.length);
+    }
+    if (pathname.endsWith("/tasks/declare")) {
+      return declare();
     }
     if (pathname.startsWith("/api/v1/pop/queue/")) {
       pops.push(searchParams);
@@ -184,39 +189,122 @@ test("a job without a key names the partition of its task, or of its limit's val
   }
   const delayed = await plain.submit({}, { delayMs: 1 });
 
-  const partitions = requests.flatMap(({ items = [] }) => items.map((item) => item.partition));
   const byValue = [2, 57, 50, 52].map((number) => `task.${number}:sync`);
-  assert.deepEqual(partitions, ["task:plain", undefined, ...byValue, "task:plain"]);
+  assert.deepEqual(partitionsOf(requests), ["task:plain", undefined, ...byValue, "task:plain"]);
   assert.equal(parseName(String(delayed)).partition, "task:plain");
 });
 
-test("a limited task refuses another priority", async (t) => {
-  const { app, requests } = await setUp(t);
-  const options = { priority: "low", limit: { concurrency: 1 } };
-  const refusal = /InvalidRequestError: task \w+ has a limit, so its jobs keep the priority "low"/;
+/** Returns the partitions of the pushes that a mock got. */
+function partitionsOf(requests) {
+  return requests.flatMap(({ items = [] }) => items.map((item) => item.partition));
+}
 
-  for (const task of [app.task("local", options, () => {}), app.remoteTask("remote", options)]) {
-    await assert.rejects(task.submit({}, { priority: "high" }), refusal);
-    await assert.rejects(task.submitIn(assert.fail, {}, { priority: "normal" }), refusal);
-    assert.throws(() => task.job({}, { priority: "high" }), refusal);
-    assert.equal(task.job({}, { priority: "low" }).task, task.name);
+/** Returns the two partitions of a value, from the text that SDKs hash. */
+function partitionsFor(task, text) {
+  const sum = createHash("sha256").update(text).digest();
+  return { shared: `task.${sum[0] % 64}:${task}`, bulk: `task=${sum.toString("hex").slice(0, 16)}:${task}` };
+}
+
+test("a partition depends on the salt, and on each limit's value or default in declared order", async (t) => {
+  const { app, requests } = await setUp(t, undefined, () => ({ body: { warnings: [], partitionSalt: "ab12" } }));
+  const limit = [app.limit("api", { rate: 1, by: "customer" }), { rate: 1 }, { rate: 1, by: "region" }];
+  const task = app.remoteTask("salted", { limit, limitDefaults: { customer: "free" } });
+
+  for (const args of [{ customer: "acme", region: 7 }, {}, { customer: "free" }, { customer: null }]) {
+    await task.submit(args);
   }
-  assert.deepEqual(requests, []);
+  const texts = ["acme\n7", "free\nnull", "free\nnull", "null\nnull"];
+  const expected = texts.map((text) => partitionsFor("salted", `ab12${text}`).shared);
+  assert.deepEqual(partitionsOf(requests), expected);
 });
 
-test("an invalid limit is refused with its field", () => {
-  const app = new App("shop");
-  const invalid = [
-    [5, /limit must be an object/],
-    [{ by: "a" }, /limit needs concurrency, rate or both/],
-    [{ concurency: 1 }, /unknown option "concurency"/],
-    ...[0, 1.5, 1_000_001, "1"].map((concurrency) => [{ concurrency }, /limit\.concurrency/]),
-    ...[0, 1e-6, 1_000_001, Number.NaN, "1"].map((rate) => [{ rate }, /limit\.rate/]),
-    ...["", "a\n", "é".repeat(61), 1].map((by) => [{ rate: 1, by }, /limit\.by/]),
-  ];
+test("a value gets its own partition after 500 jobs, until 10,000 others have cleared the counts", () => {
+  const task = { name: "bulk", limits: [{ by: "customer" }] };
+  const next = (customer, app = "shop") => nextPartition(app, task, { text: JSON.stringify({ customer }) }, "s");
+  const { shared, bulk } = partitionsFor("bulk", "sacme");
 
-  for (const [limit, error] of invalid) {
-    assert.throws(() => app.task("a", { limit }, () => {}), error);
-    assert.throws(() => app.remoteTask("a", { limit }), error);
+  const partitions = Array.from({ length: 502 }, () => next("acme"));
+  assert.deepEqual(partitions, [...Array(500).fill(shared), bulk, bulk]);
+  assert.equal(next("other"), partitionsFor("bulk", "sother").shared);
+  assert.equal(next("acme", "other app"), shared);
+
+  for (let n = 0; n < 10_000; n++) {
+    next(n);
+  }
+  assert.equal(next("acme"), shared);
+});
+
+test("without an answer to the declaration, partitions do not reveal their values", async (t) => {
+  const { app, requests } = await setUp(t, undefined, () => BUSY);
+  const task = app.remoteTask("spooled", { limit: { rate: 1, by: "customer" } });
+  const customers = [..."abcdefgh"];
+
+  for (const customer of [...customers, ...customers]) {
+    await task.submit({ customer });
+  }
+  const partitions = partitionsOf(requests);
+  const unsalted = customers.map((customer) => partitionsFor("spooled", customer).shared);
+  assert.deepEqual(partitions.slice(8), partitions.slice(0, 8));
+  assert.notDeepEqual(partitions.slice(0, 8), unsalted);
+});
+
+test("a registration has limits only where the form of release 0.7.0 would lose something", async (t) => {
+  const { app, registrations, start } = await setUp(t);
+  const api = app.limit("api", { rate: 2, perMs: 60_000, burst: 3, concurrency: 4, by: "id" });
+  const byId = { rate: 1, by: "id" };
+  app.task("plain", { limit: [{ ...byId, perMs: 1000 }], limitDefaults: { id: null } }, () => {});
+  app.task("none", { limit: [] }, () => {});
+  app.task("default", { limit: byId }, ({ id = 0 }) => id);
+  app.task("burst", { limit: { rate: 1, burst: 2 } }, () => {});
+  app.task("per", { limit: { rate: 1, perMs: 500 } }, () => {});
+  app.task("two", { limit: [api, { rate: 1 }], limitDefaults: { id: "free" } }, () => {});
+
+  start();
+  await until(() => registrations.length > 0);
+  const named = { name: "api", rate: 2, per: 60, burst: 3, concurrency: 4, by: "id", default: "free" };
+  assert.deepEqual(registrations[0].tasks, [
+    { name: "plain", limit: byId },
+    { name: "none" },
+    { name: "default", limits: [{ ...byId, default: 0 }] },
+    { name: "burst", limits: [{ rate: 1, burst: 2 }] },
+    { name: "per", limits: [{ rate: 1, per: 0.5 }] },
+    { name: "two", limits: [named, { rate: 1 }] },
+  ]);
+});
+
+/** Responds to a registration as release 0.7.0 does. */
+function oldBroker({ tasks }) {
+  const error = 'tasks[0]: "limits" is not a field of a task; did you mean "limit"?';
+  return tasks.some((task) => task.limits) ? { status: 400, body: { error } } : REGISTERED;
+}
+
+test("a 0.7.0 broker gets a limit without its default, which each renewal offers again", async (t) => {
+  const { app, logs, registrations, start } = await setUp(t, oldBroker);
+  const limit = { rate: 1, by: "id" };
+  app.task("a", { limit }, ({ id = 7 }) => id);
+
+  start();
+  await until(() => registrations.length >= 4);
+  const forms = [[{ name: "a", limits: [{ ...limit, default: 7 }] }], [{ name: "a", limit }]];
+  const sent = registrations.slice(0, 4).map(({ tasks }) => tasks);
+  assert.deepEqual(sent, [...forms, ...forms]);
+  assert.deepEqual(logs, []);
+});
+
+test("a worker does not start with a limit that the brokers would weaken or have refused", async (t) => {
+  const remedy = /UnsupportedError: the limit of task b needs release 0\.8\.0; upgrade.*migrate finalize/;
+  const invalid = { status: 400, body: { error: "tasks[1]: limits[0]: default is too long" } };
+  for (const [register, limitOf, error] of [
+    [oldBroker, (app) => app.limit("api", { rate: 1 }), remedy],
+    [oldBroker, () => [{ rate: 1 }, { concurrency: 1 }], remedy],
+    [() => NOT_FINALIZED, () => ({ rate: 1, burst: 5 }), remedy],
+    [() => invalid, () => undefined, /default is too long/],
+  ]) {
+    const { app, pops, registrations } = await setUp(t, register);
+    app.task("a", { limit: { rate: 1, by: "id" } }, ({ id = 7 }) => id);
+    app.task("b", { limit: limitOf(app) }, () => {});
+
+    await assert.rejects(app.worker().run(), error);
+    assert.deepEqual([registrations.length, pops.length], [1, 0]);
   }
 });

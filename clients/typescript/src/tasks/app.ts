@@ -1,4 +1,4 @@
-import { checkOptions, likelyName, unknownOption } from "../check.js";
+import { checkName, checkOptions, likelyName, unknownOption } from "../check.js";
 import { InvalidRequestError } from "../errors.js";
 import type { CallOptions } from "../transport.js";
 import { checkHandler } from "../worker/options.js";
@@ -14,8 +14,10 @@ import { Flow, type JobResult, type StageJobs, type StageResult } from "./flow.j
 import { FlowApi } from "./flow-api.js";
 import { FlowHandle } from "./flow-handle.js";
 import { type JobFilter, type ListedJob, listJobs, queryOf } from "./job-list.js";
+import type { Limit } from "./limit.js";
 import { forgetSignal, sendSignal } from "./messages.js";
 import type { Middleware } from "./middleware.js";
+import { LimitHandle, type NamedLimit } from "./named-limit.js";
 import type { ArgsSchema } from "./schema.js";
 import { Task } from "./task.js";
 import type { ArgumentName, NoArgs, ResultOf, Unchanged } from "./types.js";
@@ -54,27 +56,28 @@ export class App {
   /** Defines a task with a schema. Senders pass the schema's input, and the handler gets its output. */
   task<Input, Args, Result>(
     name: string,
-    options: OptionsBy<ArgumentName<Input>> & { args: ArgsSchema<Input, Args> },
+    options: OptionsBy<ArgumentName<NoInfer<Input>>> & { args: ArgsSchema<Input, Args> },
     handler: DeliveredTaskHandler<Args, Result>,
   ): Task<Input, ResultOf<Awaited<Result>>>;
   /** Defines a task with options, whose types are those of its handler. */
   task<Args extends object | NoArgs = NoArgs, Result = void>(
     name: string,
-    options: OptionsBy<ArgumentName<Args>> & { args?: undefined },
+    options: OptionsBy<ArgumentName<NoInfer<Args>>> & { args?: undefined },
     handler: DeliveredTaskHandler<Args, Result>,
   ): Task<Unchanged<Args>, ResultOf<Awaited<Result>>>;
   task(name: string, ...rest: [AnyHandler] | [OptionsBy<string>, AnyHandler]): Task<never, unknown> {
     const [options, handler] = rest.length === 2 ? rest : [{}, rest[0]];
-    const definition = define(name, options, this.#core.logger);
     if (typeof handler !== "function") {
       throw new InvalidRequestError(`task ${name} has no handler; pass it last, or use app.remoteTask`);
     }
     checkHandler(handler);
+    const definition = define(this.#core, name, options, handler);
     if (this.#core.tasks.has(name)) {
       throw new InvalidRequestError(`app ${this.name} already has a task ${name}; give each task its own name`);
     }
 
     this.#core.tasks.set(name, { ...definition, handler });
+    this.#core.limits.use(definition.limits);
     return new Task(this.#core, definition);
   }
 
@@ -84,7 +87,24 @@ export class App {
     options: RemoteTaskOptions<Args, unknown, ArgumentName<Args>> = {},
   ): Task<Args, Result> {
     checkOptions(options, REMOTE_OPTIONS);
-    return new Task(this.#core, define(name, options, this.#core.logger));
+    const definition = define(this.#core, name, options);
+
+    this.#core.limits.use(definition.limits);
+    return new Task(this.#core, definition);
+  }
+
+  /**
+   * Declares one budget for all tasks of the app that have it as their `limit`, in any program. Workers state it when
+   * they start, and the numbers of the latest apply.
+   */
+  limit<By extends string = never>(name: string, limit: Limit<By>): NamedLimit<By>;
+  /** Returns a handle that changes a limit which workers declare. A task's own limit has the task's name. */
+  limit(name: string): LimitHandle;
+  limit(name: string, ...rest: [] | [Limit]): LimitHandle {
+    if (rest.length === 0) {
+      return new LimitHandle(this.#core, checkName("a limit's name", name));
+    }
+    return this.#core.limits.declare(name, rest[0]);
   }
 
   /** Begins a flow with one job or a collection. The jobs may be of any app on the same brokers and tenant. */

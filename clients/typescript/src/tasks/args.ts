@@ -6,8 +6,9 @@ import { printable } from "../refusal.js";
 import { DeadLetter, requestedOutcome } from "../worker/outcomes.js";
 import { type Conversion, conversionsOf, describeConversion, requireRestored } from "./conversions.js";
 import { describeIssues, isUnknownField, pathOf } from "./issues.js";
+import { unreadableDefault } from "./limit-defaults.js";
 import type { ArgsSchema, Issue } from "./schema.js";
-import { unknownName, whenValidated } from "./schema-probe.js";
+import { unknownName, valueAt, whenValidated } from "./schema-probe.js";
 import { unknownArgs } from "./unknown-args.js";
 
 const NOT_AN_OBJECT = 'they must be a JSON object, such as {"id":7}';
@@ -31,8 +32,10 @@ export class ArgsCodec {
   readonly #task: string;
   readonly #schema: ArgsSchema | undefined;
   readonly #ignoresUnknown: boolean;
+  readonly #withoutDefault: readonly string[];
 
-  constructor(task: string, schema: ArgsSchema | undefined, ignoresUnknown = false) {
+  /** `withoutDefault` names the `by` arguments of the task's limits for which no default is known. */
+  constructor(task: string, schema: ArgsSchema | undefined, ignoresUnknown = false, withoutDefault: string[] = []) {
     if (schema !== undefined && typeof schema?.["~standard"]?.validate !== "function") {
       throw new InvalidRequestError("args must be a Standard Schema validator, such as z.object({ id: z.number() })");
     }
@@ -43,6 +46,7 @@ export class ArgsCodec {
     this.#task = task;
     this.#schema = schema;
     this.#ignoresUnknown = ignoresUnknown;
+    this.#withoutDefault = withoutDefault;
   }
 
   /** Encodes arguments. With a remote handler, the other program decides which types they become. */
@@ -82,6 +86,7 @@ export class ArgsCodec {
       }
 
       this.#requireKnown(validated.value, unread);
+      this.#refuseHiddenDefault(args, validated.value);
       const restoring = requireRestored(schema, encoded, validated.value, (lost) => this.#refuseConversion(lost));
       const requireKnownFields = (): void | Promise<void> =>
         encoded.isRemote ? undefined : this.#requireKnownFields(schema, args, validated.value);
@@ -162,6 +167,15 @@ export class ArgsCodec {
   #requireKnown(output: unknown, unread: Set<PropertyKey>): void {
     const dropped = [...unread].filter((key) => !Object.hasOwn(Object(output), key));
     this.#refuseUnknown(dropped.map((key) => unknownName(String(key))));
+  }
+
+  /** A job would count as null in a limit, although its handler gets a value from the schema. */
+  #refuseHiddenDefault(args: object, output: unknown): void {
+    for (const name of this.#withoutDefault) {
+      if (!Object.hasOwn(args, name) && (valueAt(output, [name]) ?? null) !== null) {
+        throw unreadableDefault(this.#task, name);
+      }
+    }
   }
 
   /** Refuses the nested fields for which a worker would fail the job. */

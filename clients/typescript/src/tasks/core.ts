@@ -2,6 +2,7 @@ import { checkOptions } from "../check.js";
 import type { Client } from "../client.js";
 import { InvalidRequestError } from "../errors.js";
 import { consoleLogger, type Logger, safeLogger } from "../worker/log.js";
+import { AppLimits } from "./app-limits.js";
 import { Connection, clientOfEnvironment } from "./connection.js";
 import type { LocalTask } from "./definition.js";
 import type { Middleware } from "./middleware.js";
@@ -32,6 +33,7 @@ export class AppCore {
   readonly givenClient: Client | undefined;
   /** The tasks that have a handler, by name. */
   readonly tasks = new Map<string, LocalTask>();
+  readonly limits: AppLimits = new AppLimits(this);
   /** The outermost comes first. */
   readonly middleware: Middleware[] = [];
   /** Set while a TaskTester has the app. */

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { printable } from "../refusal.js";
 import type { TransportRequest } from "../request.js";
 import { submitsOf } from "../submits.js";
@@ -16,6 +17,14 @@ const RETRY_MS = 5000;
 /** The senders' request can outlive their submits, and keeps the process alive for as long as it runs. */
 const SENDER_LIMITS = { timeoutMs: 10_000, rounds: 1 };
 
+interface Reply {
+  warnings: string[];
+  partitionSalt?: string;
+}
+
+/** Stands in for the salt of an app that has not been declared yet. */
+let processSalt: string | undefined;
+
 /** Has the broker create an app's queues, groups and schedules. */
 export class Declaration {
   /** How long the first plain sends wait. The rest of their time is for a broker that can only spool them. */
@@ -28,12 +37,23 @@ export class Declaration {
   /** What plain sends wait for. They share one promise, which keeps them in order. */
   #gate: Promise<void> | undefined;
   #retryAt = 0;
+  #partitionSalt: string | undefined;
 
   constructor(app: string, transport: Transport, logger: Logger) {
     this.waitMs = Math.min(WAIT_MS, submitsOf(transport).timeoutMs / 2);
     this.#app = app;
     this.#transport = transport;
     this.#logger = logger;
+  }
+
+  /** Hides a limit's values in the names of partitions. It is empty if the brokers have no encryption key. */
+  get partitionSalt(): string {
+    if (this.#partitionSalt !== undefined) {
+      return this.#partitionSalt;
+    }
+
+    processSalt ??= randomUUID();
+    return processSalt;
   }
 
   /** Resolves once the app is declared. Concurrent callers share a request, and a failure is not cached. */
@@ -95,9 +115,10 @@ export class Declaration {
   async #send(schedules: TaskSchedule[] | undefined, limits: Partial<TransportRequest>): Promise<void> {
     const body = JSON.stringify({ app: this.#app, schedules });
     const request = { method: "POST", path: "/api/v1/tasks/declare", body, ...limits };
-    const isValid = (reply: { warnings: string[] }): boolean => Array.isArray(reply.warnings);
+    const isValid = (reply: Reply): boolean => Array.isArray(reply.warnings);
 
-    const { warnings } = await callRoute(this.#transport, request, isValid);
+    const { warnings, partitionSalt } = await callRoute(this.#transport, request, isValid);
+    this.#partitionSalt = typeof partitionSalt === "string" ? partitionSalt : "";
     for (const warning of warnings) {
       this.#logger.warn("app declared with a warning", { warning: printable(String(warning)) });
     }

@@ -2,10 +2,13 @@
 import { checkName, checkOptions, checkPositive, type OptionNames } from "../check.js";
 import { InvalidRequestError } from "../errors.js";
 import type { ActiveJob, DeliveredJob } from "../worker/job.js";
-import { type Logger, safeLogger } from "../worker/log.js";
+import { safeLogger } from "../worker/log.js";
 import { defaultBackoffMs, type JobRules, MAX_DURATION_MS } from "../worker/options.js";
+import type { LimitOption } from "./app-limits.js";
 import { ArgsCodec } from "./args.js";
-import { checkLimit, type Limit } from "./limit.js";
+import type { AppCore } from "./core.js";
+import type { LimitValue, TaskLimit } from "./limit.js";
+import { withDefaults } from "./limit-defaults.js";
 import { checkPriority, checkShortName, type Priority } from "./names.js";
 import type { Outcomes } from "./outcomes.js";
 import type { ArgsSchema } from "./schema.js";
@@ -15,7 +18,12 @@ import type { ErrorClass, StepMethods } from "./steps/methods.js";
 import type { Task } from "./task.js";
 
 /** The names in RemoteTaskOptions. */
-export const REMOTE_OPTIONS: OptionNames<RemoteTaskOptions> = { args: true, priority: true, limit: true };
+export const REMOTE_OPTIONS: OptionNames<RemoteTaskOptions> = {
+  args: true,
+  priority: true,
+  limit: true,
+  limitDefaults: true,
+};
 
 const SCHEDULE_OPTIONS = { cron: true, timezone: true, catchUp: true, overlap: true } as const;
 const HANDLER_OPTIONS = {
@@ -36,10 +44,15 @@ export interface RemoteTaskOptions<Input = unknown, Args = unknown, By extends s
   /** The priority of jobs that are given none. The default is "normal". */
   priority?: Priority | undefined;
   /**
-   * Bounds the task's jobs over all workers, which state it when they start. Its jobs cannot have another priority.
-   * On a remote task, repeat the worker's limit, so that one value's backlog delays no other. The default is none.
+   * One limit or a list of up to four, which workers state when they start. A job starts when all have room. On a
+   * remote task, repeat the worker's limits, so that one value's backlog delays no other. The default is none.
    */
-  limit?: Limit<By> | undefined;
+  limit?: LimitOption<By> | undefined;
+  /**
+   * The values under which limits count the jobs that omit a `by` argument. The handler does not get them. The default
+   * is that of `args`, or else a literal in the handler's parameter, as in `({ customer = "free" }) => …`, or else null.
+   */
+  limitDefaults?: { readonly [Name in By]?: LimitValue | undefined } | undefined;
 }
 
 /** The options of a task. */
@@ -118,7 +131,7 @@ export interface Definition {
   readonly name: string;
   readonly args: ArgsCodec;
   readonly priority: Priority;
-  readonly limit: Limit | undefined;
+  readonly limits: readonly TaskLimit[];
   readonly errors: readonly ErrorClass[];
   readonly schedule: TaskSchedule | undefined;
   readonly rules: JobRules & { readonly handlerTimeoutMs: number };
@@ -130,7 +143,12 @@ export interface LocalTask extends Definition {
 }
 
 /** Applies the defaults. Throws an InvalidRequestError for an invalid or unknown option. */
-export function define(name: string, options: OptionsBy<string>, logger: Logger): Definition {
+export function define(
+  app: AppCore,
+  name: string,
+  options: OptionsBy<string>,
+  handler?: LocalTask["handler"],
+): Definition {
   checkShortName("a task's name", name);
   checkOptions(options, OPTIONS);
 
@@ -146,12 +164,16 @@ export function define(name: string, options: OptionsBy<string>, logger: Logger)
     throw new InvalidRequestError("errors must be a list of subclasses of Error, such as [CardError]");
   }
 
-  const taskLogger = safeLogger(logger, { task: name });
+  const sources = { given: options.limitDefaults, schema: options.args, handler };
+  const limits = withDefaults(name, app.limits.resolve(name, options.limit), sources);
+  const withoutDefault = limits.filter((limit) => limit.default === undefined).flatMap(({ by }) => by ?? []);
+
+  const taskLogger = safeLogger(app.logger, { task: name });
   return {
     name,
-    args: new ArgsCodec(name, options.args, options.ignoreUnknownArgs),
+    args: new ArgsCodec(name, options.args, options.ignoreUnknownArgs, withoutDefault),
     priority,
-    limit: options.limit === undefined ? undefined : checkLimit(options.limit),
+    limits,
     errors: [...errors],
     schedule: scheduleOf(name, priority, options),
     rules: {

@@ -1,4 +1,3 @@
-import { InvalidRequestError } from "../errors.js";
 import { parseJson } from "../json.js";
 import { encodeMetadata } from "../message.js";
 import type { EncodedArgs } from "./args.js";
@@ -7,8 +6,8 @@ import type { AppCore } from "./core.js";
 import type { Definition } from "./definition.js";
 import { currentJob, workHeaders } from "./flow-id.js";
 import { type OutgoingJob, wrapSend } from "./middleware.js";
-import { FLOW_HEADER, type Priority, TASK_HEADER } from "./names.js";
-import { partitionOf } from "./routing.js";
+import { FLOW_HEADER, TASK_HEADER } from "./names.js";
+import { nextPartition } from "./partitions.js";
 import { type CheckedTags, checkTags, encodeTags, inherit, TAGS_HEADER, tagsOf } from "./tags.js";
 import type { TaskJobOptions } from "./task.js";
 import { injectTrace, loadTracing } from "./tracing.js";
@@ -24,7 +23,7 @@ export class Draft {
   /** Copies the arguments and options. */
   constructor(app: AppCore, task: Definition, args: unknown, options: TaskJobOptions) {
     const { key, headers = {} } = encodeMetadata(options);
-    const queue = app.queue(priorityOf(task, options));
+    const queue = app.queue(options.priority ?? task.priority);
     const isRemote = app.tasks.get(task.name)?.args !== task.args;
 
     this.app = app;
@@ -44,10 +43,10 @@ export class Draft {
     return this.#job.headers ?? {};
   }
 
-  /** The partition of a push. A key selects its own. */
-  get partition(): string | undefined {
+  /** Chooses the partition of a push, unless a key selects it. Call it once, so that a retry has the same one. */
+  choosePartition(salt: string): string | undefined {
     const { key, payload } = this.#job;
-    return key === undefined ? partitionOf(this.task.name, this.task.limit?.by, payload) : undefined;
+    return key === undefined ? nextPartition(this.app.name, this.task, payload, salt) : undefined;
   }
 
   /** Describes what the caller has asked for, without what middleware adds. */
@@ -105,16 +104,4 @@ function copyWithout(headers: TaskJobOptions["headers"], name: string): Record<s
     delete copy[name]; // this is slow even if there is nothing to delete
   }
   return copy;
-}
-
-/** A limit holds for each priority, so a job with another one would escape it. */
-function priorityOf(task: Definition, options: TaskJobOptions): Priority {
-  const priority = options.priority ?? task.priority;
-  if (task.limit !== undefined && priority !== task.priority) {
-    throw new InvalidRequestError(
-      `task ${task.name} has a limit, so its jobs keep the priority "${task.priority}"; ` +
-        "leave priority out, or define a second task",
-    );
-  }
-  return priority;
 }

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { UnsupportedError, WaggleError } from "../errors.js";
+import { stringifyJson } from "../json.js";
 import { printable } from "../refusal.js";
 import type { TransportRequest } from "../request.js";
 import type { Transport } from "../transport.js";
@@ -8,6 +9,7 @@ import { isPermanent } from "../worker/api.js";
 import type { Logger } from "../worker/log.js";
 import { describe } from "../worker/outcomes.js";
 import type { Definition } from "./definition.js";
+import type { TaskLimit } from "./limit.js";
 import { callRoute } from "./request.js";
 import { MAX_TASKS, scheduleDigests } from "./routing.js";
 
@@ -21,8 +23,9 @@ const RENEWAL_LIMITS = { timeoutMs: 10_000, rounds: 1 };
 const STOP_MS = 1000;
 const MAX_WARNINGS = 2 * MAX_TASKS;
 
-type RegisteredTask = Pick<Definition, "name" | "limit">;
-type DefinedTask = Pick<Definition, "name" | "limit" | "schedule">;
+type RegisteredTask = Pick<Definition, "name" | "limits">;
+type DefinedTask = Pick<Definition, "name" | "limits" | "schedule">;
+type Kind = { renew?: true; stopped?: true };
 
 interface Reply {
   warnings: string[];
@@ -44,10 +47,8 @@ export class Registration {
   #isRegistered = false;
 
   constructor(app: string, tasks: readonly DefinedTask[], transport: Transport, logger: Logger) {
-    const named = tasks.length > MAX_TASKS ? tasks.filter((task) => task.limit !== undefined) : tasks;
-
     this.#app = app;
-    this.#tasks = named.map(({ name, limit }) => ({ name, limit }));
+    this.#tasks = tasks.length > MAX_TASKS ? tasks.filter(isLimited) : tasks;
     this.#scheduleDigests = scheduleDigests(tasks.flatMap((task) => task.schedule?.task ?? []));
     this.#transport = transport;
     this.#logger = logger;
@@ -92,9 +93,9 @@ export class Registration {
         return false;
       }
 
-      const limited = this.#tasks.find((task) => task.limit !== undefined);
+      const limited = this.#tasks.find(needsSharedLimits) ?? this.#tasks.find(isLimited);
       if (limited !== undefined) {
-        throw isUnsupported(error) ? limitUnsupported(limited.name, error) : error;
+        throw isUnsupported(error) ? limitUnsupported(limited, error) : error;
       }
       this.#noteFailure(error);
       return true;
@@ -118,8 +119,25 @@ export class Registration {
     }
   }
 
-  async #send(kind: { renew?: true; stopped?: true }, limits: Partial<TransportRequest>): Promise<void> {
-    const body = JSON.stringify({ app: this.#app, worker: this.#worker, tasks: this.#tasks, ...kind });
+  /** Sends the tasks. A 0.7.0 broker gets them again without their defaults, if it lacks nothing else. */
+  async #send(kind: Kind, limits: Partial<TransportRequest>): Promise<void> {
+    try {
+      await this.#sendTasks(this.#tasks.map(encodeTask), kind, limits);
+    } catch (error) {
+      if (!lacksLimitsField(error)) {
+        throw error;
+      }
+
+      const unfit = this.#tasks.find(needsSharedLimits);
+      if (unfit !== undefined) {
+        throw limitUnsupported(unfit, error);
+      }
+      await this.#sendTasks(this.#tasks.map(encodePlainTask), kind, limits);
+    }
+  }
+
+  async #sendTasks(tasks: readonly object[], kind: Kind, limits: Partial<TransportRequest>): Promise<void> {
+    const body = stringifyJson({ app: this.#app, worker: this.#worker, tasks, ...kind });
     const query = { scheduleDigests: this.#scheduleDigests }; // a 0.7.0 broker would refuse it in the body
     const request = { method: "POST", path: "/api/v1/tasks/register", query, body, ...limits };
     const reply = await callRoute<Reply>(this.#transport, request, ({ warnings }) => Array.isArray(warnings));
@@ -162,7 +180,45 @@ function isUnsupported(error: unknown): error is WaggleError {
   return error.status === 404 || error.status === 405 || error.code === "migration_required";
 }
 
-function limitUnsupported(task: string, cause: WaggleError): UnsupportedError {
+/** Reports whether a 0.7.0 broker has refused the field `limits`. It gives that error no code of its own. */
+function lacksLimitsField(error: unknown): error is WaggleError {
+  return error instanceof WaggleError && error.status === 400 && /\blimits"? is not a field/.test(error.message);
+}
+
+function isLimited(task: RegisteredTask): boolean {
+  return task.limits.length > 0;
+}
+
+/** Reports whether the task's limits, apart from a default, are more than release 0.7.0 can enforce. */
+function needsSharedLimits({ limits }: RegisteredTask): boolean {
+  const isNew = ({ isShared, perMs, burst }: TaskLimit): boolean =>
+    isShared || perMs !== undefined || burst !== undefined;
+  return limits.length > 1 || limits.some(isNew);
+}
+
+/** Uses the form of release 0.7.0 where that says everything. */
+function encodeTask(task: RegisteredTask): object {
+  const limits = task.limits.map(encodeLimit);
+  const isPlain = !needsSharedLimits(task) && limits[0]?.default === undefined;
+  return isPlain ? encodePlainTask(task) : { name: task.name, limits };
+}
+
+function encodePlainTask({ name, limits: [limit] }: RegisteredTask): object {
+  return { name, limit: limit && { concurrency: limit.concurrency, rate: limit.rate, by: limit.by } };
+}
+
+function encodeLimit(limit: TaskLimit): Record<string, unknown> {
+  const { concurrency, rate, perMs, burst, by } = limit;
+  const name = limit.isShared ? limit.name : undefined;
+  const per = perMs === undefined ? undefined : perMs / 1000;
+  return { name, concurrency, rate, per, burst, by, default: limit.default ?? undefined };
+}
+
+function limitUnsupported(task: RegisteredTask, cause: WaggleError): UnsupportedError {
+  const release = needsSharedLimits(task) ? "0.8.0" : "0.7.0";
   const remedy = "upgrade all brokers, then run `waggle migrate finalize`";
-  return new UnsupportedError(`the limit of task ${task} needs release 0.7.0; ${remedy}`, { ...cause, cause });
+  return new UnsupportedError(`the limit of task ${task.name} needs release ${release}; ${remedy}`, {
+    ...cause,
+    cause,
+  });
 }

@@ -1,12 +1,10 @@
 // What lets a broker deliver by task. The SDKs of all languages derive the same values.
 import { createHash } from "node:crypto";
-import { parseJson, type RawJson, stringifyJson } from "../json.js";
 
 /** The most tasks that a pop or a registration can name. */
 export const MAX_TASKS = 1000;
 
 const DIGEST_LENGTH = 6;
-const VALUE_PARTITIONS = 64;
 const NO_SCHEDULES = "-".repeat(DIGEST_LENGTH);
 
 /** Returns the `taskDigests` of a worker's pops. With too many tasks there are none, and it receives every task. */
@@ -22,18 +20,6 @@ export function taskDigests(tasks: readonly string[]): string | undefined {
 /** Returns the `scheduleDigests` of a registration. A broker pauses the schedules that no live worker names. */
 export function scheduleDigests(tasks: readonly string[]): string | undefined {
   return tasks.length === 0 ? NO_SCHEDULES : taskDigests(tasks);
-}
-
-/** Returns the partition of a job without a key. A broker need not read it while the task is held. */
-export function partitionOf(task: string, by: string | undefined, payload: RawJson): string {
-  if (by === undefined) {
-    return `task:${task}`;
-  }
-
-  const args = parseJson(payload.text) as Record<string, unknown>;
-  const value = Object.hasOwn(args, by) ? args[by] : null;
-  const text = typeof value === "string" ? value : stringifyJson(value);
-  return `task.${sha256(text).readUInt8(0) % VALUE_PARTITIONS}:${task}`;
 }
 
 function sha256(text: string): Buffer {

@@ -31,7 +31,7 @@ const MAX_DELAY_MS = 90 * 24 * 60 * 60 * 1000;
 export interface TaskJobOptions {
   /** Jobs with the same key and priority run in order. Up to 1,024 bytes. The default is no key. */
   key?: string | undefined;
-  /** The default is the task's priority. A task with a limit refuses any other. */
+  /** The default is the task's priority. */
   priority?: Priority | undefined;
   /** Further headers. The default is none. */
   headers?: Readonly<Record<string, string>> | undefined;
@@ -94,7 +94,8 @@ export class Task<in Args, out Result> {
       }
       const spentMs = Math.floor(Math.min(performance.now() - beganAt, connection.declaration.waitMs));
 
-      const admission = { unique, delayMs, debounceMs, signal, partition: draft.partition, spentMs };
+      const partition = unique === undefined ? draft.choosePartition(connection.declaration.partitionSalt) : undefined;
+      const admission = { unique, delayMs, debounceMs, signal, partition, spentMs };
       const submitted = await draft.send((job) => connection.submit(job, admission));
       return new TaskHandle(connection.transport, submitted.job, submitted.duplicate);
     });

@@ -7,7 +7,7 @@ type Primitive = string | number | bigint | boolean;
 export type NoArgs = Record<string, never> | void;
 
 /** The names of a task's arguments. */
-export type ArgumentName<Args> = unknown extends Args ? string : Args extends object ? keyof Args & string : never;
+export type ArgumentName<Args> = unknown extends Args ? string : Args extends NoArgs ? never : keyof Args & string;
 
 /** Keeps a sender from passing a Date that the handler expects as a Date, and would receive as a string. */
 export type Unchanged<T> = T extends Primitive

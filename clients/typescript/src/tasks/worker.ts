@@ -37,7 +37,7 @@ export class TaskWorker {
     this.#unknown = new UnknownTasks(app.logger);
 
     // A limit counts leases. A job that waits for a slot would use it up, and then start together with later ones.
-    const prefetches = [...this.#tasks.values()].every((task) => task.limit === undefined);
+    const prefetches = [...this.#tasks.values()].every((task) => task.limits.length === 0);
     this.#engine = new Engine(options.concurrency ?? DEFAULT_CONCURRENCY, prefetches);
 
     const handler = (job: DeliveredJob): Promise<void> => this.#dispatch(job);
@@ -50,7 +50,7 @@ export class TaskWorker {
 
   /**
    * Creates the app's queues and schedules, registers its tasks and limits, and then works as `Worker.run` does. It
-   * outlasts outages throughout. With a limit, it rejects until the upgrade to release 0.7.0 has been finalized.
+   * outlasts outages throughout. It rejects if the brokers are too old for a limit, or their upgrade is not finalized.
    */
   async run(options: RunOptions = {}): Promise<void> {
     checkOptions(options, { signal: true });

@@ -14,6 +14,7 @@ import { transportOf } from "../transport.js";
 import { type FlowRequest, MemoryFlow } from "./memory-flow.js";
 import type { MemoryJob } from "./memory-job.js";
 import { MemoryKv } from "./memory-kv.js";
+import type { LimitChange } from "./memory-limits.js";
 import { listRows } from "./memory-list.js";
 import type { SentMessage } from "./memory-mailbox.js";
 import type { MemoryQueues } from "./memory-queues.js";
@@ -71,6 +72,13 @@ export class MemoryBroker {
       case "/api/v1/tasks/declare":
       case "/api/v1/tasks/register":
         return { warnings: [] };
+      case "/api/v1/tasks/limits/set":
+        this.#queues.limits.set(parseJson(body) as LimitChange);
+        return {};
+      case "/api/v1/tasks/limits/reset":
+        return { removed: this.#queues.limits.reset(parseJson(body) as LimitChange) };
+      case "/api/v1/tasks/limits/hold":
+        return { heldUntil: this.#queues.limits.hold(parseJson(body) as LimitChange).toISOString() };
       case "/api/v1/tasks/cancel": {
         const { id } = parseName(JSON.parse(body).job);
         return { state: this.#job(id).cancel() };

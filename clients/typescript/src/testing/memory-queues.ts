@@ -5,6 +5,7 @@ import type { AppCore } from "../tasks/core.js";
 import type { LocalTask } from "../tasks/definition.js";
 import { type Priority, TASK_HEADER, WEIGHTS } from "../tasks/names.js";
 import { type Clock, MemoryJob } from "./memory-job.js";
+import { MemoryLimits } from "./memory-limits.js";
 
 /** Ends a run whose handlers snooze or submit without end. */
 const MAX_DELIVERIES = 50_000;
@@ -20,6 +21,14 @@ interface Runnable {
   readonly weight: number;
 }
 
+/** The jobs that are due. */
+interface Due {
+  /** The one to start, if any can. */
+  readonly first: Runnable | undefined;
+  /** When a rate or a hold next admits one of the others, or infinity. */
+  readonly roomAt: number;
+}
+
 /** What only one unfinished job can have. */
 interface UniqueValue {
   readonly app: string;
@@ -27,11 +36,12 @@ interface UniqueValue {
   readonly unique: string;
 }
 
-/** The jobs of a TaskTester. It starts them by time, priority and order, and skips the time between them. */
+/** The jobs of a TaskTester. It starts them by time, limits, priority and order, and skips the time between them. */
 export class MemoryQueues {
   readonly clock: Clock = { now: Date.now() };
   /** All jobs by ID, in the order of submission. */
   readonly jobs = new Map<string, MemoryJob>();
+  readonly limits: MemoryLimits;
 
   /** The first app that has a handler runs the job. */
   readonly #apps: AppCore[];
@@ -42,6 +52,7 @@ export class MemoryQueues {
 
   constructor(apps: readonly AppCore[]) {
     this.#apps = [...apps];
+    this.limits = new MemoryLimits(this.#apps, this.clock);
   }
 
   /** Prefers an app's handlers to all others, also for the jobs that are waiting. */
@@ -106,7 +117,8 @@ export class MemoryQueues {
     const open = [...this.#open].filter(([job]) => !job.hasEnded);
     const stuck = open.filter(([, runnable]) => runnable === undefined).map(([job]) => job.task);
     const hasLaterJobs = open.some(([job]) => job.dueAt > until && !job.awaitsChild);
-    if (stuck.length > 0 && !hasLaterJobs) {
+    const hasHeldJobs = Number.isFinite(this.#due().roomAt);
+    if (stuck.length > 0 && !hasLaterJobs && !hasHeldJobs) {
       const names = [...new Set(stuck)].join(", ");
       throw new WaggleError(`the wait cannot end without a handler for ${names}; give it one with tester.stub`);
     }
@@ -138,7 +150,10 @@ export class MemoryQueues {
     }
   }
 
-  async #deliver({ job, app, task }: Runnable): Promise<void> {
+  async #deliver(runnable: Runnable): Promise<void> {
+    const { job, app, task } = runnable;
+    this.limits.take(runnable);
+
     const running = callers.run([...(callers.getStore() ?? []), job], () => job.run(app, task));
     this.#running.set(running, job);
     await running;
@@ -148,18 +163,19 @@ export class MemoryQueues {
   /** Returns the next job, and moves the clock to its time. */
   #next(until: number): Runnable | undefined {
     for (;;) {
-      const due = this.#firstDue();
-      if (due !== undefined) {
-        return due;
+      const { first, roomAt } = this.#due();
+      if (first !== undefined) {
+        return first;
       }
 
       const later = [...this.#open.keys()].filter((job) => job.dueAt > this.clock.now && job.dueAt <= until);
+      const getsRoom = Number.isFinite(roomAt) && roomAt <= until;
 
       // A test that lacks a child's handler should learn that, and not see the parent time out after 90 days.
-      if (later.every((job) => job.awaitsChild && !Number.isFinite(until))) {
+      if (!getsRoom && later.every((job) => job.awaitsChild && !Number.isFinite(until))) {
         return undefined;
       }
-      this.clock.now = later.reduce((earliest, job) => Math.min(earliest, job.dueAt), until);
+      this.clock.now = later.reduce((earliest, job) => Math.min(earliest, job.dueAt), Math.min(roomAt, until));
 
       for (const job of later.filter(({ dueAt }) => dueAt === this.clock.now)) {
         if (job.state === "delayed") {
@@ -177,11 +193,12 @@ export class MemoryQueues {
     this.#open.set(job, this.#runnable(job));
   }
 
-  #firstDue(): Runnable | undefined {
+  #due(): Due {
     // A woken job comes before the later jobs of its key, but must wait for one that runs.
     const running = [...this.#running.values()].filter((job) => job.state === "leased");
     const takenKeys = new Set(running.map(keyOf));
     let first: Runnable | undefined;
+    let roomAt = Number.POSITIVE_INFINITY;
 
     for (const [job, runnable] of this.#open) {
       if (job.hasEnded) {
@@ -198,11 +215,22 @@ export class MemoryQueues {
       }
 
       const isDue = job.state !== "leased" && job.dueAt <= this.clock.now;
-      if (isDue && runnable !== undefined && runnable.weight > (first?.weight ?? 0)) {
+      if (!isDue || runnable === undefined) {
+        continue;
+      }
+
+      const startsAt = this.limits.roomAt(runnable);
+      if (startsAt > this.clock.now) {
+        roomAt = Math.min(roomAt, startsAt);
+      } else if (first === undefined || this.#overtakes(runnable, first)) {
         first = runnable;
       }
     }
-    return first;
+    return { first, roomAt };
+  }
+
+  #overtakes(job: Runnable, earlier: Runnable): boolean {
+    return job.weight === earlier.weight ? this.limits.goesBefore(job, earlier) : job.weight > earlier.weight;
   }
 
   #runnable(job: MemoryJob): Runnable | undefined {

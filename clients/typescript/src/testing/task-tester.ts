@@ -36,9 +36,9 @@ export interface TestedJob<Args = unknown, Result = unknown> {
 
 /**
  * Runs the tasks and flows of apps in memory, with their validation, middleware and retries. Jobs run during `drain`,
- * `advance`, and the `wait` or `result` of a handle. Delays, back-offs, sleeps, the `timeoutMs` of a wait and the
- * expiry of keys and signals pass on a simulated clock, and a task's timeout on the real one. Schedules do not fire, a
- * task's `limit` does not apply, and `submitIn` ignores its transaction.
+ * `advance`, and the `wait` or `result` of a handle. Delays, back-offs, sleeps, rates, holds, the `timeoutMs` of a wait
+ * and the expiry of keys and signals pass on a simulated clock, and a task's timeout on the real one. Schedules do not
+ * fire, and `submitIn` ignores its transaction.
  */
 export class TaskTester {
   readonly #apps: AppCore[];
