@@ -1,6 +1,6 @@
 """What the brokers do with shared limits. A rate of one job a day lets its burst start, and no more."""
 
-import asyncio
+import hashlib
 import queue
 import threading
 from datetime import UTC, datetime, timedelta
@@ -137,7 +137,7 @@ def test_the_brokers_and_the_harness_refuse_the_same_changes(app):
         make_mistakes()
 
 
-async def test_a_backlog_in_its_own_partition_runs_after_its_hold(app, monkeypatch):
+def test_a_backlog_in_its_own_partition_runs_after_its_hold(app, rig, monkeypatch):
     monkeypatch.setattr(routing, "_BULK_JOBS", 2)
     ocr = app.limit("ocr", concurrency=5, by="customer")
     task = app.task(read, limit=ocr)
@@ -145,13 +145,14 @@ async def test_a_backlog_in_its_own_partition_runs_after_its_hold(app, monkeypat
     with working(app):
         pass_marker(task, "bob")
         ocr.hold(DAY, "ana")
-        backlog = await asyncio.gather(*(task.submit_async("ana") for _ in range(20)))
+        backlog = [task.submit("ana") for _ in range(20)]
         pass_marker(task, "eve")
         assert completed(backlog) == 0
 
         ocr.reset("ana")
         assert [handle.result(WAIT) for handle in backlog] == ["ana"] * 20
 
-    partitions = [handle.status().partition for handle in backlog]
-    assert [partition[:5] for partition in partitions] == ["task."] * 2 + ["task="] * 18
-    assert len(set(partitions)) == 2
+    salt = rig.call("POST", "/api/v1/tasks/declare", {"app": app.name}).get("partitionSalt", "")
+    digest = hashlib.sha256(f"{salt}ana".encode()).digest()
+    expected = [f"task.{digest[0] % 64}:read"] * 2 + [f"task={digest[:8].hex()}:read"] * 18
+    assert [handle.status().partition for handle in backlog] == expected

@@ -65,9 +65,10 @@ def test_a_rate_starts_full_and_saves_up_only_its_burst(shop, limit, times):
     assert shop.times() == [100 + time for time in times]
 
 
-def test_a_run_has_exactly_the_starts_of_its_duration(shop):
-    submit_many(shop.task("page", Limit(rate=10)), 60)
-    assert [len(shop.run(duration)) for duration in (0, 1, 3)] == [10, 10, 30]
+@pytest.mark.parametrize("rate", [3, 5, 6, 7])
+def test_a_run_has_exactly_the_starts_of_its_duration(shop, rate):
+    submit_many(shop.task("page", Limit(rate=rate, burst=1)), 80)
+    assert [len(shop.run(duration)) for duration in (0, 1, 9)] == [1, rate, 9 * rate]
 
 
 def test_tasks_share_a_named_limit_by_value_and_take_turns(shop):

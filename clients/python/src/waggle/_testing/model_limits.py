@@ -16,9 +16,6 @@ from .._tasks.task_limits import TaskLimit
 from ..errors import InvalidRequestError, NotFoundError
 lazy from .model import ModelJob
 
-# Times are rounded to microseconds, so that a start is not a rounding error later than the end of a run.
-_DIGITS = 6
-
 
 class _Gate(NamedTuple):
     """One budget: a limit, or one value of its argument."""
@@ -163,7 +160,12 @@ class ModelLimits:
             return bucket.held_until
 
         tokens, since = self._balances[gate]
-        return max(bucket.held_until, round(since + (1 - tokens) / bucket.rate, _DIGITS))
+        return max(bucket.held_until, _round_down(since + (1 - tokens) / bucket.rate))
+
+
+def _round_down(time: float) -> float:
+    """Return whole microseconds. The bucket carries the rest as a debt, so rounding errors delay no later start."""
+    return math.floor(round(time * 1_000_000, 3)) / 1_000_000
 
 
 def _text_of(value: object) -> str:
