@@ -5,7 +5,6 @@ import (
 	"encoding/json/jsontext"
 	"io"
 	"slices"
-	"unicode/utf8"
 
 	"waggle/api/frontend/limittext"
 	"waggle/client"
@@ -52,14 +51,14 @@ func (c limitChange) String() string {
 func (c limitChange) ref() client.LimitRef {
 	ref := client.LimitRef{App: c.App, Name: c.Name}
 	if c.Value != nil {
-		ref.Value, _ = jsontext.AppendQuote(nil, *c.Value) // checkLimitValue has refused invalid UTF-8
+		ref.Value, _ = jsontext.AppendQuote(nil, *c.Value) // it replaces invalid UTF-8, as brokers do
 	}
 	return ref
 }
 
 func checkLimitValue(value *string) error {
-	if value != nil && (len(*value) > taskinfo.MaxValueBytes || !utf8.ValidString(*value)) {
-		return usageError("--for must be UTF-8 text of at most %d bytes", taskinfo.MaxValueBytes)
+	if value != nil && len(*value) > taskinfo.MaxValueBytes {
+		return usageError("--for must have at most %d bytes", taskinfo.MaxValueBytes)
 	}
 	return nil
 }

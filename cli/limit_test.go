@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,7 +40,8 @@ func TestOperatorsOverrideLimits(t *testing.T) {
 
 	for _, wrong := range []string{
 		"set shop.table", "set shop --rate 1", "set shop.table --rate 0", "set shop.table --rate NaN",
-		"set shop.table --concurrency 0", "reset shop.table --for \xff", "list shop --limit 1001",
+		"set shop.table --concurrency 0", "list shop --limit 1001",
+		"reset shop.table --for " + strings.Repeat("x", 1025),
 	} {
 		a.run(2, "limit "+wrong)
 	}
