@@ -10,6 +10,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/segment"
 	"waggle/internal/domain/taskinfo"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 )
 
@@ -67,6 +68,14 @@ func (f *fixture) pop(priority string, want ...string) []broker.AckItem {
 	require.NoError(f.t, err)
 	require.ElementsMatch(f.t, want, payloads)
 	return acks
+}
+
+func (f *fixture) awaitJob(priority string) {
+	f.t.Helper()
+	testkit.Eventually(f.t, "a job", func() bool {
+		payloads, _, _ := f.tryPop(tenant, priority)
+		return len(payloads) == 1
+	})
 }
 
 func (f *fixture) complete(acks []broker.AckItem) {

@@ -97,10 +97,7 @@ func TestEveryEndOfALeaseAtAnotherPriorityFreesItsPlace(t *testing.T) {
 			f.pop("high")
 
 			end(f)
-			testkit.Eventually(t, "the place", func() bool {
-				payloads, _, _ := f.tryPop(tenant, "high")
-				return len(payloads) == 1
-			})
+			f.awaitJob("high")
 		})
 	}
 }
@@ -293,7 +290,7 @@ func TestAnEncryptedAppStoresNothingThatConfirmsAValue(t *testing.T) {
 	rotated := f.peer(keyring(t, newer))
 	rotated.pop("low")
 	require.NoError(t, rotated.SetLimit(t.Context(), ocrAcme, taskinfo.Override{Concurrency: 3}))
-	rotated.pop("low", acme)
+	rotated.awaitJob("low")
 }
 
 func TestLimitsOfThePreviousReleaseHoldThroughTheMigration(t *testing.T) {
@@ -318,8 +315,12 @@ func TestLimitsOfThePreviousReleaseHoldThroughTheMigration(t *testing.T) {
 	f.submit("normal", "render", "1")
 	f.pop("normal", acme, "1")
 
-	f.must(migrator.Finalize(t.Context()))
-	f.accept(renewal(tasks))
+	f.must(migrator.Up(t.Context(), 0))
+	f.must(migrator.Finalize(t.Context(), migration.SharedLimits, false))
+	testkit.Eventually(t, "a renewal to see the migration", func() bool {
+		f.accept(renewal(tasks))
+		return f.count("limit_app") == 1
+	})
 	f.submit("normal", "sync", "{}", globex)
 	f.pop("normal", globex)
 	f.submit("high", "render", "2")

@@ -38,19 +38,21 @@
 // The group of an app's queue is routed: a claim names its tasks, and a task can have a limit or a pause. Those rules
 // are cached with the generation. A claim opens a job that it may not take, unless that is in a partition of a task
 // that is held as a whole, which it does not read. Direct rounds lease only tasks without a limit. routing.go has
-// the terms.
+// the terms. The three groups of an app share its limits, as share.go explains.
 //
 // # Locking
 //
-// The group's row is locked after partitions and before cursors. Group.stateMu is taken after the row lock and held
-// until the outcome of the commit is known. A direct round holds it only before and after its transaction. Group.mu and
-// Feed.mu are never held across a call.
+// The group's row is locked after partitions, and before its app's row and cursors. Group.stateMu is taken after the
+// group's row and held until the outcome of the commit is known. A direct round holds it only before and after its
+// transaction. Group.mu and Feed.mu are never held across a call.
 //
 // # Files
 //
 //	message.go state.go heap.go   open messages and their indexes
 //	ready.go parked.go            those that wait for a claim, by task and value
-//	routing.go task_rate.go       the rules of tasks, and the balances of their rates
+//	routing.go gates.go           the rules of tasks, and the room at their limits
+//	task_rate.go overrides.go     the balances of rates; what has been set or held
+//	share.go waiters.go           the leases of other priorities; turns between tasks and priorities
 //	rows.go                       conversion between a state and stored rows
 //	rules.go                      the delivery rules, which do no I/O except through a messageLog:
 //	  claim.go claim_unread.go    choosing messages
@@ -103,7 +105,8 @@
 //
 // So that the values of an argument take turns, claims open such a task's backlog ahead of its deliveries, up to half
 // of maxOpen. At its limit, a task's open and unread jobs take turns. Once a group has maxOpen balances of rates, a
-// task with at least an equal share of them delivers to no further value until one has refilled.
+// limit with at least an equal share of them delivers to no further value until one has refilled. A partition
+// that belongs to one value is not read while it has a ready job.
 //
 // A woken job is opened with its task. These messages are unclassified until a claim reads them:
 //
@@ -112,7 +115,7 @@
 //   - a message that was opened before the group was routed, or before its task's by changed
 //
 // A claim that reads one and may not take it classifies up to 1,000 more together. While an unclassified message is
-// leased and cannot be read, no task with a concurrency is delivered.
+// leased and cannot be read, no task that waits for leases is delivered.
 //
 // # Replays and woken jobs
 //

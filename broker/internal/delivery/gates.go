@@ -150,7 +150,7 @@ func (r *rules) checkGate(task string, b *budget, g gate) (isOpen bool, wait tim
 	switch {
 	case room <= 0:
 		r.stopYielding(g)
-	case r.yields(task, g, room):
+	case r.yields(turn{g, task}, room, n.PerSecond()):
 		wait = yieldWait
 	default:
 		return true, 0

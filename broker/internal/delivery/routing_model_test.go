@@ -75,7 +75,9 @@ func (m *routingModel) changeRules() {
 			Concurrency: pick(m.random, 0, 0, 1, 3), Rate: pick(m.random, 0, 0, 0.5, 2),
 			By: pick(m.random, "", "customer", "region"),
 		}
-		rules = append(rules, store.TaskRule{Name: task, Limit: limit, Paused: m.random.IntN(6) == 0})
+		rule := limited(task, limit)
+		rule.Paused = m.random.IntN(6) == 0
+		rules = append(rules, rule)
 	}
 	m.route(rules...)
 	m.balances, m.deliveries = nil, map[simJob][]time.Time{}
@@ -97,9 +99,11 @@ func (m *routingModel) ruleFor(job simJob) store.TaskRule {
 	return m.tasks[slices.Index(modelTasks, job.task)]
 }
 
+func (m *routingModel) limitFor(job simJob) taskinfo.Limit { return m.ruleFor(job).Limits.Plain() }
+
 func (m *routingModel) gateFor(job simJob) simJob {
 	values := map[string]string{"customer": job.customer, "region": job.region}
-	return simJob{task: job.task, customer: values[m.ruleFor(job).By]}
+	return simJob{task: job.task, customer: values[m.limitFor(job).By]}
 }
 
 func (m *routingModel) isLeased(at store.Place) bool {
@@ -110,7 +114,7 @@ func (m *routingModel) isLeased(at store.Place) bool {
 // obstacle returns why the job must not go to a worker with these tasks now, or nothing.
 func (m *routingModel) obstacle(at store.Place, known []string) string {
 	job := m.contents[at]
-	rule, gate := m.ruleFor(job), m.gateFor(job)
+	rule, gate := m.limitFor(job), m.gateFor(job)
 	leased := 0
 	for other := range m.unfinished {
 		sameKey := job.key != "" && other.Partition == at.Partition && m.contents[other].key == job.key
@@ -127,7 +131,7 @@ func (m *routingModel) obstacle(at store.Place, known []string) string {
 		return "leased"
 	case len(known) > 0 && !slices.Contains(known, job.task):
 		return "unknown"
-	case rule.Paused:
+	case m.ruleFor(job).Paused:
 		return "paused"
 	case rule.Concurrency > 0 && leased >= rule.Concurrency:
 		return "concurrency"
@@ -185,7 +189,7 @@ func (m *routingModel) isAtRate(at store.Place) bool {
 	job := m.contents[at]
 	m.now = m.now.Add(-time.Microsecond)
 	defer func() { m.now = m.now.Add(time.Microsecond) }()
-	return m.ruleFor(job).Rate > 0 && m.exceedsRate(m.gateFor(job), m.ruleFor(job).Rate)
+	return m.limitFor(job).Rate > 0 && m.exceedsRate(m.gateFor(job), m.limitFor(job).Rate)
 }
 
 func (m *routingModel) endLease() {

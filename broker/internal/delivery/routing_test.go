@@ -29,7 +29,7 @@ func newRoutedSim(t *testing.T, brokers int, rules ...store.TaskRule) *sim {
 }
 
 func limited(task string, limit taskinfo.Limit) store.TaskRule {
-	return store.TaskRule{Name: task, Limit: limit}
+	return store.TaskRule{Name: task, Limits: taskinfo.StoredLimits(limit, nil)}
 }
 
 // route changes the rules, which makes every broker load the group again.
@@ -43,7 +43,7 @@ func (s *sim) route(rules ...store.TaskRule) {
 func (s *sim) catchUpBalances(b *simBroker) {
 	for _, row := range s.balances {
 		if row.Version > b.state.balancesVersion {
-			b.state.addBalances([]store.Balances{row})
+			b.state.addBalances([]store.Usage{row})
 		}
 	}
 	b.state.balancesVersion = int64(len(s.changes))
@@ -58,7 +58,7 @@ func (s *sim) submit(partition int64, count int, job simJob) {
 
 func (s *sim) dedicate(partition int64, task string) {
 	for _, b := range s.brokers {
-		b.feed.SetOwner(partition, task)
+		b.feed.SetOwner(partition, task, false)
 	}
 }
 
@@ -339,11 +339,12 @@ func TestAFeedForgetsTheOwnersOfEmptyPartitions(t *testing.T) {
 	t.Parallel()
 	feed := NewFeed()
 	for id := range int64(2 * spareOwners) {
-		feed.SetOwner(id, "task")
+		feed.SetOwner(id, "task", true)
 	}
 	feed.Offer(7)
 	feed.collect()
 	require.Equal(t, map[int64]string{7: "task"}, feed.owners)
+	require.Len(t, feed.bulk, 1)
 }
 
 func TestASuspectJobWithoutAWorkerWakesPopsOnlyOnce(t *testing.T) {
@@ -453,7 +454,7 @@ func TestARoutedGroupHasALimitOfItsOwnForReplays(t *testing.T) {
 	r.open, r.replays = MaxOpen, maxOpenReplays
 	require.Zero(t, r.roomForReplays())
 
-	r.routeBy(nil)
+	r.routeBy(nil, nil)
 	require.Equal(t, replaysPerRound, r.roomForReplays())
 
 	r.jobs.Suspends = true

@@ -29,7 +29,10 @@ type sim struct {
 	// tasks are the rules of a routed group, and contents what its messages have besides a key.
 	tasks    []store.TaskRule
 	contents map[store.Place]simJob
-	balances []store.Balances
+	balances []store.Usage
+	// app is nil unless the group shares its limits.
+	app      *simApp
+	priority string
 
 	keys      map[int64][]string // by partition and offset; "" for no key
 	start     map[int64]int64
@@ -84,7 +87,7 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 	log := &simLog{sim: s, positions: map[int64]*position{}}
 	r := &rules{
 		state: b.state, log: log, policy: &s.policy, now: s.now, maxInFlight: s.maxInFlight, rate: newBucket(&s.rate),
-		jobs: s.jobs,
+		jobs: s.jobs, appLog: s.app,
 	}
 	r.pruneBalances()
 	require.NoError(s.t, r.expire())
@@ -93,7 +96,7 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 	c := b.state.flush()
 	if !commit {
 		require.NoError(s.t, b.state.undo(c))
-		r.refundTokens()
+		r.undoUsage()
 		for id := range log.positions {
 			b.feed.add(id)
 		}
@@ -106,8 +109,11 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 		s.history = append(s.history, rows...)
 		s.cancelled = append(s.cancelled, log.cancelling...)
 	}
-	if balances, _ := r.spentBalances(); len(balances) > 0 {
-		s.balances = append(s.balances, store.Balances{Version: int64(len(s.changes)), Of: balances})
+	if usage, isUsed := r.usage(); isUsed && s.app != nil {
+		s.app.store(usage)
+	} else if isUsed {
+		usage.Version = int64(len(s.changes))
+		s.balances = append(s.balances, usage)
 	}
 	s.letters = append(s.letters, log.written...)
 	if r.rate.taken {
@@ -121,7 +127,7 @@ func (s *sim) catchUp(b *simBroker) {
 		b.state = newState(s.keyed)
 		b.state.splitsKeys = s.policy.SplitsKeys
 		if s.jobs.Routed {
-			b.state.routeBy(s.tasks)
+			b.state.routeBy(s.tasks, s.app.cachedBy(s.priority))
 		}
 		b.version = 0
 	}

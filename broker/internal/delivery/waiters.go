@@ -135,41 +135,42 @@ func (r *rules) noteServed(g gate, task string) {
 	}
 }
 
-// yields reports whether the task must leave a gate's room to its waiters.
-func (r *rules) yields(task string, g gate, room int) bool {
+// yields reports whether a task must leave the room at a gate to its waiters. The rate is per second, or 0.
+func (r *rules) yields(t turn, room int, rate float64) bool {
 	for r.app != nil {
-		first, mustYield := r.firstAhead(task, g, room)
+		first, mustYield := r.firstAhead(t, room, rate)
 		if !mustYield || !r.addsWaiters() {
 			return mustYield
 		}
 
-		current := r.app.yielding[g]
+		current := r.app.yielding[t.gate]
 		if current.to != first {
-			r.app.yielding[g] = yield{to: first, since: r.now}
+			r.app.yielding[t.gate] = yield{to: first, since: r.now}
 			r.call(first)
 			return true
 		}
 		if r.now.Sub(current.since).Abs() < yieldLimit {
 			return true
 		}
-		r.removeWaiter(g, first)
+		r.removeWaiter(t.gate, first)
 	}
 	return false
 }
 
 // firstAhead returns a waiter to which the task must yield. Those of its own priority that this round has not served
-// get a place each if they were refused earlier, and as many as the task has had.
-func (r *rules) firstAhead(task string, g gate, room int) (first store.Waiter, mustYield bool) {
+// get a place each if they were refused earlier. Once the task has had its share of the rate, they also get as many
+// as it would have had.
+func (r *rules) firstAhead(t turn, room int, rate float64) (first store.Waiter, mustYield bool) {
 	earlier, others := 0, 0
 	isPassed := false
-	for _, w := range r.app.waiters[g] {
+	for _, w := range r.app.waiters[t.gate] {
 		switch {
 		case w.Priority < r.app.priority:
 			return w, true
 		case w.Priority > r.app.priority:
-		case w.Task == task:
+		case w.Task == t.task:
 			isPassed = true
-		case r.served[turn{g, w.Task}] == 0:
+		case r.served[turn{t.gate, w.Task}] == 0:
 			if others == 0 {
 				first = w
 			}
@@ -179,7 +180,29 @@ func (r *rules) firstAhead(task string, g gate, room int) (first store.Waiter, m
 			}
 		}
 	}
-	return first, room <= max(earlier, others*r.served[turn{g, task}])
+	if others == 0 || room <= earlier {
+		return first, others > 0
+	}
+
+	served := r.served[t]
+	hasHadShare := served > 0 && float64(served) >= rate*r.owedTime(t).Seconds()
+	return first, hasHadShare && room <= others*(served+1)
+}
+
+// owedTime returns a task's share of the time for which it had been a waiter when the round served it.
+func (r *rules) owedTime(t turn) (waited time.Duration) {
+	equals := 0
+	for _, w := range r.waitedBefore[t.gate] {
+		if w.Priority != r.app.priority {
+			continue
+		}
+
+		equals++
+		if w.Task == t.task {
+			waited = r.now.Sub(time.UnixMicro(w.Since))
+		}
+	}
+	return waited / time.Duration(max(equals, 1))
 }
 
 // stopYielding follows the sight of a gate without room.

@@ -11,7 +11,8 @@ with gone as materialized (
   limit 1 for no key update skip locked
 ), overrides as (
   delete from waggle.limit_override
-  where ctid = any (array(select o.ctid from waggle.limit_override o where o.app_id = (select id from gone) order by o.version limit $2))
+  where ctid = any (array(select o.ctid from waggle.limit_override o where o.app_id = (select id from gone) and o.version > 0
+                          order by o.version limit $2))
   returning 1
 ), emptied as (
   delete from waggle.limit_app where id = (select id from gone) and (select count(*) from overrides) < $2 returning 1

@@ -62,12 +62,12 @@ func randomValue(random *rand.Rand, depth int) any {
 }
 
 func FuzzHash(f *testing.F) {
-	f.Add([]byte(`{"c":{"b":1.0,"a":"\ud800"},"d":[]}`), "c", "")
+	f.Add([]byte(`{"c":{"b":1.0,"a":"\ud800"},"d":[]}`), "c")
 	f.Fuzz(func(t *testing.T, payload []byte, name string) {
 		before := string(payload)
-		hash := Hash(payload, name)
+		hash := Hash(payload, name, "")
 		require.Equal(t, before, string(payload), "payloads are shared")
-		require.Equal(t, hash, Hash(append([]byte(" "), payload...), name))
+		require.Equal(t, hash, Hash(append([]byte(" "), payload...), name, ""))
 	})
 }
 

@@ -35,7 +35,8 @@ create table if not exists waggle.limit_override (
   primary key (app_id, name, value_hash)
 ) with (autovacuum_vacuum_scale_factor = 0.05);
 
-create index if not exists limit_override_version on waggle.limit_override (app_id, version);
+-- Every row has a version. The condition keeps lookups by key from choosing this index.
+create index if not exists limit_override_version on waggle.limit_override (app_id, version) where version > 0;
 create index if not exists limit_override_hold on waggle.limit_override (held_until) where concurrency = 0 and rate = 0;
 
 -- What a round has changed of its app's limits: the balances of rates, as in task_rate, and the tasks that wait. Inserted under the
