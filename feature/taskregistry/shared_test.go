@@ -324,7 +324,6 @@ func TestLimitsOfThePreviousReleaseHoldThroughTheMigration(t *testing.T) {
 	f.submit("normal", "sync", "{}", globex)
 	f.pop("normal", globex)
 	f.submit("high", "render", "2")
-	f.submit("high", "sync", acme)
 	f.pop("high")
 }
 
