@@ -31,7 +31,9 @@ func (r Route) WithArgument(by, value uint64) Route {
 func (r Route) Arguments() int { return len(r.Values) / pairBytes }
 
 // Argument returns the hashes of one of them.
-func (r Route) Argument(i int) (by, value uint64) { return readPair([]byte(r.Values[i*pairBytes:][:pairBytes])) }
+func (r Route) Argument(i int) (by, value uint64) {
+	return readPair([]byte(r.Values[i*pairBytes:][:pairBytes]))
+}
 
 func appendPair(dst []byte, first, second uint64) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, first)
