@@ -28,7 +28,7 @@ func median[T float64 | time.Duration](samples []T) T {
 	return samples[len(samples)/2]
 }
 
-func background(b *testing.B, run func(context.Context) error) {
+func background(b testing.TB, run func(context.Context) error) {
 	var running sync.WaitGroup
 	running.Go(func() { assert.NoError(b, run(b.Context())) })
 	b.Cleanup(running.Wait)

@@ -19,7 +19,9 @@ import (
 
 	"waggle/client"
 	"waggle/client/task"
+	"waggle/internal/domain/taskinfo"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/ledger"
 	"waggle/internal/testkit/releasetest"
 	"waggle/pg/pgtest"
 )
@@ -234,40 +236,12 @@ func (c *crm) auditLimits() {
 	}
 
 	for at, all := range attempts {
-		slices.SortFunc(all, func(a, b client.JobAttempt) int { return a.StartedAt.Compare(b.StartedAt) })
 		limit := crmLimits[at.task]
-		if limit.Concurrency > 0 {
-			require.Equal(c.t, limit.Concurrency, peakOf(all), "%v", at)
-		}
-		if limit.Rate > 0 {
-			requireRate(c.t, all, limit.Rate)
-		}
+		require.NoError(c.t, ledger.CheckLimit(taskinfo.Limit{Concurrency: limit.Concurrency, Rate: limit.Rate}, all), at)
+		peak, _ := ledger.PeakLeases(all)
+		require.GreaterOrEqual(c.t, peak, limit.Concurrency, at)
 	}
 	c.t.Logf("%d jobs, with %d expired leases", len(c.jobs), expired)
-}
-
-// peakOf returns the most attempts that overlap. They are sorted by their start.
-func peakOf(attempts []client.JobAttempt) (peak int) {
-	for i, latest := range attempts {
-		running := 1
-		for _, earlier := range attempts[:i] {
-			if earlier.EndedAt.After(latest.StartedAt) {
-				running++
-			}
-		}
-		peak = max(peak, running)
-	}
-	return peak
-}
-
-func requireRate(t *testing.T, attempts []client.JobAttempt, rate float64) {
-	const precision = time.Millisecond // of the times in a status
-	for i, first := range attempts {
-		for later, last := range attempts[i:] {
-			period := last.StartedAt.Sub(first.StartedAt) + precision
-			require.LessOrEqual(t, float64(later+1), rate+period.Seconds()*rate, "deliveries within %s", period)
-		}
-	}
 }
 
 // auditJournal requires each job to start only after the one before it with its key has ended.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -164,34 +163,4 @@ func BenchmarkManyTasks(b *testing.B) {
 	b.ReportMetric(median(rates["one"])/median(rates["released"]), "one/0.6.0")
 	b.ReportMetric(median(rates["twenty"])/median(rates["released"]), "twenty/0.6.0")
 	b.ReportMetric(median(rates["limited"])/median(rates["released"]), "limited/0.6.0")
-}
-
-// BenchmarkDeliveriesUnderALimit counts the deliveries of 40 jobs of four customers.
-func BenchmarkDeliveriesUnderALimit(b *testing.B) {
-	const jobs = 40
-	c := testkit.NewClient(b, testkit.StartCluster(b, testkit.DurableDatabase(b).URL, 3).URLs()...)
-	app := task.NewApp("limited", task.Config{Client: c})
-	var calls atomic.Int64
-	limited := task.Define(app, "sync", func(context.Context, call) (task.None, error) {
-		calls.Add(1)
-		testkit.Pace(100 * time.Millisecond)
-		return task.None{}, nil
-	}, task.Limited(task.Limit{Rate: 2, Concurrency: 3, By: "customer"}))
-	background(b, app.Run)
-
-	var handles []*task.Handle[task.None]
-	for i := range jobs * b.N {
-		handle, err := limited.Submit(b.Context(), call{Customer: fmt.Sprint(i % 4)})
-		require.NoError(b, err)
-		handles = append(handles, handle)
-	}
-
-	deliveries := 0
-	for _, handle := range handles {
-		status, err := handle.Wait(b.Context())
-		require.NoError(b, err)
-		deliveries += len(status.Attempts)
-	}
-	require.EqualValues(b, deliveries, calls.Load())
-	b.ReportMetric(float64(deliveries)/float64(b.N), "deliveries/40-jobs")
 }

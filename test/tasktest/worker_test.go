@@ -22,6 +22,9 @@ func TestMain(m *testing.M) {
 	if path := os.Getenv(journalVariable); path != "" {
 		log.Fatal(work(path, os.Getenv(tasksVariable)))
 	}
+	if tasks := os.Getenv(ocrVariable); tasks != "" {
+		log.Fatal(newOCR(strings.Fields(tasks)).Run(untilInputEnds()))
+	}
 	testkit.Main(m)
 }
 
@@ -68,13 +71,18 @@ func work(path, tasks string) error {
 		return err
 	}
 
+	ctx := untilInputEnds()
+	if tasks != "" {
+		return newCRM(journal, strings.Fields(tasks)).Run(ctx)
+	}
+	return newShop(nil, journal).Run(ctx)
+}
+
+func untilInputEnds() context.Context {
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		stop()
 	}()
-	if tasks != "" {
-		return newCRM(journal, strings.Fields(tasks)).Run(ctx)
-	}
-	return newShop(nil, journal).Run(ctx)
+	return ctx
 }
