@@ -206,6 +206,18 @@ var commandRows = []*row{
 		covers: list(post("/tasks/register")), do: unlimitTask,
 	},
 	{
+		name: "limit-set", needs: tasks, variants: append(list("raise"), limitTargetNames...), covers: limitRoutes,
+		do: setLimit, companions: list("limit-burst"),
+	},
+	{
+		name: "limit-reset", needs: tasks, variants: limitTargetNames, covers: limitRoutes,
+		do: resetLimit, companions: list("limit-burst", "limit-set", "limit-hold"),
+	},
+	{
+		name: "limit-hold", needs: tasks, variants: limitTargetNames, covers: limitRoutes,
+		do: holdLimit, companions: list("limit-burst"),
+	},
+	{
 		name: "task-paused", needs: tasks, variants: list("true", "true", "false"),
 		covers: list(post("/tasks/pause")), do: pauseTask,
 	},

@@ -30,6 +30,7 @@ type history struct {
 	duplicateTicks []string
 	// limitRemovals has the results of `waggle task unlimit` that no earlier step can have disturbed.
 	limitRemovals []limitRemoval
+	limits        limitHistory
 	// reportedCompletions is the sum of the activity of the tasks that run jobs, at the end.
 	reportedCompletions int64
 	// hasOtherGroup says that the queue may have a second group.
@@ -63,6 +64,9 @@ type job struct {
 	key     string
 	// odd jobs are those that filters reject.
 	odd bool
+	// customer is the value that the shared limit counts. isOfOtherTask is false for the jobs of "run".
+	customer      string
+	isOfOtherTask bool
 
 	sent    span
 	outcome outcome

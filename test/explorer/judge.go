@@ -54,6 +54,7 @@ const (
 	wrongMessage     rule = "3: a job got a message twice or out of order"
 	undoneOutOfOrder rule = "3: a step was undone before a later one"
 	stepWhileUndoing rule = "3: a step ran while its job was undone"
+	exceededLimit    rule = "3: jobs have exceeded a limit, or started during a hold"
 
 	stuck     rule = "4: work is stuck"
 	stuckFlow rule = "4: a flow is stopped by a dead letter that does not exist"
@@ -113,6 +114,7 @@ func judgeHistory(h *history) []finding {
 		g.checkLimitRemoval(removal)
 	}
 	g.checkActivity()
+	g.checkLimits()
 
 	if len(h.duplicateTicks) > 0 && !h.ever(revives|rewinds) {
 		g.report(falseDuplicate, "the flows of the ticks %v", h.duplicateTicks)

@@ -48,6 +48,16 @@ func (s *sample) failLate(state client.JobState) {
 	s.flow.outcomes[s.late.marker] = client.FlowJob{State: state}
 }
 
+// lease gives the first jobs to these customers, and leases all of them in the same second.
+func (s *sample) lease(customers ...string) {
+	s.limits.isDeclared = true
+	attempts := []client.JobAttempt{{StartedAt: time.Unix(1, 0), EndedAt: time.Unix(2, 0)}}
+	for i, customer := range customers {
+		s.jobs[i].customer = customer
+		s.jobs[i].status = &client.JobStatus{State: client.JobCompleted, Attempts: attempts}
+	}
+}
+
 func (s *sample) brokenRules() []rule {
 	var rules []rule
 	for _, found := range firstOfEachRule(judgeHistory(&s.history)) {
@@ -115,6 +125,12 @@ func TestEachRuleIsBrokenUnlessAPermitCoversIt(t *testing.T) {
 		{notUnique, revives, func(s *sample) { s.first.unique, s.second.unique = true, true }},
 		{earlyStage, rewinds, func(s *sample) { s.late.runs[0].began = 50 }},
 		{extraIncrement, 0, func(s *sample) { s.counter.final = 1 }},
+		{exceededLimit, shifts, func(s *sample) { s.lease("a", "a", "a") }},
+		{exceededLimit, rewinds, func(s *sample) { s.lease("a", "a", "b", "b") }},
+		{exceededLimit, shifts, func(s *sample) {
+			s.lease("")
+			s.limits.holds = map[string][]time.Time{"omitted": {time.Unix(2, 0)}}
+		}},
 
 		{stuck, 0, func(s *sample) { s.first.status = &client.JobStatus{State: client.JobLeased} }},
 		{stuckFlow, discards, func(s *sample) {

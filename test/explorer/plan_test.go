@@ -54,7 +54,9 @@ func TestABadPlanNamesItsLineAndTheChoices(t *testing.T) {
 func TestConsecutiveSeedsPlanEveryPairAndFault(t *testing.T) {
 	t.Parallel()
 	c := newCoverage(func(*row) bool { return true })
-	for seed := range uint64(80) {
+	// Any run of twice as many pairs has one whole pass through the list.
+	seeds := 2*len(possiblePairs(features(), adminRows))/sequencesPerRound + 1
+	for seed := range uint64(seeds) {
 		p := generate(123456+seed, nil)
 		inCluster := map[string]bool{}
 		for _, r := range p.clusterWide() {

@@ -71,6 +71,7 @@ func newSequences(s *site, scripts []script) []*sequence {
 		q.keepsIdentity = !s.setup.needsPrevious && slices.Contains(s.builds.offers, post("/tasks/register"))
 		q.removesCompleted = planned.uses("completedRetentionSeconds") || planned.uses("maxBytes")
 		q.hasShortHistory = planned.uses("group-historySeconds")
+		q.limits = q.newLimitHistory()
 		q.access = newAccess(q)
 		sequences = append(sequences, q)
 	}

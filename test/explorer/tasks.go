@@ -20,14 +20,15 @@ func (t *turn) submit(j *job, options ...task.SendOption) (duplicate bool, _ err
 }
 
 func (t *turn) submitAs(name string, j *job, options ...task.SendOption) (duplicate bool, _ error) {
-	j.resent = true
+	j.resent, j.isOfOtherTask = true, name == otherTask
 	options = append(options, task.WithHeader("waggle-topic", j.topic()))
 	if j.key != "" {
 		options = append(options, task.WithKey(j.key))
 	}
 
 	app := task.NewApp(t.name, task.Config{Client: t.client, Logger: silent})
-	handle, err := task.Remote[arguments, string](app, name).Submit(t.ctx, j.arguments(smallPayload), options...)
+	remote := task.Remote[arguments, string](app, name, t.limitOptions(app, name)...)
+	handle, err := remote.Submit(t.ctx, j.arguments(smallPayload), options...)
 	if err != nil {
 		return false, err
 	}
@@ -180,14 +181,14 @@ func consumeTasks(ctx context.Context, q *sequence) {
 		Client: c, Concurrency: 4, Lease: leaseTime, StopTimeout: 100 * time.Millisecond, Logger: silent,
 	}
 	w.app = task.NewApp(q.name, config)
-	w.run = task.Define(w.app, "run", w.handle, task.Timeout(leaseTime))
+	w.run = w.define(w.app, "run")
 	w.idle = task.Define(w.app, "idle", func(context.Context, task.None) (task.None, error) { return task.None{}, nil })
 	task.Define(w.app, "tick", w.tick)
 
 	apps := []*task.App{w.app}
-	if q.script.uses("task-other") || q.script.uses("task-both") {
+	if q.script.uses("task-other") || q.script.uses("task-both") || q.sharesLimit() {
 		apps = append(apps, task.NewApp(q.name, config))
-		task.Define(apps[1], otherTask, w.handle, task.Timeout(leaseTime))
+		w.define(apps[1], otherTask)
 	}
 
 	var running sync.WaitGroup
@@ -200,6 +201,11 @@ func consumeTasks(ctx context.Context, q *sequence) {
 		})
 	}
 	running.Wait()
+}
+
+func (w *taskWorker) define(app *task.App, name string) *task.Task[arguments, string] {
+	options := append(w.limitOptions(app, name), task.Timeout(leaseTime))
+	return task.Define(app, name, w.handle, options...)
 }
 
 var errHandler = errors.New("the handler has failed")

@@ -42,6 +42,7 @@ var workRows = []*row{
 	{name: "task-both", needs: tasks, covers: list(post("/tasks/register")), do: submitBothTasks},
 	{name: "task-tagged", needs: tasks, covers: list(post("/tasks/register")), do: submitTagged},
 	{name: "task-outbox", needs: tasks, do: submitDelayedInTransaction},
+	{name: "limit-burst", needs: tasks, covers: limitRoutes, do: submitBurst},
 	{name: "unique", needs: tasks, covers: list(post("/tasks/submit")), do: submitUnique},
 	{
 		name: "debounce", needs: tasks, do: submitDebounced,
@@ -86,8 +87,9 @@ const (
 
 // arguments is the payload of every job. It suits every consumer, including the task "run".
 type arguments struct {
-	Marker  string `json:"marker"`
-	Padding string `json:"padding"`
+	Marker   string `json:"marker"`
+	Padding  string `json:"padding"`
+	Customer string `json:"customer,omitempty"`
 }
 
 // newJob adds a job to the history before it is sent. The first one of a step gets the step's handler.
@@ -99,6 +101,7 @@ func (t *turn) newJob(key string) *job {
 
 	t.locked(func() {
 		j.marker = markerOf(t.index, len(t.jobs))
+		j.customer = customers[(t.index+len(t.jobs))%len(customers)]
 		j.odd = len(t.jobs)%3 == 1
 		t.jobs = append(t.jobs, j)
 	})
@@ -109,7 +112,9 @@ func (t *turn) newJob(key string) *job {
 func (j *job) arguments(size int) arguments {
 	padding := make([]byte, size)
 	_, _ = rand.Read(padding) // it never fails
-	return arguments{Marker: j.payloadMarker(), Padding: base64.StdEncoding.EncodeToString(padding)}
+	return arguments{
+		Marker: j.payloadMarker(), Padding: base64.StdEncoding.EncodeToString(padding), Customer: j.customer,
+	}
 }
 
 func (j *job) payload() []byte { return encode(j.arguments(smallPayload)) }
