@@ -5,6 +5,7 @@ import (
 	"encoding/json/jsontext"
 	"io"
 	"slices"
+	"strconv"
 
 	"waggle/api/frontend/limittext"
 	"waggle/client"
@@ -115,7 +116,7 @@ func (c *limitSetCmd) Run(ctx context.Context, s *Session) error {
 	}
 	return changeLimit(ctx, &c.limitTarget, s, send, func(w io.Writer, got limitSetResult) {
 		if got.Rate > 0 {
-			printf(w, "set the rate of %s to %v\n", got.limitChange, got.Rate)
+			printf(w, "set the rate of %s to %s\n", got.limitChange, strconv.FormatFloat(got.Rate, 'f', -1, 64))
 		}
 		if got.Concurrency > 0 {
 			printf(w, "set the concurrency of %s to %d\n", got.limitChange, got.Concurrency)

@@ -58,8 +58,8 @@ func (s *Service) addRoutes(ctx context.Context, found survey) error {
 	for _, route := range routes {
 		queue := found[route.Queue]
 		for _, partition := range route.BulkPartitions {
-			route.Queued += queue.unreadInBulk[partition]
-			delete(queue.unreadInBulk, partition)
+			route.Queued += queue.unreadOfTasks[partition].Jobs()
+			delete(queue.unreadOfTasks, partition)
 		}
 		task := queue.task(route.Task)
 		task.routes = append(task.routes, route)
@@ -79,20 +79,29 @@ func (q *queueState) hasLimit(matches func(taskinfo.Limit) bool) bool {
 // limits returns those of the task, each with a name.
 func (t *taskState) limits() taskinfo.Limits { return t.rule.Limits.Named(t.rule.Task) }
 
-// countByValue returns the task's jobs for each value of one of its limits, as far as rounds have read them.
+// limitArgument is what a limit reads of a job: a member's name, and its default.
+type limitArgument struct{ name, otherwise string }
+
+func argumentOf(limit taskinfo.Limit) limitArgument { return limitArgument{limit.By, limit.Default} }
+
+// arguments returns the distinct ones of the task's limits, in the order of a route's values.
+func (t *taskState) arguments() (all []limitArgument) {
+	for _, limit := range t.limits() {
+		if limit.By != "" && !slices.Contains(all, argumentOf(limit)) {
+			all = append(all, argumentOf(limit))
+		}
+	}
+	return all
+}
+
+// countByValue returns the task's jobs for each value of one of its limits, as far as they have been read.
 func (t *taskState) countByValue(limit taskinfo.Limit) map[int64]jobCounts {
 	if limit.By == "" {
 		return nil
 	}
 
-	// A route has a value for each distinct argument and default.
-	var arguments [][2]string
-	for _, other := range t.limits() {
-		if read := [2]string{other.By, other.Default}; other.By != "" && !slices.Contains(arguments, read) {
-			arguments = append(arguments, read)
-		}
-	}
-	at := slices.Index(arguments, [2]string{limit.By, limit.Default})
+	arguments := t.arguments()
+	at := slices.Index(arguments, argumentOf(limit))
 
 	counts := map[int64]jobCounts{}
 	for _, route := range t.routes {
@@ -123,16 +132,20 @@ func (s *Service) findLimitApps(ctx context.Context, queues []*queueState) (map[
 	return byName, err
 }
 
-// countLimits adds up the jobs in one or more queues of an app, which may be nil. It reads no overrides.
-func (s *Service) countLimits(stored *store.App, queues []*queueState) *appLimits {
+// newAppLimits takes the stored app, which may be nil, and one of its queues.
+func (s *Service) newAppLimits(stored *store.App, queue *queueState) *appLimits {
 	a := &appLimits{
-		now: queues[0].Now, stored: stored, limits: map[string]*limitState{},
+		now: queue.Now, stored: stored, limits: map[string]*limitState{},
 		counts: map[store.Gate]jobCounts{}, overrides: map[store.Gate]store.Override{},
 	}
 	if stored != nil {
-		a.key, a.keyErr = s.env.Keys.LimitKey(queues[0].Tenant, stored.Name, stored.LimitSecret)
+		a.key, a.keyErr = s.env.Keys.LimitKey(queue.Tenant, stored.Name, stored.LimitSecret)
 	}
+	return a
+}
 
+// count adds up the jobs in queues of the app. It reads no overrides.
+func (a *appLimits) count(queues []*queueState) {
 	for _, queue := range queues {
 		for _, task := range queue.tasks {
 			for _, limit := range task.limits() {
@@ -140,7 +153,6 @@ func (s *Service) countLimits(stored *store.App, queues []*queueState) *appLimit
 			}
 		}
 	}
-	return a
 }
 
 func (a *appLimits) addTask(limit taskinfo.Limit, task *taskState, isPartial bool) {

@@ -59,7 +59,8 @@ func (s *Service) addAppHolds(ctx context.Context, stored *store.App, queues []*
 		return nil
 	}
 
-	a := s.countLimits(stored, queues)
+	a := s.newAppLimits(stored, queues[0])
+	a.count(queues)
 	if err := s.readOverrides(ctx, a, slices.Collect(maps.Keys(a.counts))); err != nil {
 		return err
 	}

@@ -109,7 +109,13 @@ func (s *Service) surveyLimits(ctx context.Context, tenant uuid.UUID, app string
 	if err != nil {
 		return nil, err
 	}
-	return s.countLimits(apps[app], states), nil
+
+	a := s.newAppLimits(apps[app], states[0])
+	if a.keyErr == nil {
+		s.peekValues(ctx, found, a.key)
+	}
+	a.count(states)
+	return a, nil
 }
 
 // gatesOf returns the gate of a value for each limit that has an argument, or with 0 each whole limit. They are sorted.

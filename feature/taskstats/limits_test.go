@@ -143,7 +143,7 @@ func TestTheLimitThatHoldsMostJobsIsNamed(t *testing.T) {
 	require.Equal(t, client.TaskOnHold, f.limits(client.LimitQuery{Value: new("new")}).Values[0].Reason)
 }
 
-func TestAValueCountsTheUnreadJobsOfItsBulkPartition(t *testing.T) {
+func TestAValueCountsItsUnreadJobs(t *testing.T) {
 	f := newFixture(t)
 	f.register("w", "sync", taskinfo.Limit{Concurrency: 1, By: "c"})
 	f.set("sync", "1", taskinfo.Override{Rate: 5})
@@ -154,7 +154,13 @@ func TestAValueCountsTheUnreadJobsOfItsBulkPartition(t *testing.T) {
 	value := func() string { return summary(&f.limits(client.LimitQuery{}).Values[0]) }
 	require.Equal(t, "sync 1 c1 r5 1/2 concurrency", value())
 
-	f.push(normal, taskinfo.ValuePartition("sync", 3), "sync", `{"c":1}`)
+	f.push(normal, taskinfo.ValuePartition("sync", 3), "sync", `{"c":1}`, `{"c":2}`)
+	f.push(low, bulk, "sync", slices.Repeat([]string{`{"c":1}`}, 2*maxPeeked)...)
+	require.Equal(t, "sync 1 c1 r5 1/2003 concurrency", value())
+
+	f.bounds.peekBytes = 1
+	require.Equal(t, "sync 1 c1 r5 1/2002+ concurrency", value())
+	f.bounds.peekBytes = 0
 	require.Equal(t, "sync 1 c1 r5 1/2+ concurrency", value())
 }
 

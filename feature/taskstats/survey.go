@@ -24,8 +24,8 @@ type queueState struct {
 	isPartial bool
 	// hasMoreSuspended says the same of its suspended jobs.
 	hasMoreSuspended bool
-	// unreadInBulk counts the unread jobs of each bulk partition.
-	unreadInBulk map[string]int64
+	// unreadOfTasks has the partitions of single tasks by name, until addRoutes has counted their jobs.
+	unreadOfTasks map[string]store.Unread
 }
 
 // taskState is what a survey has found of a task in one queue.
@@ -36,7 +36,7 @@ type taskState struct {
 	// failing and mostFailures are as in client.TaskBacklog.
 	failing      int64
 	mostFailures int
-	// routes is set only by addRoutes, and heldBy by addLimitHolds.
+	// routes is set only by addRoutes and peekValues, and heldBy by addLimitHolds.
 	routes []store.Route
 	heldBy *client.LimitUse
 	// queuedAt is since when the oldest queued job waits, and sentAt when the oldest unfinished one was sent.
@@ -57,7 +57,9 @@ func (q *queueState) task(name string) *taskState {
 func (s *Service) survey(ctx context.Context, queues []store.Queue, peekAge time.Duration) (survey, error) {
 	found := survey{}
 	for _, queue := range queues {
-		found[queue.ID] = &queueState{Queue: queue, tasks: map[string]*taskState{}, unreadInBulk: map[string]int64{}}
+		found[queue.ID] = &queueState{
+			Queue: queue, tasks: map[string]*taskState{}, unreadOfTasks: map[string]store.Unread{},
+		}
 	}
 	if len(queues) == 0 {
 		return found, nil
@@ -156,7 +158,7 @@ func (found survey) addUnread(partitions []store.Unread) (shared []store.Unread)
 		queue := found[unread.Queue]
 		queue.isPartial = queue.isPartial || unread.IsPartial
 
-		jobs := unread.End - unread.First - unread.Cancelled
+		jobs := unread.Jobs()
 		switch owner := taskinfo.OwnerOf(unread.Partition); {
 		case jobs <= 0:
 		case owner == "":
@@ -164,9 +166,7 @@ func (found survey) addUnread(partitions []store.Unread) (shared []store.Unread)
 		default:
 			sentAt := timeOrZero(unread.SentAt)
 			queue.task(owner).addQueued(jobs, sentAt, sentAt)
-			if taskinfo.IsBulk(unread.Partition) {
-				queue.unreadInBulk[unread.Partition] = jobs
-			}
+			queue.unreadOfTasks[unread.Partition] = unread
 		}
 	}
 	return shared

@@ -17,6 +17,7 @@
 // # Limits
 //
 // A limit's counts are the sums of its tasks. Those of its values come from the open messages, which have their hashes.
+// The list of limits also reads the first unread jobs of each task's own partitions.
 // The tokens of a rate are not read, so a rate counts as the cause whenever jobs wait and no gate is closed.
 //
 // Surveys serve the list of tasks, the gauges for Prometheus, and the leader's search for orphaned tasks. They lock

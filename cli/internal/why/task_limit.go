@@ -156,10 +156,14 @@ func (t *task) limitDetails() (text string) {
 }
 
 func (f *Facts) limitRemedy(t *task) string {
-	const lead = "The jobs start as the limit allows, and more workers do not help. "
+	lead := "The jobs start as the limit allows, and more workers do not help. "
+	if t.here.Held == client.TaskAtRate {
+		lead = "The jobs start as the rate allows. If they start more slowly, the workers are busy. "
+	}
+
 	use := t.here.HeldBy
 	if use == nil {
-		return lead + "To raise it, change the task's limit in its code and restart a worker."
+		return lead + "To raise the limit, change it in the task's code and restart a worker."
 	}
 
 	target, value := []string{t.App + "." + use.Name}, ""
@@ -179,6 +183,6 @@ func (f *Facts) limitRemedy(t *task) string {
 	if use.Reason == client.TaskAtConcurrency {
 		number = "--concurrency N"
 	}
-	return lead + "To raise it, run `" + f.command("limit set", target, value, number) + "`. `" +
+	return lead + "To raise the limit, run `" + f.command("limit set", target, value, number) + "`. `" +
 		f.command("limit list", []string{t.App}) + "` shows its use."
 }

@@ -121,6 +121,9 @@ type Unread struct {
 	IsPartial bool
 }
 
+// Jobs counts the unread messages that will be delivered.
+func (u Unread) Jobs() int64 { return u.End - u.First - u.Cancelled }
+
 // FindUnread returns the partitions with unread messages, each with up to so many cancelled offsets.
 func FindUnread(ctx context.Context, db *pg.DB, queues []Queue, b Bounds, offsets int) ([]Unread, error) {
 	ids, groups := idsOf(queues)
