@@ -19,7 +19,7 @@ import (
 var exemptRoutes = []string{
 	"POST pop/waits/{}/end", "POST tasks/submit", "POST flows",
 	"POST tasks/steps", "POST tasks/steps/batch", "POST tasks/suspend", "POST outcome",
-	"POST tasks/waits", "POST tasks/undo", "POST tasks/find",
+	"POST tasks/waits", "POST tasks/undo", "POST tasks/find", "POST tasks/limits/hold",
 	"POST push", "POST ack", "POST ack/batch", "POST transaction", "POST lease/{}/extend", "POST fetch",
 	"POST partitions/changed", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST traces",
 	"POST timers", "DELETE timers/{}/{}", "POST kv", "PUT kv/{}/{}", "DELETE kv/{}/{}", "POST resources/kv/list",
@@ -151,6 +151,7 @@ func (w *httpWalk) tasks() {
 	w.once("POST tasks/register", fmt.Sprintf(worker, 3), inEachQueue("task.limit %s/t concurrency: 2 -> 3"))
 	w.once("POST tasks/pause", `{"app":"app","task":"t","paused":true}`, inEachQueue("task.pause %s/t"))
 	w.once("POST tasks/pause", `{"app":"app","task":"t","paused":false}`, inEachQueue("task.resume %s/t"))
+	w.limits()
 
 	const job = `"queue":"app.low","headers":{"waggle-task":"t"}`
 	var submitted struct{ Job string }
@@ -285,4 +286,13 @@ func (w *httpWalk) retention() {
 	w.records("POST system/cluster/leader/jobs/{audit}/run", "", "leader.run-job /audit")
 	testkit.AwaitSQL(w.t, w.conn,
 		"array(select action from waggle.audit_entry where action like 'stream.%') = '{stream.reset}'")
+}
+
+func (w *httpWalk) limits() {
+	const named = `{"app":"app","worker":"w","tasks":[{"name":"ocr","limits":[{"name":"api","rate":1,"by":"user"}]}]}`
+	w.once("POST tasks/register", named, `(task.limit app.(high|normal|low)/ocr .*limits: .*api.*){3}`)
+
+	const value = `{"app":"app","name":"api","value":"` + private + `"`
+	w.once("POST tasks/limits/set", value+`,"rate":8}`, `limit.set /api .*rate: 0 -> 8.*forValue: true`)
+	w.once("POST tasks/limits/reset", value+`}`, `limit.reset /api .*rate: 8 -> 0.*forValue: true`)
 }

@@ -28,6 +28,7 @@ var taskRequests = []string{
 	declareApp, submitTask, cancelTask, showFlow, listJobs, readInputs, findJobs, register, pauseTask, listTasks,
 	showTask, readSteps, storeStep, batchSteps, suspendJob, sendSignal, exportWork, importWork,
 	findUnique, sendMessage, forgetSignal, watchWaits, readUndos, storeUndo,
+	listLimits, setLimit, resetLimit, holdLimit,
 }
 
 func TestTasksNeedTheirGrants(t *testing.T) {

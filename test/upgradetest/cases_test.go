@@ -148,6 +148,29 @@ var cases = map[string]featureCase{
 			require.NotContains(s, s.call("GET", "tasks/steps?queue=shop.normal&idempotencyKey=k", ""), "undo")
 		},
 	},
+	"shared-limits": {
+		use: func(s *site) {
+			s.call("POST", "tasks/declare", `{"app":"shop"}`)
+			s.call("POST", "tasks/register", workerWithNamedLimit, false)
+			s.call("POST", "tasks/limits/set", `{"app":"shop","name":"api","concurrency":5}`)
+			s.call("POST", "tasks/limits/hold", `{"app":"shop","name":"api","durationMs":3600000}`)
+			s.call("POST", "push", `{"items":[{%s},{%[1]s}]}`, taskJob)
+			require.Equal(s, http.StatusNoContent, s.request("GET", taskPop, "").Status)
+		},
+		finish:  func(s *site) { s.call("POST", "tasks/register", workerWithNamedLimit, true) },
+		refused: "tasks/limits?app=shop",
+		older: func(s *site) {
+			require.Contains(s, s.call("GET", taskPop+"&batch=2&wait=true", ""), "resize")
+			require.Equal(s, http.StatusNoContent, s.request("GET", taskPop, "").Status)
+			require.Contains(s, s.call("GET", "tasks?app=shop", ""), `"running":1`)
+
+			again := s.request("POST", "tasks/register", workerWithNamedLimit, false)
+			require.Equal(s, http.StatusBadRequest, again.Status)
+		},
+		again: func(s *site) {
+			require.Regexp(s, `"name":"resize","concurrency":1,`, s.call("GET", "tasks/limits?app=shop", ""))
+		},
+	},
 	"outcomes": {
 		use: func(s *site) { require.Equal(s, http.StatusOK, s.sendNamed("kv", increment).Status) },
 		older: func(s *site) {
@@ -206,4 +229,7 @@ const (
 	taskJob  = `"queue":"shop.normal","headers":{"waggle-task":"resize"},"payload":{}`
 	taskPop  = "pop/queue/shop.normal?consumerGroup=tasks&delivery=key"
 	cronTask = `{"app":"shop","schedules":[{"task":"tick","cron":"@every 1s"%s}]}`
+
+	workerWithNamedLimit = `{"app":"shop","worker":"w","stopped":%t,
+		"tasks":[{"name":"resize","limits":[{"name":"api","concurrency":1}]}]}`
 )

@@ -68,6 +68,7 @@ var (
 			Name: "limit-holds", Text: "The holds of limits, whose jobs then start",
 			probes: []probe{rowsOf("lost_overrides", "limit", "limit_override").with(true)},
 		},
+		{Text: "What the rates of tasks have used. Each starts with a full burst"},
 	}
 )
 

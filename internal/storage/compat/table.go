@@ -99,7 +99,7 @@ var Features = []*Feature{
 	},
 	{
 		Name: "shared-limits", Title: "named limits, several limits of a task, overrides and holds",
-		Page:    "guides/tasks.md",
+		Page:    "reference/limits.md",
 		Release: "0.8.0", Step: migration.SharedLimits,
 		Effect: LockedOut, Older: "apply only a task's first limit, to that task and each priority alone",
 		Stop:   "Deploy workers whose tasks each have at most one unnamed limit, without `per` or `burst`",
