@@ -89,7 +89,7 @@ func changeLimit[T any](
 
 type limitSetCmd struct {
 	limitTarget
-	Rate        *float64 `env:"-" placeholder:"R" help:"Starts in the limit's period, which is a second unless it has per."`
+	Rate        *float64 `env:"-" placeholder:"R" help:"Starts in the limit's period, by default a second."`
 	Concurrency *int     `env:"-" placeholder:"N" help:"Jobs that may run at a time."`
 }
 
@@ -133,7 +133,8 @@ func (c *limitSetCmd) override() (override client.LimitOverride, _ error) {
 	if c.Rate != nil {
 		override.Rate = *c.Rate
 		if isValid := override.Rate >= taskinfo.MinRate && override.Rate <= taskinfo.MaxRate; !isValid {
-			return override, usageError("--rate must be from %.5f to %d; %s", taskinfo.MinRate, taskinfo.MaxRate, remedy)
+			return override, usageError("--rate must be from %.5f to %d; %s",
+				taskinfo.MinRate, taskinfo.MaxRate, remedy)
 		}
 	}
 	if c.Concurrency != nil {

@@ -112,7 +112,8 @@ func limitRow(use *client.LimitUse, value string, notes ...string) []string {
 	if !use.HeldUntil.IsZero() {
 		notes = append(notes, "on hold until "+show.Time(use.HeldUntil))
 	}
-	if declared := limittext.Numbers(use.Declared, use.Per); declared != "" && use.Override != (client.LimitOverride{}) {
+	declared := limittext.Numbers(use.Declared, use.Per)
+	if declared != "" && use.Override != (client.LimitOverride{}) {
 		notes = append(notes, "overrides "+declared)
 	}
 	return []string{

@@ -34,9 +34,9 @@ func showsLimits(o operator, app string) {
 	require.NoError(o, err)
 
 	tasks := "tasks?search=" + app
-	assert.Regexp(o, `mail Limit on hold 1 .* api \(30/min per order\) api: on hold for order .* Limits of app limits `+
-		`.* api each order 30/min – 0 1 – – bill, mail api ".*" 30/min 4 0 1 30/min `+until.UTC().Format(time.DateTime),
-		o.read(tasks))
+	assert.Regexp(o, `mail Limit on hold 1 .* api \(30/min per order\) api: on hold for order .* `+
+		`Limits of app limits .* api each order 30/min – 0 1 – – bill, mail api ".*" 30/min 4 0 1 30/min `+
+		until.UTC().Format(time.DateTime), o.read(tasks))
 
 	job := o.link("jobs?app="+app, createdLink)
 	assert.Contains(o, o.read(job), "waits for the limit api, which is on hold for order")

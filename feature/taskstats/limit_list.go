@@ -132,7 +132,8 @@ func (a *appLimits) gatesOf(value int64) (gates []store.Gate) {
 func (s *Service) readValue(ctx context.Context, a *appLimits, text string) ([]store.Gate, error) {
 	if a.keyErr != nil {
 		return nil, feature.Refuse(http.StatusServiceUnavailable, "encryption_key_missing",
-			"the limits of app %s are encrypted: %v; check --encryption-keys-file of every broker", a.stored.Name, a.keyErr)
+			"the limits of app %s are encrypted: %v; check --encryption-keys-file of every broker",
+			a.stored.Name, a.keyErr)
 	}
 
 	value := int64(a.key.Hide(argument.HashText([]byte(text))))

@@ -67,7 +67,8 @@ func summary(use *client.LimitUse) string {
 	if use.HeldIsMinimum {
 		held += "+"
 	}
-	return fmt.Sprintf("%s %s c%d r%v %d/%s %s", use.Name, value, use.Concurrency, use.Rate, use.Running, held, use.Reason)
+	return fmt.Sprintf("%s %s c%d r%v %d/%s %s",
+		use.Name, value, use.Concurrency, use.Rate, use.Running, held, use.Reason)
 }
 
 // summaries has the limits in their order, and then the sorted values.
