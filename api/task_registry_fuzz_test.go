@@ -49,7 +49,7 @@ func TestARegistrationIsReadAsItWasWritten(t *testing.T) {
 func FuzzReadRegistration(f *testing.F) {
 	f.Add([]byte(`{"app":"a","worker":"w","tasks":[{"name":"t","limit":{"concurrency":1,"rate":1e-3,"by":"b"}}]}`))
 	f.Add([]byte(`{"app":"a","worker":"w","tasks":[{"name":"t","limit":{"rate":"NaN"}},null],"renew":true}`))
-	f.Add([]byte(`{"app":"a","worker":"w","tasks":[{"name":"t","limits":[{"name":"n","rate":5,"by":"b","default":1}]}]}`))
+	f.Add([]byte(`{"app":"a","worker":"w","tasks":[{"name":"t","limits":[{"name":"n","by":"b","default":1}]}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		registration, err := readRegistration(body)
 		if err != nil {

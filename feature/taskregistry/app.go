@@ -80,7 +80,9 @@ func (s *Service) shareLimits(ctx context.Context, tenant uuid.UUID, name string
 	return store.ResealApp(ctx, s.env.DB, *app)
 }
 
-func (s *Service) insertApp(ctx context.Context, tenant uuid.UUID, name string, queues []store.Queue, seals bool) error {
+func (s *Service) insertApp(
+	ctx context.Context, tenant uuid.UUID, name string, queues []store.Queue, seals bool,
+) error {
 	secret := seal.LimitSecret{Body: argument.NewSecret()}
 	if seals {
 		var err error

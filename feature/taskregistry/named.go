@@ -114,8 +114,8 @@ func checkLimitNames(stored store.Tasks, changes []store.Change) error {
 
 			if other, isTaken := owners[limit.Name]; isTaken && other != owner {
 				return feature.Refuse(http.StatusConflict, "limit_name_taken",
-					"%s is also the name of the own limit of task %s; rename the shared limit, or remove the task's with "+
-						"`waggle task unlimit`", limit.Name, cmp.Or(owner, other))
+					"%s is also the name of the own limit of task %s; rename the shared limit, "+
+						"or remove the task's with `waggle task unlimit`", limit.Name, cmp.Or(owner, other))
 			}
 			owners[limit.Name] = owner
 		}

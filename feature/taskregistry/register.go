@@ -133,7 +133,7 @@ func (s *Service) planRegistration(
 
 		limits := r.Tasks[name]
 		isStated := r.Renew && task.IsRegistered
-		lacksDefaults := slices.Equal(limits.WithoutDefaults(), task.Limits) // an older worker or broker has stored them
+		lacksDefaults := slices.Equal(limits.WithoutDefaults(), task.Limits) // as stored by an older worker or broker
 		switch {
 		case slices.Equal(limits, task.Limits), isStated && len(limits) == 0:
 		case isStated && !lacksDefaults:

@@ -26,8 +26,8 @@ type leaseCounts struct {
 	fullGates int
 	// unclassifiedLeases counts the group's leased messages that any limit might have to count.
 	unclassifiedLeases int
-	// leasedBlindly counts the unclassified ones of its siblings, by each limit that they may have. They count at all its
-	// gates. The empty name stands for every limit.
+	// leasedBlindly counts the unclassified ones of its siblings, by each limit that they may have. They count at all
+	// its gates. The empty name stands for every limit.
 	leasedBlindly map[string]int
 	// reopened has the gates at which a job may have waited when a lease ended, since the last event. The zero gate
 	// stands for any.

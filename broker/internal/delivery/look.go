@@ -42,7 +42,8 @@ func (g *Group) planLook(requests []*request) *look {
 
 	claim := d.claims[0].claim
 	needsRules := func(request *request) bool {
-		return request.claim.FeedIsPartial || !r.isPlain(request.claim) || r.app != nil && r.hasLimitedJobs(request.claim)
+		mustShare := r.app != nil && r.hasLimitedJobs(request.claim)
+		return request.claim.FeedIsPartial || !r.isPlain(request.claim) || mustShare
 	}
 	l := &look{tx: d.tx, state: g.state, feed: claim.Feed, batch: min(claim.Batch, MaxDirectClaim)}
 	partitions := l.feed.first(MaxDirectClaim+1, r.readsForAny(d.claims))

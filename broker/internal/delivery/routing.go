@@ -85,7 +85,9 @@ func (s *state) routeBy(stored []store.TaskRule, app *sharedApp) {
 		app: app, lanesAt: map[gate][]*lane{}, limitedLanes: map[string]int{}, unreadGoesFirst: map[string]bool{},
 		readied: map[int64]struct{}{},
 	}
-	s.leaseCounts = leaseCounts{leasedAt: map[gate]int{}, leasedBlindly: map[string]int{}, reopened: map[gate]struct{}{}}
+	s.leaseCounts = leaseCounts{
+		leasedAt: map[gate]int{}, leasedBlindly: map[string]int{}, reopened: map[gate]struct{}{},
+	}
 	s.taskRates = taskRates{balances: map[gate]store.Balance{}, balancesOf: map[string]int{}}
 
 	for _, row := range stored {

@@ -109,8 +109,8 @@ func (s *sim) changesSince(known store.SiblingHead, priority int64) store.Siblin
 	}
 	for id, row := range s.rows {
 		if id > known.LastID && row.Leased {
-			count := bits.OnesCount64(uint64(row.Members))
-			sibling.Inserted = append(sibling.Inserted, store.Leases{ID: id, Count: count, Due: row.Due, Route: row.Route})
+			leases := store.Leases{ID: id, Count: bits.OnesCount64(uint64(row.Members)), Due: row.Due, Route: row.Route}
+			sibling.Inserted = append(sibling.Inserted, leases)
 		}
 	}
 	return sibling

@@ -80,21 +80,22 @@ type LockedOverride struct {
 	version int64
 }
 
-// LockOverride begins a change, which rounds then look for. It returns nil if the app has been deleted.
+// LockOverride begins a change. It returns nil if the app has been deleted.
 func LockOverride(ctx context.Context, tx pg.Tx, key OverrideKey) (*LockedOverride, error) {
 	locked := &LockedOverride{OverrideKey: key}
-	err := tx.QueryRow(ctx, sql("lock_app"), key.App, key.Hash != 0).Scan(&locked.version, &locked.Count)
+	batch := &pgx.Batch{}
+	batch.Queue(sql("lock_app"), key.App).QueryRow(func(row pgx.Row) error {
+		return row.Scan(&locked.version, &locked.Count)
+	})
+	batch.Queue(sql("read_override"), key.App, key.Limit, int64(key.Hash)).Query(func(rows pgx.Rows) error {
+		found, err := pgx.ForEachRow(rows, []any{&locked.Concurrency, &locked.Rate}, func() error { return nil })
+		locked.Exists = found.RowsAffected() > 0
+		return err
+	})
+
+	err := tx.SendBatch(ctx, batch).Close()
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	found, err := pg.Collect(ctx, tx, pgx.RowToStructByPos[taskinfo.Override], sql("read_override"),
-		key.App, key.Limit, int64(key.Hash))
-	if len(found) > 0 {
-		locked.Override, locked.Exists = found[0], true
 	}
 	return locked, err
 }
@@ -105,12 +106,15 @@ func WriteOverride(
 	ctx context.Context, tx pg.Tx, o *LockedOverride, numbers taskinfo.Override, hold *time.Duration,
 ) (heldUntil *time.Time, _ error) {
 	batch := &pgx.Batch{}
-	write := batch.Queue(sql("write_override"), o.App, o.Limit, int64(o.Hash), append([]byte{}, o.Text...), o.version,
-		numbers.Concurrency, numbers.Rate, hold)
+	write := batch.Queue(sql("write_override"), o.App, o.Limit, int64(o.Hash), append([]byte{}, o.Text...),
+		o.version+1, numbers.Concurrency, numbers.Rate, hold)
 	write.QueryRow(func(row pgx.Row) error { return row.Scan(&heldUntil) })
-	if !o.Exists {
-		batch.Queue(sql("count_override"), o.App, +1)
+
+	added := 1
+	if o.Exists {
+		added = 0
 	}
+	batch.Queue(sql("count_override"), o.App, added, o.Hash != 0)
 
 	err := tx.SendBatch(ctx, batch).Close()
 	return heldUntil, err
@@ -120,7 +124,7 @@ func WriteOverride(
 func DeleteOverride(ctx context.Context, tx pg.Tx, o *LockedOverride) error {
 	batch := &pgx.Batch{}
 	batch.Queue(sql("delete_override"), o.App, o.Limit, int64(o.Hash))
-	batch.Queue(sql("count_override"), o.App, -1)
+	batch.Queue(sql("count_override"), o.App, -1, false)
 	return tx.SendBatch(ctx, batch).Close()
 }
 

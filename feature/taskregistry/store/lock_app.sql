@@ -1,3 +1,2 @@
--- LockApp: locks the app $1, which waits for its current claim, and counts a change of its overrides. $2 says that it is for one value.
-update waggle.limit_app set version = version + 1, has_values = has_values or $2 where id = $1
-returning version, overrides
+-- LockOverride: locks the app $1, which waits for its current claim. It is read newest version first.
+select a.version, a.overrides from waggle.limit_app a where a.id >= $1 and a.id <= $1 order by a.id desc limit 1 for no key update

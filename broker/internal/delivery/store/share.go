@@ -167,7 +167,8 @@ func (s *Share) Queue(batch *pgx.Batch) {
 		versions = append(versions, head.Version)
 		lastIDs = append(lastIDs, head.LastID)
 	}
-	read := batch.Queue(statements.Text("read_siblings"), s.App.Tenant, s.Queues, groups, generations, versions, lastIDs)
+	read := batch.Queue(statements.Text("read_siblings"), s.App.Tenant, s.Queues,
+		groups, generations, versions, lastIDs)
 	read.Query(func(rows pgx.Rows) (err error) {
 		s.Siblings, err = pgx.CollectRows(rows, scanSibling)
 		return err

@@ -83,7 +83,8 @@ func scanUsage(row pgx.CollectableRow) (u Usage, err error) {
 
 // QueueBalances stores the balances of a locked group's change when the bundle commits.
 func QueueBalances(tx *pg.BundleTx, group, generation int64, u Usage) {
-	tx.Queue(statements.Text("insert_balances"), group, generation, u.Version, u.At, u.FullAt, encodeBalances(u.Balances))
+	encoded := encodeBalances(u.Balances)
+	tx.Queue(statements.Text("insert_balances"), group, generation, u.Version, u.At, u.FullAt, encoded)
 }
 
 // QueueUsage stores a row for a locked app when the bundle commits. The database chooses its version.
