@@ -164,7 +164,7 @@ func (s *Service) ImportSignals(ctx context.Context, tenant uuid.UUID, name stri
 func errOlderSignal(app, name string) error {
 	return feature.Refuse(http.StatusConflict, "signal_differs",
 		"the target has an older value of the signal %q of app %s; "+
-			"remove the wrong one with `waggle signal --forget`, and copy again", name, app)
+			"remove the wrong one with `waggle signal APP NAME --forget`, and copy again", name, app)
 }
 
 func (s *Service) encodeCopiedSignals(
