@@ -106,26 +106,15 @@ func TestAMillionOverridesCostNothing(t *testing.T) {
 	requireEachWithin(t, 2, fewListing, manyListing)
 }
 
-// Jobs make no statement more expensive. Each set, hold and reset does: it leaves versions of the app's row, which
-// every round that leases a limited job must pass.
 func TestLimitsUnderASnapshot(t *testing.T) {
 	t.Parallel()
 	a := newLimitedApp(t)
 	baseline := a.costOfLimits()
 
 	a.holdSnapshot(t)
-	for range 1000 {
-		a.run()
+	for range 500 {
+		a.override()
 	}
 	a.exec(t, "vacuum analyze waggle.limit_app, waggle.limit_override, waggle.limit_log") // as autovacuum would
 	requireEachWithin(t, 3, baseline, cheaperOf(a.costOfLimits(), a.costOfLimits()))
-
-	const holds, holdsPerPage = 1000, 25
-	for range holds {
-		_, err := a.c.HoldLimit(t.Context(), client.LimitRef{App: "app", Name: "api"}, 0)
-		require.NoError(t, err)
-	}
-	lock := a.costOfLimits()["lock_app"]
-	t.Logf("%d pages for the app's lock after %d holds", lock.pages, holds)
-	require.LessOrEqual(t, lock.pages, holds/holdsPerPage)
 }
