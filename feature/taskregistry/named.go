@@ -15,9 +15,11 @@ import (
 // namedLimits has what the tasks of each named limit share, by its name.
 type namedLimits map[string]taskinfo.Limit
 
+func isNamed(limit taskinfo.Limit) bool { return limit.Name != "" }
+
 func (n namedLimits) add(limits taskinfo.Limits) {
 	for _, limit := range limits {
-		if limit.Name != "" {
+		if isNamed(limit) {
 			n[limit.Name] = limit.Shared()
 		}
 	}
@@ -27,8 +29,8 @@ func (n namedLimits) add(limits taskinfo.Limits) {
 func (n namedLimits) applyTo(limits taskinfo.Limits) taskinfo.Limits {
 	limits = slices.Clone(limits)
 	for i, own := range limits {
-		shared, isNamed := n[own.Name]
-		if !isNamed {
+		shared, isShared := n[own.Name]
+		if !isShared {
 			continue
 		}
 

@@ -123,7 +123,6 @@ func (s *Service) register(ctx context.Context, r *Registration, names []string,
 func (s *Service) planRegistration(
 	ctx context.Context, r *Registration, queue string, stored store.Tasks, found warnings,
 ) ([]store.Change, error) {
-	lacksManage := grant.Require(ctx, grant.ToManage(queue))
 	rows := len(stored)
 	var changes []store.Change
 	for _, name := range slices.Sorted(maps.Keys(r.Tasks)) {
@@ -132,6 +131,11 @@ func (s *Service) planRegistration(
 		change.New.Orphaned = false
 
 		limits := r.Tasks[name]
+		lacksManage := grant.Require(ctx, grant.ToManage(queue))
+		if slices.ContainsFunc(slices.Concat(limits, task.Limits), isNamed) {
+			lacksManage = requireManage(ctx, r.App)
+		}
+
 		isStated := r.Renew && task.IsRegistered
 		lacksDefaults := slices.Equal(limits.WithoutDefaults(), task.Limits) // as stored by an older worker or broker
 		switch {

@@ -223,6 +223,13 @@ func TestSharedLimitsNeedTheirGrants(t *testing.T) {
 
 	f.accept(first(limits{"page": {ocr}}))
 	require.Empty(t, f.warningsOf(partial, first(limits{"page": {ocr}})))
+	higher := ocr
+	higher.Concurrency = 100
+	for _, other := range []taskinfo.Limits{{higher}, one} {
+		require.Contains(t, f.warningsOf(partial, first(limits{"page": other}))[0], "keeps its stored limit")
+	}
+	require.Equal(t, 3, f.count("task where concurrency = 1 and limits is not null"))
+
 	require.Equal(t, lacksLow, f.SetLimit(partial, ocrAll, taskinfo.Override{Rate: 1}))
 	_, err = f.ResetLimit(partial, ocrAll)
 	require.Equal(t, lacksLow, err)
@@ -351,4 +358,17 @@ func TestTheLeaderDeletesWhatLimitsNoLongerNeed(t *testing.T) {
 		expire()
 	}
 	require.Zero(t, f.count("limit_app")+f.count("limit_override"))
+}
+
+func TestRoundsGoOnWhenTheMigrationIsReverted(t *testing.T) {
+	f := newFixture(t)
+	f.accept(first(limits{"render": one}))
+	f.submit("normal", "render", "1", "2")
+	f.complete(f.pop("normal", "1"))
+
+	migrator, err := schema.OpenMigration(t.Context(), f.URL, schema.Options{Build: "test"})
+	require.NoError(t, err)
+	defer migrator.Close(t.Context())
+	f.must(migrator.Down(t.Context(), migration.SharedLimits-1))
+	f.pop("normal", "2")
 }

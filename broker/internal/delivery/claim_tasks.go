@@ -79,10 +79,10 @@ func (c *claimer) awaitsTurn(record *Record, at *position) bool {
 }
 
 // isHeldBulk reports whether a partition is that of one value, and a job that was read from it has not been leased. Its
-// later jobs would only wait behind that one.
+// later jobs would only wait behind that one. This relies on recheckInterval, in case that job is cancelled.
 func (r *rules) isHeldBulk(feed *Feed, partitionID int64) bool {
 	p := r.partitions[partitionID]
-	return p != nil && p.turn[ordinary] != nil && feed.isBulk(partitionID)
+	return r.app != nil && p != nil && p.turn[ordinary] != nil && feed.isBulk(partitionID)
 }
 
 // canOpenValues leaves half of maxOpen to the messages that have to be opened.

@@ -52,6 +52,7 @@
 //	ready.go parked.go            those that wait for a claim, by task and value
 //	routing.go gates.go           the rules of tasks, and the room at their limits
 //	task_rate.go overrides.go     the balances of rates; what has been set or held
+//	lasting_rows.go               the deletion of balances that have been replaced
 //	share.go waiters.go           the leases of other priorities; turns between tasks and priorities
 //	rows.go                       conversion between a state and stored rows
 //	rules.go                      the delivery rules, which do no I/O except through a messageLog:

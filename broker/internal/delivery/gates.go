@@ -162,6 +162,10 @@ func (r *rules) checkGate(task string, b *budget, g gate) (isOpen bool, wait tim
 
 // checkGates is checkGate for a reduced route's gates with a value, or for those without.
 func (r *rules) checkGates(reduced route, withValue bool) (isOpen bool, wait time.Duration) {
+	if b := r.stuckAt(reduced, withValue); b != nil {
+		return r.checkGate(reduced.Task, b, b.gateOf(reduced))
+	}
+
 	for _, b := range r.ruleOf(reduced.Task).budgets {
 		if withValue != (b.by != 0) {
 			continue

@@ -107,6 +107,10 @@ func (s *routing) addBudget(rule *taskRule, b *budget) {
 	if b.By == "" {
 		return
 	}
+	if s.app != nil && s.app.keyErr != nil { // this broker cannot tell the task's values apart
+		rule.Paused = true
+		return
+	}
 
 	b.by = hashKey([]byte(b.By))
 	if s.app != nil || b.Default != "" {
@@ -117,7 +121,6 @@ func (s *routing) addBudget(rule *taskRule, b *budget) {
 		b.argument = len(rule.arguments)
 		rule.arguments = append(rule.arguments, b)
 	}
-	rule.Paused = rule.Paused || s.app != nil && s.app.keyErr != nil
 }
 
 // valueKey is nil unless the limits are shared.
@@ -150,10 +153,6 @@ func (s *routing) routeOf(record *Record) route {
 	}
 
 	record.route.Task = task
-	if s.app != nil && s.app.keyErr != nil {
-		return record.route // a hash without the key would show the value
-	}
-
 	for _, b := range s.ruleOf(task).arguments {
 		value := argument.Hash(record.Payload, b.By, b.Default)
 		record.route = record.route.WithArgument(b.by, s.valueKey().Hide(value))

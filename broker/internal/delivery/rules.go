@@ -92,6 +92,8 @@ type rules struct {
 	waitedBefore map[gate][]store.Waiter
 	// served counts the deliveries through the gates of shared limits.
 	served map[turn]int
+	// overtaking is the task that has last passed over a waiter, until it is served.
+	overtaking string
 	// called has a partition for each other priority that should claim again.
 	called map[uint8]int64
 	// rateWait, if not 0, is the time until a job that a limit has held should be tried again.

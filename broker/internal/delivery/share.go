@@ -42,6 +42,7 @@ type sharedApp struct {
 	unparksAll bool
 	overrides
 	waitingLists
+	lastingRows
 }
 
 // sibling has the rows of another group of the app that hold leases of limited tasks.
@@ -60,6 +61,7 @@ func newSharedApp(stored *store.App, keys *seal.Keyring) *sharedApp {
 	a := &sharedApp{App: stored}
 	a.overrides = overrides{AppState: store.AppState{Version: math.MaxInt64}, found: map[gate]*store.Override{}}
 	a.waitingLists = newWaitingLists()
+	a.rowOf = map[gate]*lastingRow{}
 	a.key, a.keyErr = keys.LimitKey(stored.Tenant, stored.Name, stored.LimitSecret)
 
 	for priority, queue := range taskinfo.Queues(stored.Name) {
@@ -222,6 +224,7 @@ func (s *routing) catchUpUsage(rows []store.Usage) {
 				s.unparkGate(g)
 			}
 		}
+		s.app.noteRow(row)
 		s.app.usageVersion = row.Version
 	}
 }

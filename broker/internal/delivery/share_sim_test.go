@@ -17,6 +17,7 @@ type simApp struct {
 	high, normal, low *sim
 	secret            []byte
 	usage             []store.Usage
+	lastVersion       int64
 	state             store.AppState
 	overrides         map[gate]store.Override
 	versions          map[gate]int64
@@ -55,8 +56,11 @@ func (a *simApp) cachedBy(priority string) *sharedApp {
 }
 
 func (a *simApp) store(usage store.Usage) {
-	usage.Version = int64(len(a.usage) + 1)
-	a.usage = append(a.usage, usage)
+	a.lastVersion++
+	usage.Version = a.lastVersion
+	a.usage = slices.DeleteFunc(append(a.usage, usage), func(row store.Usage) bool {
+		return slices.Contains(usage.Replaces, row.Version)
+	})
 }
 
 // gateOf takes an empty value for the whole limit.
@@ -86,7 +90,8 @@ func (a *simApp) share(app *sharedApp) (*store.Share, time.Time, error) {
 	a.shares++
 	read := app.newShare()
 	read.Locked = new(a.state)
-	read.Usage = a.usage[read.UsageSince:]
+	isKnown := func(row store.Usage) bool { return row.Version <= read.UsageSince }
+	read.Usage = slices.DeleteFunc(slices.Clone(a.usage), isKnown)
 	for g, override := range a.overrides {
 		if a.versions[g] > read.OverridesSince {
 			read.Overrides = append(read.Overrides, override)

@@ -214,3 +214,87 @@ func TestOnlyAClaimOfALimitedJobSharesAndOverridesAreReadTogether(t *testing.T) 
 	a.pass(time.Hour)
 	s.requireClaim(0, 25)
 }
+
+func TestABrokerWithoutTheKeyLeavesTheValuesOfJobsAlone(t *testing.T) {
+	t.Parallel()
+	a := newSimApp(t, 2, ruleWith("sync", taskinfo.Limit{Concurrency: 2, By: "customer"}))
+	s := a.normal
+	s.submit(1, 1, simJob{task: "sync", customer: "acme"})
+	s.requireClaim(0, 1)
+
+	secret := a.secret
+	a.secret = nil
+	s.submit(1, 2, simJob{task: "sync", customer: "acme"})
+	s.submit(1, 1, simJob{task: "free"})
+	s.round(1, func(r *rules) bool {
+		claimed, err := r.claim(s.newClaim(1, 10))
+		require.NoError(t, err)
+		require.Equal(t, []string{"free"}, s.tasksOf(claimed.Messages))
+		require.ErrorContains(t, claimed.Unreadable, "the limits of app")
+		return true
+	})
+
+	a.secret = secret
+	s.requireClaim(0, 1)
+}
+
+func TestATaskThatOneLimitHoldsDoesNotSlowTheOthersOfAnother(t *testing.T) {
+	t.Parallel()
+	db, api := taskinfo.Limit{Name: "db", Concurrency: 1}, taskinfo.Limit{Name: "api", Concurrency: 1}
+	for name, block := range map[string]func(*simApp){
+		"hold": func(a *simApp) { a.set(a.gateOf("api", ""), taskinfo.Override{}, time.Hour) },
+		"long job": func(a *simApp) {
+			a.normal.submit(1, 1, simJob{task: "slow"})
+			a.normal.requireClaim(0, 1)
+			a.high.requireClaim(0, 0)
+			a.pass(time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newSimApp(t, 1, ruleWith("both", db, api), ruleWith("query", db), ruleWith("slow", api))
+			a.high.submit(1, 1, simJob{task: "both"})
+			a.low.submit(1, 5, simJob{task: "query"})
+			block(a)
+
+			for range 5 {
+				lease, running := a.low.claim(10)
+				require.Len(t, running, 1)
+				a.high.requireClaim(0, 0)
+				a.low.ack(lease, Completed, running...)
+			}
+		})
+	}
+}
+
+func TestAValuesOwnPartitionIsReadWhileNoBrokerTriesItAgain(t *testing.T) {
+	t.Parallel()
+	s := newRoutedSim(t, 1, limited("sync", taskinfo.Limit{Concurrency: 1, By: "customer"}))
+	s.brokers[0].feed.SetOwner(1, "sync", true)
+	s.submit(1, 5, simJob{task: "sync", customer: "large"})
+	s.requireClaim(0, 1)
+	require.Empty(t, s.brokers[0].feed.stalled)
+}
+
+func TestTheLogOfALargeQuotaKeepsFewRows(t *testing.T) {
+	t.Parallel()
+	quota := taskinfo.Limit{Rate: 301, Per: taskinfo.MaxPer, Burst: 301, By: "customer"}
+	a := newSimApp(t, 2, ruleWith("sync", quota))
+	s := a.normal
+	start := func(broker int, customer string) int {
+		s.submit(1, 1, simJob{task: "sync", customer: customer})
+		lease, taken := s.claimTasks(broker, 1)
+		s.ack(lease, Completed, taken...)
+		a.pass(10 * time.Second)
+		return len(taken)
+	}
+
+	start(0, "quiet")
+	for i := range 301 {
+		require.Equal(t, 1, start(i%2, "busy"))
+	}
+	require.Less(t, len(a.usage), 12)
+	require.Equal(t, int64(1), a.usage[0].Version, "the only row of a value stays")
+
+	s.brokers[0].state = nil
+	require.Zero(t, start(0, "busy"))
+}

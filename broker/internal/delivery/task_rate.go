@@ -36,9 +36,12 @@ func (s *taskRates) setBalance(g gate, balance store.Balance) {
 	s.balances[g] = balance
 }
 
-func (s *taskRates) evictBalance(g gate) {
+func (s *routing) evictBalance(g gate) {
 	delete(s.balances, g)
 	addCount(s.balancesOf, g.Limit, -1)
+	if s.app != nil {
+		s.app.forgetBalance(g)
+	}
 }
 
 // addBalances applies rows of task_rate, oldest first. Their values are not hidden.
@@ -182,6 +185,9 @@ func (r *rules) usage() (store.Usage, bool) {
 		if fullAt := time.UnixMicro(r.balances[g].FullAt); fullAt.After(u.FullAt) {
 			u.FullAt = fullAt
 		}
+	}
+	if r.app != nil {
+		u.Replaces = r.app.takeReplaced(r.now)
 	}
 	return u, true
 }

@@ -93,6 +93,33 @@ func (s *routing) positionAt(g gate, task string) int {
 	return slices.IndexFunc(s.app.waiters[g], isOwn)
 }
 
+// stuckAt returns the limit of a route that has held it longest or will, if that is beyond yieldLimit. Its task must not
+// wait at the others, whose room it could not take. It looks at the gates with a value, or at those without.
+func (r *rules) stuckAt(reduced route, withValue bool) (stuck *budget) {
+	budgets := r.ruleOf(reduced.Task).budgets
+	if !r.isSharing || len(budgets) < 2 {
+		return nil
+	}
+
+	longest := yieldLimit
+	for _, b := range budgets {
+		if withValue != (b.by != 0) {
+			continue
+		}
+
+		g := b.gateOf(reduced)
+		n, isKnown := r.numbersAt(b, g)
+		room, held := r.roomAt(g, n)
+		if i := r.positionAt(g, reduced.Task); i >= 0 {
+			held += r.now.Sub(time.UnixMicro(r.app.waiters[g][i].Since))
+		}
+		if isKnown && room <= 0 && held > longest {
+			stuck, longest = b, held
+		}
+	}
+	return stuck
+}
+
 // addsWaiters reports whether a refusal now shows that a worker could have taken the job.
 func (r *rules) addsWaiters() bool { return r.isSharing && r.claiming != nil && r.claiming.room > 0 }
 
@@ -130,6 +157,9 @@ func (r *rules) noteServed(g gate, task string) {
 		r.served = map[turn]int{}
 	}
 	r.served[turn{g, task}]++
+	if r.overtaking == task {
+		r.overtaking = ""
+	}
 	if i := r.positionAt(g, task); i >= 0 {
 		r.removeWaiter(g, r.app.waiters[g][i])
 	}
@@ -139,6 +169,9 @@ func (r *rules) noteServed(g gate, task string) {
 func (r *rules) yields(t turn, room int, rate float64) bool {
 	for r.app != nil {
 		first, mustYield := r.firstAhead(t, room, rate)
+		if mustYield && first.Priority == r.app.priority && r.overtaking == t.task {
+			return false // two tasks could otherwise leave their gates to each other for ever
+		}
 		if !mustYield || !r.addsWaiters() {
 			return mustYield
 		}
@@ -153,6 +186,7 @@ func (r *rules) yields(t turn, room int, rate float64) bool {
 			return true
 		}
 		r.removeWaiter(t.gate, first)
+		r.overtaking = t.task
 	}
 	return false
 }

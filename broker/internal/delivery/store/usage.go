@@ -52,6 +52,8 @@ type Usage struct {
 	// Balances and Waiters replace those of their gates. A row of task_rate has no waiters.
 	Balances map[Gate]Balance
 	Waiters  map[Gate][]Waiter
+	// Replaces are the versions of rows to delete when this one is stored. It is not read.
+	Replaces []int64
 }
 
 // BalancesSince selects the rows of waggle.task_rate that a cached state lacks.
@@ -90,6 +92,9 @@ func QueueBalances(tx *pg.BundleTx, group, generation int64, u Usage) {
 // QueueUsage stores a row for a locked app when the bundle commits. The database chooses its version.
 func QueueUsage(tx *pg.BundleTx, app int64, u Usage) {
 	tx.Queue(statements.Text("insert_usage"), app, u.At, u.FullAt, encodeBalances(u.Balances), encodeWaiters(u.Waiters))
+	if len(u.Replaces) > 0 {
+		tx.Queue(statements.Text("delete_usage"), app, u.Replaces)
+	}
 }
 
 // appendEntry writes the length of a name in one byte, the name, and two numbers.
