@@ -20,8 +20,10 @@ const (
 	MinRate = 0.00001
 	// MaxRate is the highest Rate, also per second, and the highest Burst.
 	MaxRate = 1_000_000
-	// MinPer and MaxPer bound Per.
-	MinPer, MaxPer = 0.001, 31 * 24 * 60 * 60
+	// MinPer is the shortest Per.
+	MinPer = 0.001
+	// MaxPer is the longest Per.
+	MaxPer = 31 * 24 * 60 * 60
 	// MaxLimits is the most limits of one task.
 	MaxLimits = 4
 	// MaxValueBytes bounds a default, and the value of an override or a hold.
