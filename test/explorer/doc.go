@@ -43,11 +43,10 @@
 //     they completed after the last outage. Every run of a job gets the same value or caught error from a step, until a
 //     restart, a restore or a deletion forgets it. No wait ends before its deadline without a signal.
 //  3. Nothing happens twice or out of order that is promised not to: a key's order, a deduplicated push, a unique
-//     value, a stage, a tick, a stored step, the outcome of a wait, a child, a message, the order of undos. The leases of
-//     jobs exceed no shared limit, and none begins during a hold (shared_limits.go).
-//     A completed job is not delivered again,
-//     which is not checked for standard SQS queues and task workers: their handlers cannot tell whether an ack was
-//     applied.
+//     value, a stage, a tick, a stored step, the outcome of a wait, a child, a message, the order of undos.
+//     The leases of jobs exceed no shared limit, and none begins during a hold (shared_limits.go).
+//     A completed job is not delivered again, which is not checked for standard SQS queues and task workers: their
+//     handlers cannot tell whether an ack was applied.
 //  4. Nothing stays stuck. Every job and flow ends, schedules go on, waggle why names a pause, and each warning of
 //     waggle doctor has a cause in the round. The last signals are sent only when all other jobs have ended, so a
 //     suspended job must hold no key and no limit.

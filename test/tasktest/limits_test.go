@@ -237,7 +237,8 @@ func (c *crm) auditLimits() {
 
 	for at, all := range attempts {
 		limit := crmLimits[at.task]
-		require.NoError(c.t, ledger.CheckLimit(taskinfo.Limit{Concurrency: limit.Concurrency, Rate: limit.Rate}, all), at)
+		stored := taskinfo.Limit{Concurrency: limit.Concurrency, Rate: limit.Rate}
+		require.NoError(c.t, ledger.CheckLimit(stored, all), at)
 		peak, _ := ledger.PeakLeases(all)
 		require.GreaterOrEqual(c.t, peak, limit.Concurrency, at)
 	}

@@ -199,7 +199,8 @@ func (o *ocr) auditLeases() {
 func (o *ocr) requireNoLostPlace() {
 	t, ctx := o.t, o.t.Context()
 	for _, queue := range taskinfo.Queues("ocr") {
-		_, err := o.client.Configure(ctx, client.Configuration{Queue: queue, Options: map[string]any{"leaseTime": 3600}})
+		options := map[string]any{"leaseTime": 3600}
+		_, err := o.client.Configure(ctx, client.Configuration{Queue: queue, Options: options})
 		require.NoError(t, err)
 	}
 

@@ -30,7 +30,7 @@ func CheckLimit(limit taskinfo.Limit, attempts []client.JobAttempt) error {
 			window := attempts[i+later].StartedAt.Sub(from) + statusPrecision
 			allowed := limit.Capacity() + window.Seconds()*limit.PerSecond()
 			if float64(starts) > allowed {
-				return fmt.Errorf("%d starts within %s from %s exceed the %.2f of the rate", starts, window, from, allowed)
+				return fmt.Errorf("%d starts in %s from %s exceed the rate's %.2f", starts, window, from, allowed)
 			}
 		}
 	}
