@@ -149,11 +149,22 @@ func (s *Service) change(ctx context.Context, db writer, tenant uuid.UUID, queue
 
 	// A failed commit may have taken effect, and a needless wake costs one poll.
 	for _, queue := range queues {
-		if slices.ContainsFunc(changes[queue.ID], store.Change.AltersRule) {
+		if slices.ContainsFunc(changes[queue.ID], store.Change.AltersRule) || altersLimits(changes) {
 			s.env.Broker.AnnounceTaskRules(tenant, queue.Name, queue.Version)
 		}
 	}
 	return err
+}
+
+// altersLimits reports whether any queue's limits change. The others may have had theirs from that queue.
+func altersLimits(all map[int64][]store.Change) bool {
+	alters := func(change store.Change) bool { return !slices.Equal(change.New.Limits, change.Old.Limits) }
+	for _, changes := range all {
+		if slices.ContainsFunc(changes, alters) {
+			return true
+		}
+	}
+	return false
 }
 
 func planAll(queues []store.Queue, stored map[int64]store.Tasks, plan planner) (map[int64][]store.Change, error) {
@@ -182,7 +193,7 @@ func write(ctx context.Context, tx pg.Tx, tenant uuid.UUID, queues []store.Queue
 			continue
 		}
 
-		if err := store.WriteTasks(ctx, tx, queue.ID, changes); err != nil {
+		if err := store.WriteTasks(ctx, tx, queue.ID, changes, altersLimits(all)); err != nil {
 			return err
 		}
 		for _, change := range changes {

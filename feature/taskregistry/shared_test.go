@@ -372,3 +372,21 @@ func TestRoundsGoOnWhenTheMigrationIsReverted(t *testing.T) {
 	f.must(migrator.Down(t.Context(), migration.SharedLimits-1))
 	f.pop("normal", "2")
 }
+
+func TestAQueueThatIsCreatedAgainHasTheLimitsOfTheOthers(t *testing.T) {
+	f := newFixture(t)
+	f.accept(first(limits{"render": one}))
+	stranger := first(limits{"free": one})
+	stranger.Tenant = uuid.New()
+	f.declare(stranger.Tenant)
+	f.accept(stranger)
+
+	f.must(f.env.Broker.DeleteQueue(t.Context(), tenant, "shop.normal"))
+	f.declare(tenant)
+	f.submit("normal", "render", "1", "2")
+	f.submit("normal", "free", "3", "4")
+	f.pop("normal", "1", "3", "4")
+
+	f.accept(first(limits{"render": nil}))
+	f.pop("normal", "2")
+}

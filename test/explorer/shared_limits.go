@@ -46,8 +46,6 @@ const (
 type limitHistory struct {
 	// isDeclared says that the tasks have had these limits all the time.
 	isDeclared bool
-	// losesQueue says that a step deletes the sequence's own queue. That has no limits until the workers renew them.
-	losesQueue bool
 	// isRaised says that a step has tried to set higherOverride.
 	isRaised bool
 	// holds has the ends of those that no step has tried to reset, by their target.
@@ -62,10 +60,7 @@ func (q *sequence) sharesLimit() bool {
 
 func (q *sequence) newLimitHistory() limitHistory {
 	isReplaced := q.script.uses("task-limit") || q.script.uses("task-unlimit")
-	return limitHistory{
-		isDeclared: q.sharesLimit() && !isReplaced, losesQueue: q.script.uses("delete-queue"),
-		holds: map[string][]time.Time{},
-	}
+	return limitHistory{isDeclared: q.sharesLimit() && !isReplaced, holds: map[string][]time.Time{}}
 }
 
 // limitOptions returns those that give a task its limits, if the sequence has any.
@@ -169,7 +164,7 @@ func (g *judge) checkLimits() {
 
 func (g *judge) attemptsOf(matches func(*job) bool) (attempts []client.JobAttempt) {
 	for _, j := range filter(g.jobs, matches) {
-		if j.status != nil && (j.elsewhere || !g.limits.losesQueue) {
+		if j.status != nil {
 			attempts = append(attempts, j.status.Attempts...)
 		}
 	}

@@ -96,14 +96,15 @@ type Change struct {
 // AltersRule reports whether rounds must learn of the change.
 func (c Change) AltersRule() bool { return !c.New.Equal(c.Old) }
 
-// WriteTasks stores changes after Lock. If one alters a rule, it first raises the generation of the queue's group.
-func WriteTasks(ctx context.Context, tx pg.Tx, queue int64, changes []Change) error {
+// WriteTasks stores changes after Lock. It first raises the generation of the queue's group if one alters a rule, or
+// if reloads is set.
+func WriteTasks(ctx context.Context, tx pg.Tx, queue int64, changes []Change, reloads bool) error {
 	var names, arguments []string
 	var concurrencies []int
 	var rates []float64
 	var paused, orphaned, registers []bool
 	var lists []*string
-	altersRule, hasList := false, false
+	hasList := false
 	for _, change := range changes {
 		names = append(names, change.Task)
 		plain := change.New.Limits.Plain()
@@ -115,11 +116,11 @@ func WriteTasks(ctx context.Context, tx pg.Tx, queue int64, changes []Change) er
 		paused = append(paused, change.New.Paused)
 		orphaned = append(orphaned, change.New.Orphaned)
 		registers = append(registers, change.Registers)
-		altersRule = altersRule || change.AltersRule()
+		reloads = reloads || change.AltersRule()
 	}
 
 	batch := &pgx.Batch{}
-	if altersRule {
+	if reloads {
 		batch.Queue(sql("raise_generation"), queue)
 	}
 	batch.Queue(sql("write_tasks"), queue, names, concurrencies, rates, arguments, paused, orphaned, registers)

@@ -82,7 +82,8 @@ func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, li
 	batch.Queue(statements.Text("read_settings"), group, migration.TaskRouting, migration.SharedLimits).
 		QueryRow(l.scanSettings)
 	if form.Routed {
-		batch.Queue(statements.Text("read_task_rules"), group).Query(func(found pgx.Rows) (err error) {
+		rules := batch.Queue(statements.Text("read_task_rules"), group, taskinfo.Priorities)
+		rules.Query(func(found pgx.Rows) (err error) {
 			l.Tasks, err = pgx.CollectRows(found, scanTaskRule)
 			return err
 		})
