@@ -163,7 +163,8 @@ func (f *Facts) limitRemedy(t *task) string {
 
 	use := t.here.HeldBy
 	if use == nil {
-		return lead + "To raise the limit, change it in the task's code and restart a worker."
+		const remedy = "To raise the limit, change it in the task's code and restart a worker."
+		return lead + remedy
 	}
 
 	target, value := []string{t.App + "." + use.Name}, ""
@@ -183,6 +184,7 @@ func (f *Facts) limitRemedy(t *task) string {
 	if use.Reason == client.TaskAtConcurrency {
 		number = "--concurrency N"
 	}
-	return lead + "To raise the limit, run `" + f.command("limit set", target, value, number) + "`. `" +
+	remedy := "To raise the limit, run `" + f.command("limit set", target, value, number) + "`. `" +
 		f.command("limit list", []string{t.App}) + "` shows its use."
+	return lead + remedy
 }
