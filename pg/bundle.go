@@ -107,8 +107,8 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 	return d.retryAfterRollback(ctx, version, d.bundle(ctx, b))
 }
 
-// retryAfterRollback marks a failure as one to repeat if `migrate down` has dropped an optional column or table since the
-// schema had the given version. Otherwise writes would fail until the next heartbeat.
+// retryAfterRollback marks a failure as one to repeat if `migrate down` has dropped an optional column or table since
+// the schema had the given version. Otherwise writes would fail until the next heartbeat.
 func (d *DB) retryAfterRollback(ctx context.Context, version int64, failure error) error {
 	const undefinedColumn, undefinedTable = "42703", "42P01"
 	refusal, refused := errors.AsType[*pgconn.PgError](failure)

@@ -93,8 +93,8 @@ func (s *routing) positionAt(g gate, task string) int {
 	return slices.IndexFunc(s.app.waiters[g], isOwn)
 }
 
-// stuckAt returns the limit of a route that has held it longest or will, if that is beyond yieldLimit. Its task must not
-// wait at the others, whose room it could not take. It looks at the gates with a value, or at those without.
+// stuckAt returns the limit of a route that has held it longest or will, if that is beyond yieldLimit. Its task must
+// not wait at the others, whose room it could not take. It looks at the gates with a value, or at those without.
 func (r *rules) stuckAt(reduced route, withValue bool) (stuck *budget) {
 	budgets := r.ruleOf(reduced.Task).budgets
 	if !r.isSharing || len(budgets) < 2 {
