@@ -156,10 +156,18 @@ class IdleCalls:
         if is_checked and seconds == 0:
             return False
 
+        if not is_checked and self._expects_other_wait(watcher):
+            return True
+
         names = [wait.name for wait in self._idle.values()]
         if self._poll is None or not self._polled.issuperset(names):
             self._start_poll(names, min(seconds, LONGEST_WATCH) if is_checked else 0)
         return True
+
+    def _expects_other_wait(self, watcher: Call) -> bool:
+        """Report whether a wait on the watcher's loop is about to end or become idle, and so can share its check."""
+        loop = watcher.caller.loop
+        return loop is not None and any(call.kind in WAIT_KINDS and call.caller.loop is loop for call in self._active)
 
     def _patience(self, watcher: Call) -> float:
         # A blocking call on an event loop keeps the calls of that loop from going on.
