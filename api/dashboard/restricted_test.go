@@ -133,7 +133,7 @@ func (o operator) equipTeam(name string) {
 	// The task's job is delayed, so that it is not pending.
 	_, err = o.client.DeclareApp(ctx, name)
 	require.NoError(o, err)
-	o.register(name, client.RegisteredTask{Name: name + "-task"})
+	o.register(name, client.RegisteredTask{Name: name + "-task", Limit: &client.TaskRule{Concurrency: 1}})
 	job := taskJob(name, name+"-task", name, "team", name)
 	job.Delay = time.Hour
 	o.push(job)
@@ -191,7 +191,8 @@ func (m member) walk() map[string]string {
 // seesNothingOf opens the other team's form of each page.
 func (m member) seesNothingOf(found map[string]string) {
 	pages := []string{"dead-letter?id=5", "dead-letters?search=r&queue=" + theirs}
-	for _, name := range []string{"queue", "group", "job", "timer", "schedule", "key", "flow", "task", "jobs"} {
+	names := []string{"queue", "group", "job", "timer", "schedule", "key", "flow", "task", "jobs", "limits"}
+	for _, name := range names {
 		pages = append(pages, strings.ReplaceAll(found[name], ours, theirs))
 	}
 	for _, page := range pages {
