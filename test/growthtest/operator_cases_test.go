@@ -218,7 +218,7 @@ var queueOperations = []operation{
 	{
 		do:    "waggle job status --queue old-jobs --group workers --partition p0 --transaction-id unknown",
 		ends:  1,
-		grows: []growth{logSearch, historySearch},
+		grows: []growth{logSearch, historySearch, letterSearch},
 	},
 	{do: "waggle group messages workers --queue old-jobs"},
 	{do: "waggle ack {message} --partition-id {partition} --group workers --offset 500"},

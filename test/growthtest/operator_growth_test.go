@@ -24,6 +24,7 @@ var (
 var (
 	logSearch     = growth{"find_ids", 5000, "it searches a partition for a transaction ID"}
 	historySearch = growth{"find_in_history", 3000, "it searches a partition for a transaction ID"}
+	letterSearch  = growth{"find_letter_by_transaction", 3000, "it searches a partition's last 10,000 dead letters"}
 )
 
 // Lists of the tenant's 500 queues.
