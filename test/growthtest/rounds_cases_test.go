@@ -93,6 +93,6 @@ var loopStatements = map[string]string{
 	"suspended jobs": "poll",
 }
 
-// otherLoops do not run in every measurement of a few seconds. TestTasksAndFlows covers those of flows. That of children
-// runs when a cancellation or the poll of flows wakes it.
+// otherLoops do not run in every measurement of a few seconds. TestTasksAndFlows covers those of flows. That of
+// children runs when a cancellation or the poll of flows wakes it.
 var otherLoops = []string{"flows", "flow outcomes", "flow waits", "children of cancelled jobs"}
