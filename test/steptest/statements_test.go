@@ -2,7 +2,6 @@ package steptest
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -65,7 +64,7 @@ func (b *tappedBroker) tripsPerJob(t *testing.T, pop client.PopRequest) map[stri
 
 	totals := map[string]int{}
 	for _, trip := range b.tap.Take() {
-		totals[strings.Join(trip, ", ")]++
+		totals[trip.Shape()]++
 	}
 	perJob := map[string]int{}
 	for trip, total := range totals {

@@ -3,7 +3,6 @@ package tasktest
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -74,7 +73,7 @@ func (b *tappedBroker) tripsPerJob(t *testing.T, app, name string) map[string][]
 	for range jobs {
 		for request, trips := range b.runJob(t, app, name) {
 			for _, statements := range trips {
-				totals[trip{request, strings.Join(statements, ", ")}]++
+				totals[trip{request, statements.Shape()}]++
 			}
 		}
 	}

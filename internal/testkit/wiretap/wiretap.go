@@ -125,6 +125,12 @@ func (trips Trips) Without(names ...string) Trips {
 	return slices.DeleteFunc(slices.Clone(trips), func(trip Trip) bool { return trip.has(names) })
 }
 
+// Shape joins the statements, for comparing trips. It names both locks of a flush alike, because a broker chooses
+// between them by how long its commits take.
+func (trip Trip) Shape() string {
+	return strings.ReplaceAll(strings.Join(trip, ", "), "flush_lock_wait", "flush_lock")
+}
+
 func (trip Trip) has(names []string) bool {
 	return slices.ContainsFunc(trip, func(name string) bool { return slices.Contains(names, name) })
 }
