@@ -135,9 +135,14 @@ func TestLimitsAndOverridesBelongToTheirTenant(t *testing.T) {
 	f.accept(first(limits{"page": {ocr}}))
 	f.must(f.HoldLimit(t.Context(), Target{Tenant: stranger.Tenant, App: "shop", Limit: "ocr"}, time.Hour))
 	f.must(f.HoldLimit(t.Context(), ocrAcme, 0))
+	require.Equal(t, 2, f.count("limit_app"))
 
 	f.submit("high", "page", acme)
 	f.pop("high", acme)
+	f.submitAs(stranger.Tenant, "high", "page", globex)
+	held, _, err := f.tryPop(stranger.Tenant, "high")
+	require.NoError(t, err)
+	require.Empty(t, held)
 }
 
 func TestAnOverrideAppliesUntilItIsReset(t *testing.T) {
