@@ -125,10 +125,15 @@ func (trips Trips) Without(names ...string) Trips {
 	return slices.DeleteFunc(slices.Clone(trips), func(trip Trip) bool { return trip.has(names) })
 }
 
-// Shape joins the statements, for comparing trips. It names both locks of a flush alike, because a broker chooses
-// between them by how long its commits take.
+// timedVariants names alike the statements that a broker chooses between by how long its commits take.
+var timedVariants = strings.NewReplacer(
+	"flush_lock_wait", "flush_lock",
+	"flush_append_alone", "flush_append_one",
+)
+
+// Shape joins the statements, for comparing trips. It is the same on a slow machine as on a fast one.
 func (trip Trip) Shape() string {
-	return strings.ReplaceAll(strings.Join(trip, ", "), "flush_lock_wait", "flush_lock")
+	return timedVariants.Replace(strings.Join(trip, ", "))
 }
 
 func (trip Trip) has(names []string) bool {

@@ -35,3 +35,12 @@ func TestATapGroupsStatementsByRoundTrip(t *testing.T) {
 	require.Equal(t, wiretap.Trips{{"begin", "flush_relax"}}, trips.With("flush_relax"))
 	require.Empty(t, tap.Take())
 }
+
+func TestShapeIsTheSameForAFlushThatOverlaps(t *testing.T) {
+	inLane := wiretap.Trip{"fence", "flush_gate", "flush_lock", "flush_append_alone"}
+	overlapping := wiretap.Trip{"fence", "flush_gate", "flush_lock_wait", "flush_append_one"}
+	general := wiretap.Trip{"fence", "flush_gate", "flush_lock", "flush_append"}
+
+	require.Equal(t, inLane.Shape(), overlapping.Shape())
+	require.NotEqual(t, inLane.Shape(), general.Shape())
+}
