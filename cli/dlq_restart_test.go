@@ -43,7 +43,8 @@ func (a taskApp) newestLetter() string {
 
 func (a taskApp) steppedJobs() (count int) {
 	a.Helper()
-	const query = "select count(*) from waggle.stepped_job j join waggle.queue q on q.id = queue_id where name = $1"
+	const query = `select count(*) from waggle.stepped_job j join waggle.queue q on q.id = queue_id
+		where name = $1 and steps + bytes > 0`
 	conn := testkit.Connections(a.T, a.database, 1)[0]
 	require.NoError(a, conn.QueryRow(a.Context(), query, a.queue).Scan(&count))
 	return count

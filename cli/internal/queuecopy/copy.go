@@ -59,6 +59,7 @@ type Queue struct {
 	checkpoints map[string]*checkpoint
 	tasks       groupState
 	read        map[fingerprint]bool
+	given       *given
 }
 
 // prepare creates the target queue. Retention stays off until Finish, because the groups have no positions yet.

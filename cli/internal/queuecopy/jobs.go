@@ -46,6 +46,9 @@ func (q *Queue) copyPart(
 		if err != nil {
 			return err
 		}
+		if err := q.given.note(ctx, page); err != nil {
+			return err
+		}
 		if err := q.store(ctx, work); err != nil {
 			return fmt.Errorf("copy %s: %w", part, err)
 		}
@@ -55,6 +58,9 @@ func (q *Queue) copyPart(
 
 // copySteps precedes the groups, because a job is suspended only for a wait that the target has.
 func (q *Queue) copySteps(ctx context.Context) (err error) {
+	if q.given, err = q.loadGiven(ctx); err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
 	if q.tasks, err = q.readerAt(q.From, taskinfo.Group).read(ctx); err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
@@ -77,6 +83,10 @@ func (q *Queue) copySteps(ctx context.Context) (err error) {
 
 // copyAppState follows the groups, so that a signal or message which has just been sent finds its waits.
 func (q *Queue) copyAppState(ctx context.Context) error {
+	if err := q.forgetSignals(ctx); err != nil {
+		return err
+	}
+
 	choose := func(page *copyinfo.Page) (*copyinfo.Import, error) {
 		return &copyinfo.Import{Mailboxes: page.Mailboxes, Signals: page.Signals, Unique: page.Unique}, nil
 	}

@@ -137,7 +137,7 @@ func (q *Queue) verifyTasks(ctx context.Context) error {
 	if !maps.EqualFunc(now.cancelled, q.tasks.cancelled, slices.Equal) {
 		return errChanged("jobs")
 	}
-	return nil
+	return q.checkNotRestarted(ctx) // last, because a change during the copy can look like a restart
 }
 
 var partNames = map[copyinfo.Part]string{

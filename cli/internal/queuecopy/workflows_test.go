@@ -138,22 +138,6 @@ func aRepeatedCopyForgetsUndoneSteps(m move) {
 	require.ElementsMatch(m, m.steps(m.from, run.Key), m.steps(m.to, run.Key))
 }
 
-func aSignalThatHasBeenReplacedIsRefused(m move) {
-	m.submit("order", 0)
-	m.signal(m.from, "paid", "1")
-	m.copy(0)
-
-	_, err := m.from.ForgetSignal(m.Context(), m.app, "paid")
-	require.NoError(m, err)
-	m.signal(m.from, "paid", "2")
-	require.Contains(m, m.copy(1), `an older value of the signal "paid"`)
-
-	_, err = m.to.ForgetSignal(m.Context(), m.app, "paid")
-	require.NoError(m, err)
-	m.copy(0)
-	require.JSONEq(m, "2", string(m.next(m.to).Wait(stepinfo.KindSignal, "paid", time.Hour).Value))
-}
-
 // The row in stepped_job is what keeps a mailbox beyond its first day.
 func aJobWithOnlyMessagesKeepsThem(m move) {
 	m.submit("order", 0)

@@ -1,6 +1,6 @@
 -- ForgetSteps, under the locks of the groups tasks of the queues $1: locks those of the dead letters $2 that still exist, and deletes
 -- the steps of their jobs $3 in these queues. After a seek, such a job can also be suspended. Its deadline becomes the present,
--- because nothing else would end a wait that has no row.
+-- because nothing else would end a wait that has no row. The job keeps its row in stepped_job, so that a repeated copy lists it.
 with restarted as materialized (
   select distinct q.queue_id, j.job
   from (
@@ -12,7 +12,7 @@ with restarted as materialized (
 ), steps as (
   delete from waggle.job_step s using restarted r where s.queue_id = any (array[r.queue_id]) and s.job = r.job
 ), jobs as (
-  delete from waggle.stepped_job s using restarted r where s.queue_id = any (array[r.queue_id]) and s.job = r.job
+  update waggle.stepped_job s set steps = 0, bytes = 0 from restarted r where s.queue_id = any (array[r.queue_id]) and s.job = r.job
 )
 update waggle.replay set wakes_at = least(wakes_at, clock_timestamp())
 where ctid = any (array(
