@@ -1,17 +1,23 @@
 -- Statistics.Pass, after statistics_lock: brings the counters of partitions $1 up to date. It reads the segments behind
 -- those that are counted, at most $2 a partition, or all of them where the log was shortened by somebody who left no
 -- word of it. Pending and processing are judged as in count_messages. A partition that is not done with, or has a
--- live lease, which ends without a word, is touched again for the next pass. Groups and cursors are read from the end of their indexes, as in
+-- live lease, which ends without a word, is touched again for the next pass. Counters, groups and cursors are read from the end of their indexes, as in
 -- flush_claim_each.sql.
 -- Writes the locked rows, touched, then queue_stat in queue order.
 with held as materialized (
-  select s.partition_id, s.queue_id, s.next, s.segments, s.messages, s.bytes, s.pending, s.processing, s.consumed,
+  select s.place, s.partition_id, s.queue_id, s.next, s.segments, s.messages, s.bytes, s.pending, s.processing, s.consumed,
          s.gone_segments, s.gone_messages, s.gone_bytes, s.newest, s.counted_at is null as fresh, p.id is not null as lives,
          coalesce(l.live_offset, 0) as live, s.start = coalesce(l.live_offset, 0) as known
-  from waggle.partition_stat s
-  left join waggle.partition p on p.id = s.partition_id
-  left join waggle.log_start l on l.partition_id = s.partition_id
-  where s.partition_id = any ($1::bigint[])
+  from (select distinct i.id from unnest($1::bigint[]) as i (id)) i
+  cross join lateral (
+    select s.ctid as place, s.* from waggle.partition_stat s where s.partition_id >= i.id and s.partition_id <= i.id
+    order by s.partition_id desc limit 1
+  ) s
+  left join lateral (select p.id from waggle.partition p where p.id = s.partition_id limit 1) p on true
+  left join lateral (
+    select l.live_offset from waggle.log_start l where l.partition_id >= i.id and l.partition_id <= i.id
+    order by l.partition_id desc limit 1
+  ) l on true
 ),
 tails as materialized (
   select h.*, t.new_segments, t.new_messages, t.new_bytes,
@@ -90,10 +96,10 @@ written as (
         select n.created_at from waggle.segment n
         where n.partition_id = c.partition_id and n.base_offset <= greatest(c.committed + 1, c.live)
         order by n.base_offset desc limit 1) end
-  from counted c where s.partition_id = c.partition_id and c.lives
+  from counted c where s.ctid = c.place and c.lives
 ),
 dropped as (
-  delete from waggle.partition_stat s using counted c where s.partition_id = c.partition_id and not c.lives
+  delete from waggle.partition_stat s using counted c where s.ctid = c.place and not c.lives
 ),
 again as (
   insert into waggle.touched (partition_id)

@@ -3,7 +3,9 @@
 insert into waggle.partition_stat (partition_id, queue_id)
 select p.id, p.queue_id
 from waggle.partition p
-where p.id = any ($1::bigint[]) and not exists (select from waggle.partition_stat s where s.partition_id = p.id)
+where p.id = any ($1::bigint[])
+  and (select true from waggle.partition_stat s where s.partition_id >= p.id and s.partition_id <= p.id
+       order by s.partition_id desc limit 1) is null
 order by p.id
 for key share of p
 on conflict (partition_id) do nothing
