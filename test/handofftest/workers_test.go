@@ -175,7 +175,7 @@ func TestAFirstJobOnAColdBrokerNeitherConnectsNorPrepares(t *testing.T) {
 	require.Len(t, trips.With("direct_claim", "direct_ack"), 2)
 	require.Empty(t, trips.Without("flush_gate", "commit"), "logins, preparations and pings")
 	require.Len(t, trips, 3)
-	require.Equal(t, 1, tap.Count("hydrate"))
+	require.LessOrEqual(t, tap.Count("hydrate"), 1, "none if a recent poll has shown that the log is short")
 }
 
 func TestStoppedWorkersUseNoAttemptAndKillsLoseNothing(t *testing.T) {
