@@ -102,6 +102,17 @@ func aRestartedJobWithOnlyMessagesIsRefused(m move) {
 	require.Contains(m, m.copy(1), "job "+run.Key+" has been restarted at the source")
 }
 
+func aRestartedJobThatHasEndedIsNoObstacle(m move) {
+	run := m.start("order")
+	m.tell(m.from, "order", "a", "1")
+	m.copy(0)
+
+	m.restart(run, client.ScopeGroup)
+	m.next(m.from).End(client.Completed)
+	m.copy(0)
+	m.requireNoJob()
+}
+
 func whatTheTargetHasAddedStays(m move) {
 	run := m.start("order")
 	m.signal(m.from, "forgotten", "1")

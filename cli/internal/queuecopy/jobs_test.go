@@ -71,6 +71,7 @@ func TestCopyMovesUnfinishedJobs(t *testing.T) {
 		"twosends":  aSignalThatBothSidesHaveBeenSentIsRefused,
 		"restarted": aJobThatHasBeenRestartedIsRefused,
 		"requeued":  aRestartedCopyThatHasNotRunIsRefused,
+		"reended":   aRestartedJobThatHasEndedIsNoObstacle,
 		"remailed":  aRestartedJobWithOnlyMessagesIsRefused,
 		"bothran":   whatTheTargetHasAddedStays,
 		"stepless":  aJobWithOnlyMessagesKeepsThem,
